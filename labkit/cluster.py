@@ -57,6 +57,7 @@ class Cluster(Faulty, look.Shown):
     seed: where all random choices come from; the same code, seed and faults give the same trace.
     latency: virtual seconds from one node to another: a number, the two bounds of a uniform distribution, or a
     distribution such as `latency.Exponential(mean=0.02)`.
+    bandwidth: bytes a second that a healthy link carries, in each direction; if not given, size takes no time.
     faults: what to do to the cluster, and when (`Faults`, as in another run's `cluster.faults`, or from `nemesis`).
     trace: False to record nothing, for speed.
 
@@ -74,6 +75,7 @@ class Cluster(Faulty, look.Shown):
         topology: nx.Graph | None = None,
         seed: int = 0,
         latency: Latency = DEFAULT,
+        bandwidth: float | None = None,
         faults: Faults | list[Fault] | None = None,
         trace: bool = True,
         title: str | None = None,
@@ -83,7 +85,7 @@ class Cluster(Faulty, look.Shown):
             seed = Cluster.examiner(self, seed)
         self.arguments: dict[str, Any] = {
             "node": node, "size": size, "nodes": None if nodes is None else dict(nodes), "topology": topology,
-            "seed": seed, "latency": latency, "trace": trace, "title": title, "launch": launch,
+            "seed": seed, "latency": latency, "bandwidth": bandwidth, "trace": trace, "title": title, "launch": launch,
         }  # fmt: skip
         programs, edges = assign(node, size, nodes, topology)
         if not isinstance(seed, int):
@@ -102,6 +104,7 @@ class Cluster(Faulty, look.Shown):
         self.loop = VirtualLoop()  # type: ignore[abstract]  # what it lacks, it refuses by name
         self.loop.tidy_up = self.trace.settle
         self.network = self._make_network(seed, latency, self.trace if trace else None)
+        self.network.links.limit(bandwidth)
         self.network.on_failure = self._failed
         self._watch = Watch(self.network, self.trace, self._carry_out)
         self._clients: dict[str, Client] = {}

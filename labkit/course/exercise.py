@@ -84,6 +84,7 @@ class Part:
     measure: Measure | None = None
     storm: Storm | None = None
     latency: Any = None  # of the links, if it is not the usual one
+    bandwidth: float | None = None  # of the links, in bytes a second
     defended: bool = True  # whether a defence asks about its runs; not if nobody could tell what happens next
     runs: int = RUNS  # that it usually takes; more where a mistake shows in few of them
 
@@ -91,7 +92,13 @@ class Part:
     def members(self) -> dict[str, Any]:
         """What to build its cluster with."""
         members = {"size": self.size} if self.cast is None else {"nodes": dict(self.cast)}
-        return members if self.latency is None else members | {"latency": self.latency}
+        return members | self.links
+
+    @builtins.property
+    def links(self) -> dict[str, Any]:
+        """How its links differ from the usual ones."""
+        settings = {"latency": self.latency, "bandwidth": self.bandwidth}
+        return {name: value for name, value in settings.items() if value is not None}
 
     def faults(self, seed: int) -> Faults:
         """The faults of the run with this seed, besides those that `drive` causes."""

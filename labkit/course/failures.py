@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from labkit.check.invariants import Violation
 from labkit.cluster import Cluster
@@ -131,10 +131,9 @@ def _in_a_notebook(part: Part, nodes: Sequence[str]) -> Callable[..., Cluster]:
     def program(name: str) -> type[Node]:
         return type(name, (Node,), {"__module__": "__main__"})
 
-    options: dict[str, Any] = {} if part.latency is None else {"latency": part.latency}
     if part.cast is None:
-        return partial(Cluster, program(nodes[0]), part.size, **options)
-    return partial(Cluster, nodes={id: program(name) for id, name in part.cast.items()}, **options)
+        return partial(Cluster, program(nodes[0]), part.size, **part.links)
+    return partial(Cluster, nodes={id: program(name) for id, name in part.cast.items()}, **part.links)
 
 
 def searched_failure(judged: SearchVerdict, seed: int) -> Failure:

@@ -1,7 +1,7 @@
 """Links that are not like the rest: slow, lossy, narrow, clogged, cut, or across a partition.
 
-Nothing here runs for a message between nodes that no fault ever touched. Every trouble of every link draws from a
-stream of its own, so one changes neither another link's luck nor another trouble's.
+Nothing here runs for a message between nodes that no fault ever touched, unless the cluster has a bandwidth. Every
+trouble of every link draws from a stream of its own, so one changes neither another link's luck nor another trouble's.
 """
 
 from __future__ import annotations
@@ -101,10 +101,9 @@ class Link:
         self._failing = chance >= leave if self._failing else chance < enter
         return self._failing
 
-    def transmit(self, now: float, message: Any) -> float | None:
+    def transmit(self, now: float, message: Any, bandwidth: float) -> float | None:
         """Put the message on a wire that takes one after the other. Returns the seconds until its last byte is out, or
         None if the queue is full."""
-        assert self.bandwidth is not None
         waiting = self._waiting
         while waiting and waiting[0] <= now:
             waiting.popleft()
@@ -113,7 +112,7 @@ class Link:
             if self.queue is not None and len(waiting) >= self.queue:
                 return None
             waiting.append(begin)
-        self._free = begin + len(_size(message)) / self.bandwidth
+        self._free = begin + len(_size(message)) / bandwidth
         return self._free - now
 
 
@@ -126,6 +125,12 @@ class Links:
         self._groups: dict[str, int] = {}  # the groups that a node is in, as bits
         self._one_way = False
         self.everywhere: dict[str, Any] = {}  # settings that hold for every link
+        self._bandwidth: float | None = None
+
+    def limit(self, bandwidth: float | None) -> None:
+        """Set the bandwidth of a healthy link, before any machine is added. This is not a fault."""
+        check_settings({"bandwidth": bandwidth})
+        self._bandwidth = bandwidth
 
     # --- messages
 
@@ -144,8 +149,8 @@ class Links:
         if late < link.reorder:
             due += (due - now) * (1 + 4 * late / link.reorder)  # held back, so that later ones overtake it
         why = self.obstacle(src, to)
-        if link.bandwidth is not None and not why:
-            wait = link.transmit(now, message)
+        if (bandwidth := link.bandwidth or self._bandwidth) and not why:
+            wait = link.transmit(now, message, bandwidth)
             why = "queue" if wait is None else None
             due += wait or 0.0
         if link.loss and link.loses(lost) and not why:
@@ -203,7 +208,7 @@ class Links:
 
     def concern(self, id: str) -> bool:
         """Whether a setting holds for messages from or to this machine."""
-        return bool(self.everywhere) or any(id in pair for pair in self._links)
+        return bool(self.everywhere or self._bandwidth) or any(id in pair for pair in self._links)
 
     def link(self, src: str, to: str) -> Link:
         found = self._links.get((src, to))

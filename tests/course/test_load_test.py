@@ -65,6 +65,16 @@ def test_a_server_that_forgets_is_found_out_for_real(tmp_path):
     assert linearizable(History.open(history), AnswersShowTheValue()).outcome == "violated"
 
 
+@pytest.mark.parametrize(("service", "victim"), [("sharded-store", "leader"), ("file-system", "master")])
+def test_a_service_serves_again_after_a_kill_and_has_lost_nothing(tmp_path, service, victim):
+    history = tmp_path / "history.jsonl"
+    options = ["--seconds", "6", "--rate", "10", "--kill", f"{victim}@1.5", "--back", "0.2", "--history", str(history)]
+    ran = CliRunner().invoke(main, ["load-test", service, *options, "--out", str(tmp_path / "page.html")])
+    assert ran.exit_code == 0, ran.output
+    assert "was killed at" in ran.output and "Nobody was served after that" not in ran.output
+    assert linearizable(History.open(history), AnswersShowTheValue()).outcome == "holds"
+
+
 def test_no_process_outlives_whoever_started_it():
     """Whoever runs the test is killed themselves, as a kernel may be."""
     code = """if True:

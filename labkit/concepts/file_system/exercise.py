@@ -5,11 +5,13 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Generator
+from functools import partial
 from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.concepts.file_system import copies
 from labkit.concepts.file_system.copies import MASTER
+from labkit.concepts.file_system.messages import BANDWIDTH
 from labkit.course.exercise import Exercise, Part
 from labkit.course.measure import Measure
 from labkit.course.requests import request
@@ -178,19 +180,18 @@ HEALED = (*SAFE, copies.grows_back)
 CLEAN = (*HEALED, copies.no_rubbish)
 HEALING = Measure("time until a lost server's chunks have three copies again", "s", copies.time_to_heal, 0.4, 1.6, 4.0)
 CAST = {MASTER: "Master"} | dict.fromkeys(("n1", "n2", "n3", "n4", "n5"), "ChunkServer")
+part = partial(Part, cast=CAST, bandwidth=BANDWIDTH)
 
 exercise = Exercise(
     "file-system", "Files that survive their disks", ("ChunkServer", "Master"),
     (
-        Part("quiet", "Three copies of everything, shared out evenly", 2, quiet,
-             (*SAFE, copies.sent_along_the_chain, copies.shared_out), cast=CAST),
-        Part("one dies", "A server is lost, and customers hardly notice", 1, one_dies, HEALED, cast=CAST,
-             measure=HEALING),
-        Part("all but two", "Servers are lost one after the other, and nothing goes with them", 3, all_but_two, HEALED,
-             cast=CAST),
-        Part("comeback", "Servers come back, and no disk is full of rubbish", 2, comeback, CLEAN, cast=CAST),
-        Part("spoilt", "Disks spoil what is on them, and nobody ever reads it", 2, spoilt, HEALED, cast=CAST),
-        Part("master", "The master restarts, and knows everything", 2, master, CLEAN, cast=CAST, runs=6),
-        Part("everything", "All of this at once", 3, everything, CLEAN, cast=CAST),
+        part("quiet", "Three copies of everything, shared out evenly", 2, quiet,
+             (*SAFE, copies.sent_along_the_chain, copies.shared_out)),
+        part("one dies", "A server is lost, and customers hardly notice", 1, one_dies, HEALED, measure=HEALING),
+        part("all but two", "Servers are lost one after the other, and nothing goes with them", 3, all_but_two, HEALED),
+        part("comeback", "Servers come back, and no disk is full of rubbish", 2, comeback, CLEAN),
+        part("spoilt", "Disks spoil what is on them, and nobody ever reads it", 2, spoilt, HEALED),
+        part("master", "The master restarts, and knows everything", 2, master, CLEAN, runs=6),
+        part("everything", "All of this at once", 3, everything, CLEAN),
     ),
 )  # fmt: skip

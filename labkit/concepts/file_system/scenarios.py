@@ -6,7 +6,7 @@ import random
 
 from labkit import Cluster
 from labkit.concepts.file_system.client import Application, Program
-from labkit.concepts.file_system.messages import MASTER
+from labkit.concepts.file_system.messages import BANDWIDTH, MASTER
 from labkit.concepts.file_system.rules import every_chunk_is_safe, what_is_written_stays, writes_succeed_again
 from labkit.course.exercise import Exercise, Part, Storm
 from labkit.course.workload import client_random, drive
@@ -58,7 +58,7 @@ NODES = {MASTER: "Master"} | dict.fromkeys(("n1", "n2", "n3", "n4", "n5"), "Chun
 exercise = Exercise(
     "file-system", "A distributed file system", ("ChunkServer",),
     (
-        Part("storm", "A storm", 1, storm, PROPERTIES, cast=NODES, storm=Storm(2.0)),
-        Part("disks", "Disks spoil what is on them", 1, disks, PROPERTIES, cast=NODES),
+        Part("storm", "A storm", 1, storm, PROPERTIES, cast=NODES, bandwidth=BANDWIDTH, storm=Storm(2.0)),
+        Part("disks", "Disks spoil what is on them", 1, disks, PROPERTIES, cast=NODES, bandwidth=BANDWIDTH),
     ),
 )  # fmt: skip

@@ -6,6 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import Cluster, LabkitError, Message, Node, on
+from labkit.check.progress import Weather
 from labkit.engine.damage import alter, mix
 from tests.engine.faults.broken_nodes import Letter, Number, Source, came, numbers
 
@@ -32,6 +33,34 @@ def test_a_narrow_link_sends_one_message_after_the_other():
     cluster.link("n1", "n2", bandwidth=10 * size)
     cluster.run(3.0)
     assert came(cluster) == [(n, round(1.05 + 0.1 * (n + 1), 6)) for n in range(10)]
+
+
+def test_the_bandwidth_of_a_cluster_is_no_fault_and_is_back_after_one():
+    size = len(msgspec.msgpack.encode(Number(n=0)))
+    cluster = Cluster(Burst, size=2, latency=0.05, bandwidth=10 * size)
+    cluster.link("n1", "n2", bandwidth=1)
+    cluster.link("n1", "n2", bandwidth=None)
+    cluster.run(3.0)
+    assert came(cluster) == came(cluster.fork()) == [(n, round(1.05 + 0.1 * (n + 1), 6)) for n in range(10)]
+    assert Weather.at_end(cluster.trace).peace
+    with pytest.raises(LabkitError, match="bytes a second, above zero"):
+        Cluster(Burst, size=2, bandwidth=0)
+
+
+def test_a_clients_request_takes_time_in_proportion_to_its_size():
+    class Upload(Message):
+        data: bytes
+
+    class Server(Node):
+        @on(Upload)
+        def keep(self, msg, sender):
+            self.arrived = self.now
+
+    for size in (10_000, 50_000):
+        cluster = Cluster(Server, size=1, latency=0.0, bandwidth=100_000)
+        cluster.client("c1").invoke("n1", Upload(bytes(size)))
+        cluster.run(1.0)
+        assert cluster.nodes["n1"].arrived == pytest.approx(size / 100_000, rel=0.01)
 
 
 def test_what_comes_to_a_full_queue_is_dropped():
