@@ -143,7 +143,8 @@ def _asked(question: DefenceQuestion, number: int) -> str:
     """A question with the frozen moment: a picture, and what the nodes know."""
     picture = Replay(question.now, at=float(question.now.now)).poster()
     text = sealed.rendered(f"{number} of {NUMBER}. {question.text}")
-    return f'{text}<div class="picture">{picture}</div>{state_shown(question.now, question.nodes, question.disk)}'
+    state = state_shown(question.now, question.nodes, question.disk)
+    return f'{text}<div class="picture">{picture}</div>{state}{sealed.rendered(question.note)}'
 
 
 def revealed(question: DefenceQuestion, given: str | None) -> Card:
@@ -151,7 +152,7 @@ def revealed(question: DefenceQuestion, given: str | None) -> Card:
     right = given == question.answer
     said = f"Right: {given}." if right else f"You said: {given}. In fact: {question.answer}."
     if given is None:
-        others = "; ".join(option for option in question.options if option != question.answer)
+        others = " / ".join(option for option in question.options if option != question.answer)
         said = f"The answer: {question.answer}. (The other options: {others}.)"
     played = Replay(question.then, at=len(question.now.trace)).fragment()
     return _card(f"{sealed.rendered(question.text)}<p><strong>{escape(said)}</strong></p>{played}", said)

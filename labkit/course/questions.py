@@ -1,39 +1,50 @@
 """What a defence asks about a learner's own program, and how its options are drawn.
 
-Every question stands at a moment of a run that the learner has never seen. What really happens there is the right
-answer; the wrong ones are what the same program does, or comes to, in other cases. Which of them is to be right is
-drawn first, each with the same chance, and then a moment at which it is. So no answer is right more often than another,
-whatever the program. Where chance decides what happens, nothing is asked.
+Every question stands at a moment of a run that the learner has never seen. Most of them change one thing there: a
+condition in the program is negated, or a fault strikes. The options are what comes of different changes at that same
+moment, and each has the same chance to be the one that is asked about. So the state that is shown doesn't tell which is
+right; only the program does. Where chance decides what happens, nothing is asked.
 """
 
 from __future__ import annotations
 
 import io
 import random
-from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass
 from functools import cached_property, partial
-from itertools import combinations, islice, permutations
+from itertools import combinations, cycle, islice, permutations
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 from labkit.client import Operation
 from labkit.cluster import Cluster
+from labkit.course.conditions import Condition, Conditions
 from labkit.course.exercise import Build, Exercise, Part
-from labkit.course.reactions import Did, Reaction, data_in, is_sure, reactions
+from labkit.course.reactions import Did, Reaction, data_in, is_clear, just_before, reactions, take_step
 from labkit.course.state_shown import call_answered
 from labkit.engine.words import brief, sides
+from labkit.errors import BudgetExceeded
 
 RUNS, EVENTS = 6, 30_000  # of a part, in which a question's options are found: fewer runs if they are long
 FEWEST, MOST = 3, 4  # options of a question
 MOMENTS = 4  # at which a question is looked for, before it is given up
+STEPS, CONDITIONS = 24, 10  # that are tried for a question: steps of nodes, and conditions in each
+READABLE = 300  # characters of a message that is asked about
+CHANGES = 2  # of an attribute after a fault: nobody can follow more by hand
+LUCKS = 4  # tries of a step that draws random numbers
 LATER = 0.5  # seconds after which the outcome of a fault is asked for
 SOONEST = 10  # of the moments at which a node does the same
 EARLY = 3.0  # seconds: a fork makes the run again up to its moment, so that late ones take long
 STRIKES = 10  # faults that are tried at a moment
 FAULTS = frozenset({"crash", "start", "pause", "resume", "slow", "faulty", "partition", "heal", "link", "clock"})
 HIDDEN = ("loss", "duplicate", "reorder", "corrupt", "cut", "clog", "schedule")  # troubles that no picture shows
+CHANGED = (
+    "An attribute *changes* if it ends up with a different value. Timers, the disk and attributes that begin with `_` "
+    "don't count."
+)
 
 
 @dataclass(frozen=True)
@@ -48,6 +59,7 @@ class DefenceQuestion:
     nodes: tuple[str, ...]  # those whose state the learner needs
     about: str  # what to look at again after a wrong answer
     disk: bool = True  # whether what is on the disk may be shown
+    note: str = ""  # how to read the options
 
 
 def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQuestion]:
@@ -60,24 +72,19 @@ def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQu
         if isinstance(part, Part) and part.defended
     ]
     asked: list[str] = []
-    moments = set[tuple[str, float]]()  # nothing is asked twice
     barren = set[Any]()  # kinds of questions that a part gives nothing for: to look again would take as long
-    while True:
-        for kind in (reacts, turns_out, reacts, forgets, reacts):
-            with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
-                tries = [(one, part) for one in (kind, reacts, reacts_again, turns_out) for part in _mixed(parts, draw)]
-                question = None
-                for one, part in tries:
-                    if question is None and (one, part) not in barren:
-                        question = one(part, draw, asked)
-                        barren |= set() if question else {(one, part)}
-                        if question and (question.text, question.now.now) in moments:
-                            question = None
-            if question is None:
+    for first in cycle((what_if, turns_out, what_if, forgets, what_if)):
+        kinds = dict.fromkeys((first, what_if, reacts))
+        tries = [(kind, part) for kind in kinds for part in _mixed(parts, draw)[: 1 if kind is turns_out else None]]
+        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
+            for kind, part in tries:
+                if (kind, part) not in barren and (question := kind(part, draw, asked)):
+                    break
+                barren.add((kind, part))
+            else:
                 return
-            asked += [question.about, question.text]
-            moments.add((question.text, question.now.now))
-            yield question
+        asked += [question.about, question.text]
+        yield question
 
 
 class UnseenRuns:
@@ -102,33 +109,21 @@ class UnseenRuns:
         return made
 
     @cached_property
-    def reactions(self) -> dict[str, list[dict[Did, list[Reaction]]]]:
-        """What happened to nodes, and what they did then, in groups out of which a question can be made."""
-        found: dict[str, list[dict[Did, list[Reaction]]]] = {}
+    def reactions(self) -> dict[str, dict[Did, list[Reaction]]]:
+        """What happened to the learner's nodes, and what they did then. Of each kind the earliest few, because a fork
+        makes the run again up to its moment."""
         data = data_in(self.runs)
-        seen = [one for run in self.runs for one in reactions(run, self.names, data)]
-        for closely in (True, False):  # only what looks the same; if that is too little to ask about, more
-            alike: dict[str, dict[Any, dict[Did, list[Reaction]]]] = {}
-            for one in seen:
-                if one.compared and not closely:
-                    continue  # "the higher number wins" would do
-                case = (one.node, one.words if closely else (), one.compared)
-                alike.setdefault(one.cause, {}).setdefault(case, {}).setdefault(one.did, []).append(one)
-            for cause, groups in alike.items():
-                if good := list(filter(_is_a_question, groups.values())):
-                    found.setdefault(cause, good)
-        return found
+        found: dict[str, dict[Did, list[Reaction]]] = {}
+        for one in sorted(
+            (one for run in self.runs for one in reactions(run, self.names, data)), key=attrgetter("seq")
+        ):
+            if len(one.happens) <= READABLE and not one.did.failed:
+                found.setdefault(one.cause, {}).setdefault(one.did, []).append(one)
+        return {cause: {did: those[:SOONEST] for did, those in group.items()} for cause, group in found.items()}
 
-
-def _is_a_question(group: dict[Did, list[Reaction]]) -> bool:
-    """Whether there are enough answers, also for somebody who sees that the node sends something to the one that an
-    attribute or the message names."""
-    if len(group) < FEWEST or len({did.outline for did in group}) < 2:
-        return False
-    chosen = [one for did, those in group.items() if did.names for one in those]
-    named = chosen[0].shown if chosen else ()
-    plain = any(all(one.shown.get(name) in one.did.names for one in chosen) for name in named)
-    return not plain or sum(not did.names for did in group) + 1 >= FEWEST
+    @cached_property
+    def conditions(self) -> Conditions:
+        return Conditions({kind for kind in self.runs[0].programs.values() if kind.__name__ in self.names})
 
 
 def _mixed(found: Sequence[Any], draw: random.Random) -> list[Any]:
@@ -138,47 +133,89 @@ def _mixed(found: Sequence[Any], draw: random.Random) -> list[Any]:
 # --- what does this node do now?
 
 
-def reacts(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
-    """A message arrives, or a timer fires: what does the node do?
-
-    The options are what the same node did at other times, when the same kind of thing happened, it showed the same
-    words (its role, say), and the message was as new. So the picture alone does not tell which is right.
-    """
-    causes = [cause for cause in _mixed(list(unseen.reactions), draw) if cause not in asked]
-    return _reacts(unseen, draw, causes, asked)
-
-
-def reacts_again(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
-    """The same at another moment, for what has been asked least often."""
-    return _reacts(unseen, draw, sorted(_mixed(list(unseen.reactions), draw), key=asked.count), asked)
-
-
-def _reacts(
-    unseen: UnseenRuns, draw: random.Random, causes: Sequence[str], asked: Sequence[str]
-) -> DefenceQuestion | None:
-    for group in [group for cause in causes for group in _mixed(unseen.reactions[cause], draw)[:3]]:
-        sure = (one for those in _mixed(list(group.values()), draw) if (one := _sure(those, draw, asked)) is not None)
-        shown = list(islice(sure, MOST))
-        if len(shown) < FEWEST:
-            continue
-        one = draw.choice(shown)
-        said = tuple(dict.fromkeys(one.told(other.did) for other in shown if one.could(other.did)))
-        if len(said) < FEWEST:
-            continue
-        now, then = one.run.fork(at=one.seq - 1), one.run.fork(at=one.seq - 1)
-        now.loop.now = one.run.trace[one.seq].time
-        then.advance(then.now + LATER)
-        call = call_answered(now, one.node, one.run.trace[one.seq].id)
-        text = f"{one.happens}{call} What does {one.node} do at once?"
-        return DefenceQuestion(text, said, one.told(one.did), now, then, (one.node,), one.cause)
+def what_if(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
+    """A message arrives, or a timer fires: what would the node do if one of its conditions were negated? The options
+    are what it does if others are."""
+    kinds = [those for group in unseen.reactions.values() for those in _mixed([*group.values()], draw)[:MOST]]
+    kinds = sorted(_mixed(kinds, draw), key=lambda those: asked.count(those[0].cause))
+    conditions = unseen.conditions
+    with conditions.watched():
+        for one in map(draw.choice, (kinds * 3)[:STEPS]):
+            options = _outcomes(one, conditions, draw, asked)
+            if len(options) < FEWEST:
+                continue
+            answer, negated = draw.choice(list(options.items()))
+            if any(text.startswith(one.happens) and _supposed(negated) in text for text in asked):
+                continue
+            then = just_before(one)
+            with conditions.step(negated):
+                take_step(one, then)
+            return _question(one, f"{_supposed(negated)} What would {one.node} do at once?", [*options], answer, then)
     return None
 
 
-def _sure(alike: Sequence[Reaction], draw: random.Random, asked: Sequence[str]) -> Reaction | None:
-    """One of these that no chance decides; if possible, one that sounds like no question before."""
-    new = [one for one in alike if not any(text.startswith(one.happens) for text in asked)]
-    early = sorted(new or alike, key=lambda one: one.seq)[:SOONEST]  # a fork makes the run again up to its moment
-    return next(filter(is_sure, draw.sample(early, min(3, len(early)))), None)
+def _supposed(negated: Condition) -> str:
+    return f"Suppose that, in this step only, the condition `{negated.text}` in `{negated.function}` were negated."
+
+
+def _outcomes(one: Reaction, conditions: Conditions, draw: random.Random, asked: Sequence[str]) -> dict[Did, Condition]:
+    """Different things that the node does in this step, each with a condition whose negation leads to it."""
+    again = just_before(one)
+    if not is_clear(one, again):
+        return {}
+    with conditions.step() as tested:
+        take_step(one, again)
+    different = _mixed(sorted(set(tested)), draw)
+    if len(different) < FEWEST:
+        return {}
+    found: dict[Did, Condition] = {}
+    for negated in sorted(different, key=lambda it: any(_supposed(it) in text for text in asked))[:CONDITIONS]:
+        if len(found) < MOST and (did := _does(one, conditions, negated)) is not None:
+            found.setdefault(did, negated)
+    return dict(_mixed(list(found.items()), draw))
+
+
+def _does(one: Reaction, conditions: Conditions, negated: Condition | None = None) -> Did | None:
+    """What the node does in this step. None if chance decides that, or the step never ends."""
+    done = set[Did]()
+    for luck in range(LUCKS):
+        again = just_before(one)
+        numbers = again.nodes[one.node].random
+        if luck:
+            numbers.seed(luck)
+        before = numbers.getstate()
+        try:
+            with conditions.step(negated):
+                done.add(take_step(one, again))
+        except BudgetExceeded:
+            return None
+        if any(event.data["error"].startswith(("EndlessLoop", "Flood")) for event in again.trace.select("error")):
+            return None
+        if numbers.getstate() == before:
+            break
+    return done.pop() if len(done) == 1 else None
+
+
+def reacts(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
+    """What does the node do, as it is? The options are what nodes did at other times. Comparing the message with the
+    state often rules some of them out, so this is asked only of a program with too few conditions."""
+    for cause in sorted(_mixed(list(unseen.reactions), draw), key=asked.count):
+        drawn = [draw.choice(those) for those in _mixed(list(unseen.reactions[cause].values()), draw)]
+        sure = (one for one in drawn if is_clear(one, just_before(one)) and _does(one, unseen.conditions))
+        if len(drawn) >= FEWEST and len(shown := list(islice(sure, MOST))) >= FEWEST:
+            one = draw.choice(shown)
+            options = [other.did for other in shown]
+            return _question(one, f"What does {one.node} do at once?", options, one.did, just_before(one))
+    return None
+
+
+def _question(one: Reaction, asks: str, options: Sequence[Did], answer: Did, then: Cluster) -> DefenceQuestion:
+    now, event = just_before(one), one.run.trace[one.seq]
+    now.loop.now = event.time
+    with suppress(BudgetExceeded):
+        then.advance(event.time + LATER)
+    text = f"{one.happens}{call_answered(now, one.node, event.id)} {asks}"
+    return DefenceQuestion(text, tuple(map(str, options)), str(answer), now, then, (one.node,), one.cause, note=CHANGED)
 
 
 # --- what will have come of this fault?
@@ -186,7 +223,8 @@ def _sure(alike: Sequence[Reaction], draw: random.Random, asked: Sequence[str]) 
 
 def turns_out(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
     """Something goes wrong: what does a node's state say half a second later? The options are what it says after other
-    faults of the same kind at the same moment."""
+    faults of the same kind and size at the same moment. What it says now is no option, and no name of a node is:
+    those would be everybody's guess."""
     names = unseen.names
     for _ in range(MOMENTS):
         run = draw.choice(unseen.runs)
@@ -198,41 +236,20 @@ def turns_out(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> 
         found: dict[Fact, dict[str, list[Strike]]] = defaultdict(lambda: defaultdict(list))
         for strike in draw.choice([_crashes, _splits])(now, draw):
             for fact, value in _outcome(run, time, strike, names).items():
-                named = before.get(fact)
-                if named not in now.ids or named in strike.lost_to(fact.node, now.ids):  # else it's plain that it stays
+                if value != before.get(fact) and not {*value.split(", ")} & {*now.ids}:
                     found[fact][value].append(strike)
-        rich = [fact for fact, values in found.items() if len(values) >= FEWEST or before.get(fact) in now.ids]
+        rich = [fact for fact, values in found.items() if len(values) >= FEWEST]
         for fact in sorted(_mixed(rich, draw), key=lambda fact: asked.count(fact.about))[:2]:
-            answer = draw.choice(sorted(found[fact]))
+            options = _mixed(sorted(found[fact]), draw)[:MOST]
+            answer = draw.choice(options)
             strike = draw.choice(found[fact][answer])
-            others = sorted({*found[fact], *(now.ids if answer in now.ids else ())} - {answer})
-            wrong = (_near if answer in now.ids else _around)(answer, others, strike.lost_to(fact.node, now.ids), draw)
-            if len(wrong) + 1 < FEWEST or not _surely(run, time, strike, names, fact, answer):
+            if not _surely(run, time, strike, names, fact, answer):
                 continue
-            options = _mixed([answer, *wrong], draw)
             then = _struck(run, time, strike)
             then.advance(time + LATER)
             text = f"{strike.words} Half a second later, {fact.asks}?"
             return DefenceQuestion(text, tuple(options), answer, now, then, _of(now, names), fact.about)
     return None
-
-
-def _near(answer: str, others: Sequence[str], lost: set[str], draw: random.Random) -> list[str]:
-    """Wrong nodes: enough that the fault has left alone, and sometimes one that it hasn't, which may be the highest."""
-    left = _mixed([one for one in others if one not in lost], draw)[: FEWEST - 1]
-    gone = _mixed([one for one in others if one in lost], draw)[: draw.randint(0, 1)]
-    return left + gone if len(left) == FEWEST - 1 else []
-
-
-def _around(answer: str, others: Sequence[str], lost: set[str], draw: random.Random) -> list[str]:
-    """Wrong answers, as often above the right one as below: else it would do to pick the highest."""
-    if len(others) < FEWEST - 1:
-        return []
-    mixed = _mixed(others, draw)
-    above = [one for one in mixed if (len(one), one) > (len(answer), answer)]
-    below = [one for one in mixed if one not in above]
-    high = draw.randint(max(0, FEWEST - 1 - len(below)), max(0, min(FEWEST - 1, len(above))))
-    return above[:high] + below[: FEWEST - 1 - high]
 
 
 def _of(cluster: Cluster, names: Sequence[str]) -> tuple[str, ...]:
@@ -245,7 +262,6 @@ class Fact(NamedTuple):
 
     asks: str
     about: str  # what to look at again
-    node: str = ""
 
 
 class Strike(NamedTuple):
@@ -254,10 +270,6 @@ class Strike(NamedTuple):
     words: str
     do: Callable[[Cluster], Any]
     groups: Sequence[Sequence[str]]
-
-    def lost_to(self, node: str, ids: Sequence[str]) -> set[str]:
-        """Those that a node can't hear from any more."""
-        return set(ids) - next((set(group) for group in self.groups if node in group), set())
 
 
 def _crashes(now: Cluster, draw: random.Random) -> Iterator[Strike]:
@@ -278,9 +290,9 @@ def _splits(now: Cluster, draw: random.Random) -> Iterator[Strike]:
 
 
 def _samples(ids: Sequence[str], most: int, draw: random.Random) -> list[tuple[str, ...]]:
-    """Some groups of at most so many nodes, each once."""
-    most = min(most, len(ids))
-    return sorted({tuple(sorted(draw.sample(ids, draw.randint(1, most)))) for _ in range(STRIKES)}) if most > 0 else []
+    """Some groups of at most so many nodes, all of the same size: else the largest fault would do the most harm."""
+    size = draw.randint(1, most) if most > 0 else 0
+    return sorted({tuple(sorted(draw.sample(ids, size))) for _ in range(STRIKES)} - {()})
 
 
 def _each(ids: Iterable[str], action: str, cluster: Cluster) -> None:
@@ -308,11 +320,14 @@ def _outcome(run: Cluster, time: float, strike: Strike, names: Sequence[str], ch
     cluster = _struck(run, time, strike)
     if chance:
         _change_luck(cluster, chance)
-    struck, waiting = len(cluster.trace), [one for one in cluster.history if one.outcome == "pending"]
+    struck = len(cluster.trace)
+    waiting = [one for one in cluster.history if one.outcome == "pending"]
     cluster.advance(time + LATER)
     if any(event.kind in FAULTS and event.data != "error" for event in cluster.trace[struck:]):
         return {}  # the run has more in store, which the learner can't know
-    return {**dict(_attributes(cluster, names)), **dict(_answers(waiting))}
+    changes = Counter((one.node, name) for one in cluster.trace[struck:] if one.kind == "state" for name in one.data)
+    busy = {attribute for attribute, times in changes.items() if times > CHANGES}
+    return {**dict(_attributes(cluster, names, busy)), **dict(_answers(waiting, strike))}
 
 
 def _change_luck(cluster: Cluster, chance: int) -> None:
@@ -330,22 +345,24 @@ def _surely(run: Cluster, time: float, strike: Strike, names: Sequence[str], fac
     return all(_outcome(run, time, strike, names, chance).get(fact) == value for chance in range(1, 7))
 
 
-def _attributes(cluster: Cluster, names: Sequence[str]) -> Iterator[tuple[Fact, str]]:
+def _attributes(cluster: Cluster, names: Sequence[str], but: Container[Any] = ()) -> Iterator[tuple[Fact, str]]:
     """What the nodes say of themselves."""
     for id in _of(cluster, names):
         for name, value in vars(cluster.nodes[id]).items():
             about = f"what becomes of `{name}` after a fault"
-            if name.startswith("_"):
+            if name.startswith("_") or (id, name) in but:
                 continue
             if isinstance(value, list | tuple | set | frozenset) and all(isinstance(one, str) for one in value):
                 value = ", ".join(sorted(value)) or "empty"
             if isinstance(value, str | int | None) and len(str(value)) < 20:
-                yield Fact(f"what is {id}'s `{name}`", about, id), brief(value)
+                yield Fact(f"what is {id}'s `{name}`", about), brief(value)
 
 
-def _answers(waiting: Sequence[Operation]) -> Iterator[tuple[Fact, str]]:
-    """Which of two customers, who were waiting for an answer, have it."""
+def _answers(waiting: Sequence[Operation], strike: Strike) -> Iterator[tuple[Fact, str]]:
+    """Which of two customers, who were waiting for an answer, have it; if the fault has treated both alike."""
     for one, other in combinations(waiting[:4], 2):
+        if not any({one.to, other.to} <= {*group} for group in strike.groups):
+            continue
         said = _which(one.client, other.client, one.outcome == "ok", other.outcome == "ok")
         asks = f"who has the answer to what they asked for, {one.client} or {other.client}"
         yield Fact(asks, "which customers are still answered after a fault"), said
@@ -379,7 +396,7 @@ def forgets(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> De
     then = run.fork(at=time)
     then.restart(id)
     then.advance(time + LATER)
-    text = f"{id} crashes now and restarts at once. Which keeps the value that it has now, `{one}` or `{other}`?"
+    text = f"{id} crashes now and restarts at once. Which of `{one}` and `{other}` will still have the same value?"
     options = tuple(_which(one, other, *case) for case in cases)
     return DefenceQuestion(text, options, _which(one, other, *case), run.fork(at=time), then, (id,), about, disk=False)
 

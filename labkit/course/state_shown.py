@@ -18,10 +18,11 @@ from labkit.engine.values import Opened, opened
 from labkit.engine.words import brief, describe
 from labkit.node import Node
 
-LONG, PRIVATE, SHORT = 700, 160, 200  # characters of a value: of one node, if it is private, and of several nodes
+LONG, SHORT = 700, 200  # characters of a value: of one node, and of several nodes
 DISK = 40  # the same, of what is on the disks of several nodes
 LATELY = 40  # messages
 TIMERS = "timers"
+OVER = " The `call` that it answers is over."
 OPAQUE = re.compile(" at 0x|<Task ")  # what says nothing to a reader
 STYLE = "overflow:auto;max-height:32em;font-size:12.5px;margin:.4em 0"
 CELL = "padding:1px 10px 1px 0;text-align:left;vertical-align:top"
@@ -34,7 +35,7 @@ def state_shown(cluster: Cluster, nodes: Sequence[str], disk: bool) -> str:
     head = "".join(f'<th style="{CELL}">{escape(id)}</th>' for id in nodes)
     rows = [f'<tr><td style="{CELL}">at {cluster.now:.3f} s</td>{head}</tr>']
     for name in names:
-        length = PRIVATE if name.startswith("_") else LONG
+        length = LONG
         if len(nodes) > 1 and name != TIMERS:
             length = DISK if name.startswith("disk[") else SHORT
         cells = [_brief(known[name], length) if name in known else "" for known in columns.values()]
@@ -116,7 +117,7 @@ def call_answered(cluster: Cluster, id: str, message: int | None) -> str:
         return ""
     since = process.called_at(call)
     if since is None:
-        return " The `call` that it answers is over."
+        return OVER
     return f" It answers the `call` of {1000 * (cluster.now - since):.0f} ms ago, which still waits."
 
 

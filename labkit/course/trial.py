@@ -3,6 +3,8 @@ different styles, and mistakes. Reference protocols are tried in the same way, i
 
 from __future__ import annotations
 
+import linecache
+import zlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -136,5 +138,7 @@ def stub(solved: Path) -> str:
 def _run(source: str, before: Mapping[str, Any]) -> dict[str, Any]:
     """What is defined after this text, as in a notebook that holds what was defined before."""
     namespace = dict(before)
-    exec(compile(source, "<string>", "exec", dont_inherit=True), namespace)
+    name = f"<cell {zlib.crc32(source.encode()):08x}>"
+    linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
+    exec(compile(source, name, "exec", dont_inherit=True), namespace)
     return namespace

@@ -3,6 +3,7 @@
 import random
 import re
 from collections import Counter
+from dataclasses import replace
 from itertools import islice
 
 import pytest
@@ -70,11 +71,46 @@ def test_the_answer_is_what_the_program_does_and_none_is_right_more_often() -> N
         number = int(re.findall(r"Ask\(number=(\d+)\)", question.text)[0]) % 10
         assert question.answer == {
             1: "changes asked",
-            2: "sends Reply(lucky=True) to c1; changes asked",
-        }.get(number, "sends Reply(lucky=False) to c1; changes asked")
+            2: "sends Reply(lucky=True); changes asked",
+        }.get(number, "sends Reply(lucky=False); changes asked")
         right[question.answer] += 1
     assert len(right) == 3
     assert min(right.values()) > 6
+
+
+class Doorman(Node):
+    async def start(self) -> None:
+        self.guests = self.refused = 0
+        while True:
+            msg, sender = await self.receive()
+            self.let_in(msg.number, sender)
+            if msg.number == -3:
+                raise ValueError
+
+    def let_in(self, number: int, sender: str) -> None:
+        while number == -4:
+            pass
+        if number == -5:
+            self.guests = self.random.choice([self.guests, -1])
+        elif number == -1:
+            self.refused += 1
+        elif number >= 0:
+            self.guests += 1
+            self.send(sender, Reply(lucky=number == -2))
+
+
+def test_a_negated_condition_decides_the_answer_unless_it_leads_to_chance_or_to_an_endless_loop() -> None:
+    code, exercise = Doorman.let_in.__code__, replace(EXERCISE, nodes=("Doorman",))
+    asked = list(islice(questions(exercise, program(Doorman), "monday"), 16))
+    assert {(re.findall("condition `(.*?)`", one.text)[0], one.answer) for one in asked} == {
+        ("number == -1", "changes refused"),
+        ("number >= 0", "sends nothing and changes nothing"),
+        ("number == -2", "sends Reply(lucky=True); changes guests"),
+        ("msg.number == -3", "raises an error"),
+    }
+    assert {one.options.index(one.answer) for one in asked} == {0, 1, 2, 3}
+    assert all(one.then.up("n1") == (one.answer != "raises an error") for one in asked), "the replay shows the answer"
+    assert Doorman.let_in.__code__ is code, "the learner's program is left as it was"
 
 
 class Temple(Node):
@@ -103,28 +139,10 @@ def test_a_code_holds_the_answers_to_one_program_on_one_day() -> None:
             marked(EXERCISE, program(other), word, code)
 
 
-@pytest.mark.parametrize(("lab", "most"), [("rpc", 4), ("bully", 4)])
-def test_no_answer_is_always_right_and_none_can_be_told_from_the_question_alone(lab: str, most: int) -> None:
+@pytest.mark.parametrize("lab", ["rpc", "vector-clocks"])
+def test_the_first_labs_ask_nothing_that_the_state_alone_would_answer(lab: str) -> None:
     trial = answers(lab)
-    asked = [
-        question
-        for word in ("monday", "tuesday")
-        for question in islice(questions(trial.exercise, trial.build(trial.solution), word), 5)
-    ]
-    right = {about: [one.answer for one in asked if one.about == about] for about in {one.about for one in asked}}
-    assert all(len(set(those)) > 1 for those in right.values() if len(those) >= most), right
+    asked = list(islice(questions(trial.exercise, trial.build(trial.solution), "monday"), 5))
+    assert len({one.text for one in asked}) == 5
+    assert not [one.text for one in asked if "What does" in one.text or "answers is over" in one.text]
     assert not [one.options for one in asked if "answer=" in "".join(one.options)], "the customer's data give it away"
-    assert {one.answer for one in asked if "answers is over" in one.text} <= {"nothing that you can see"}
-
-
-def test_a_timer_that_always_sends_the_same_is_not_asked_about() -> None:
-    trial = answers("raft-election")
-    for question in islice(questions(trial.exercise, trial.build(trial.solution), "day0"), 3):
-        assert "The timer `stand`" not in question.text
-
-
-def test_an_option_names_everybody_who_gets_a_message_once() -> None:
-    trial = answers("quorum-store")
-    asked = islice(questions(trial.exercise, trial.build(trial.solution), "monday"), 5)
-    options = [option for one in asked for option in one.options if "sends" in option]
-    assert options and not [option for option in options if re.search(r"sends [^;]* (n\d),[^;]* \1\b", option)]

@@ -1,7 +1,5 @@
 """Programs that never come to rest are stopped soon, and told why, on which line."""
 
-import linecache
-
 import pytest
 
 from tests.concepts.tried import answers
@@ -30,11 +28,7 @@ PROGRAMS = {
 def test_what_runs_on_and_on_is_named(name: str) -> None:
     line, becomes, words = PROGRAMS[name]
     text = RAFT.solution.replace(line, becomes, 1)
-    linecache.cache["<string>"] = len(text), None, text.splitlines(keepends=True), "<string>"  # as a notebook's cells
-    try:
-        result = RAFT.only(["quiet"]).evaluate(RAFT.build(text), range(20), texts=[text])
-    finally:
-        del linecache.cache["<string>"]
+    result = RAFT.only(["quiet"]).evaluate(RAFT.build(text), range(20), texts=[text])
     (part,) = result.parts
     assert not part.passed and words in part.message
     assert part.runs == 1, "the next runs would be as endless"

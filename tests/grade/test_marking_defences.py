@@ -2,7 +2,6 @@
 
 from itertools import islice
 from pathlib import Path
-from typing import Any
 
 import nbformat
 from click.testing import CliRunner
@@ -10,15 +9,15 @@ from click.testing import CliRunner
 from labkit.cli import main
 from labkit.course import cells, load
 from labkit.course.defence import coded
-from labkit.course.exercise import builder
 from labkit.course.questions import questions
+from labkit.course.trial import Trial
 from tests.grade.course import EXERCISE, SOLUTION, course, hand_in, notebook, solved
 
 
 def test_answers_are_marked_by_running_the_program_that_was_handed_in(tmp_path: Path) -> None:
-    exercises, names = course(tmp_path), dict[str, Any](__name__="__main__")
-    exec("\n".join(cells.sources(solved())), names)
-    asked = list(islice(questions(load(EXERCISE), builder(names.__getitem__, "Raft"), "tuesday"), 5))
+    exercises, trial = course(tmp_path), Trial(load(EXERCISE), *cells.sources(solved()))
+    asked = list(islice(questions(trial.exercise, trial.build(trial.solution), "tuesday"), 5))
+    assert "were negated" in asked[0].text
     answers = [one.answer for one in asked]
     answers[0] = next(option for option in asked[0].options if option != answers[0])
     said = f"Defence of {EXERCISE}, tuesday: {coded(asked, answers)}"

@@ -16,6 +16,7 @@ from labkit.engine.trace import Trace
 
 TROUBLES = {"crash": "has crashed", "slow": "is slow", "full": "fails everything at once, as its disk is full"}
 FEW = 3  # open orders at a server: with fewer, nobody is refused
+BURST = 10  # orders may go to a broken server that is tried again, before its first failure is back
 REFUSED = 5.0  # seconds
 
 
@@ -147,7 +148,7 @@ def passed_once(trace: Trace, times: float = 1.1) -> Violation | None:
 
 def left_alone(trace: Trace, after: float, rate: float) -> Violation | None:
     """A server that has crashed, or fails everything, gets but a few orders, from `after` seconds on: no more than
-    `rate` a second and a few."""
+    `rate` a second, and one burst."""
     orders = Orders(trace)
     sent: dict[str, int] = {}
     for event in orders.follow():
@@ -161,7 +162,7 @@ def left_alone(trace: Trace, after: float, rate: float) -> Violation | None:
         if what == "slow" or late < 0:
             continue
         sent[server] = sent.get(server, 0) + 1
-        if sent[server] > rate * late + rate:
+        if sent[server] > rate * late + BURST:
             why = ". It has the fewest open orders because it fails them" if what == "full" else ""
             message = (
                 f"{server} {TROUBLES[what]}, since {since:.2f} s, and {event.node} has given it {sent[server]} orders "
