@@ -6,12 +6,13 @@ be done (`Outbox`) instead of doing it. The referee says what happens to the nod
 
 import contextlib
 import gc
+import importlib
 import random
 import socket
 import sys
 import types
 from asyncio import events
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from itertools import takewhile
 from operator import is_
 from typing import Any
@@ -23,10 +24,11 @@ from labkit.engine.connection import Segment
 from labkit.engine.faulty_disk import disk_full
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Network
-from labkit.engine.parts import kind_for
+from labkit.engine.parts import PartProcess, kind_for
 from labkit.engine.process import Clock, Process
 from labkit.engine.refused import guarded
 from labkit.engine.timers import Timer
+from labkit.engine.values import SCALARS
 from labkit.engine.world import Send
 from labkit.errors import LabkitError
 from labkit.grade import wire
@@ -52,6 +54,7 @@ class _Absent:
 
 def prepare() -> None:
     """Take away what a submission has no use for; leave what exercises import, which does nothing here."""
+    importlib.import_module("labkit.shared")  # once for all nodes
     for name in [name for name in sys.modules if name.startswith(ABSENT)]:
         del sys.modules[name]
     for absent in ABSENT:
@@ -93,7 +96,7 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
             outbox.step(event)
             answer = wire.Answer(seq=event.seq, effects=outbox.effects, printed=printed.take() if printed.text else "")
             link.sendall(wire.encode(answer) + b"\n")
-            if event.seq % COLLECT_EVERY == 0:
+            if (event.seq + 1) % COLLECT_EVERY == 0:
                 gc.collect()
 
 
@@ -124,28 +127,31 @@ def _lines(link: socket.socket) -> Iterator[bytes]:
 
 
 class _Classes(wire.Makers):
-    """Finds the classes that the program defines, by name and fields: a lab and an earlier one may both have a Vote."""
+    """Finds the classes that the program defines, by name and fields: a lab and an earlier one may both have a Vote.
+    If even their fields are the same, a part of the node gets the one that was written with it."""
 
     def __init__(self) -> None:
+        self.parts: Mapping[str, PartProcess] = {}
         self._messages: dict[tuple[str, ...], Any] = {}
 
     def message(self, name: str, fields: dict[str, Any]) -> Any:
         kind = self._kind(name, fields)
-        if all(type(value) in (int, str, bool, float, bytes, type(None)) for value in fields.values()):
+        if SCALARS.issuperset(map(type, fields.values())):
             return kind(**fields)
         return msgspec.convert(msgspec.to_builtins(fields, builtin_types=(bytes,)), kind)
 
     def _kind(self, name: str, fields: dict[str, Any]) -> Any:
-        part, _, plain = name.rpartition(".")
-        if part:
-            return kind_for(self._kind(plain, fields), part)
         key = name, *fields
         if key not in self._messages:
-            named = [found for found in _below(Message) if found.__name__ == name and not issubclass(found, Segment)]
+            part, _, plain = name.rpartition(".")
+            named = [found for found in _below(Message) if found.__name__ == plain and not issubclass(found, Segment)]
             fitting = [found for found in named if {*found.__struct_fields__} == {*fields}] or named
+            if part in self.parts:
+                module = type(self.parts[part].node).__module__
+                fitting = [found for found in fitting if found.__module__ == module] or fitting
             if not fitting:  # a node of another class sent it: it is no less a message for that
-                fitting = [msgspec.defstruct(name, [*fields], bases=(Message,), frozen=True)]
-            self._messages[key] = fitting[-1]
+                fitting = [msgspec.defstruct(plain, [*fields], bases=(Message,), frozen=True)]
+            self._messages[key] = kind_for(fitting[-1], part) if part else fitting[-1]
         return self._messages[key]
 
     def enum(self, name: str, member: str, value: Any) -> Any:
@@ -195,6 +201,7 @@ class Outbox(Network):
             traced=boot.traced,
             broken=wire.unpack(boot.broken, self._classes) or (),
         )
+        self._classes.parts = self.process.parts
 
     def step(self, event: wire.Event) -> None:
         """Let the event happen; `effects` then lists what came of it."""

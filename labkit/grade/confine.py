@@ -185,6 +185,7 @@ def seccomp_works() -> bool:
     """Is there a filter for this processor, and does this kernel take one?"""
     if platform.machine() not in _ARCHITECTURES:
         return False
+    _filter()  # made now, so that no fork has to
     # A null filter is refused with EFAULT where filters are known, with EINVAL where they are not.
     _libc.prctl(PR_SET_SECCOMP, ctypes.c_ulong(SECCOMP_MODE_FILTER), None, None, None)
     return ctypes.get_errno() == 14

@@ -7,7 +7,6 @@ trace, and its digest, are those of the same code run in a notebook with the sam
 to its own process, it can only send messages, set timers, write its own disk and show its own state.
 """
 
-import contextlib
 import enum
 import keyword
 import types
@@ -163,9 +162,10 @@ class RemoteProcess:
             if len(answer.effects) > wire.EFFECT_LIMIT:
                 raise wire.WireError(f"{len(answer.effects):,} effects of one event")
             self._seq += 1
-            with contextlib.suppress(Stopped):  # a crash in the middle of the step: the rest of it never was
-                for effect in answer.effects:
-                    self._apply(effect)
+            for effect in answer.effects:
+                self._apply(effect)
+        except Stopped:
+            pass  # a crash in the middle of the step: the rest of it never was
         except (wire.WireError, msgspec.MsgspecError, RecursionError) as error:
             raise self._child.fail("tampered", f"{self.id} broke the protocol: {error}") from None
         if answer.printed:

@@ -8,8 +8,9 @@ grading of that submission. Values travel as JSON that keeps Python's types apar
 import base64
 import dataclasses
 import enum
+import functools
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, Literal
 
 import msgspec
@@ -18,6 +19,7 @@ from labkit.message import Message
 
 LINE_LIMIT = 4 << 20  # bytes of one line
 EFFECT_LIMIT = 50_000  # effects of one event
+FIELD_LIMIT = 1_000  # fields of one message
 PRINT_LIMIT = 2_000  # characters that a node may print in one event; the rest is dropped
 MEMORY_EXIT = 77  # the exit status of a node that ran out of memory
 
@@ -222,26 +224,32 @@ decode_loaded = msgspec.json.Decoder(Loaded).decode
 # Lists and finite scalars are themselves. All else is an object: a message has its class's name under "$", anything
 # else what it is under "#".
 
+_AS_IS = frozenset({str, int, bool, type(None)})
+_SCALARS = _AS_IS | {float}
+
 
 def pack(value: Any) -> Any:
     """The value as JSON data from which `unpack` makes an equal one, of the same types."""
     kind = type(value)
-    if kind is str or kind is int or kind is bool or value is None:
+    if kind in _AS_IS:
         return value
     if kind is float:
         return value if math.isfinite(value) else {"#": "float", "v": repr(value)}
     if kind is list:
-        return [pack(item) for item in value]
+        return _packed(value)
+    if kind is tuple:
+        return {"#": "tuple", "v": _packed(value)}
+    if kind is dict:
+        return {"#": "dict", "k": _packed(value), "v": _packed(value.values())}
     if isinstance(value, Message):
-        return {"$": kind.__name__} | {name: pack(getattr(value, name)) for name in kind.__struct_fields__}
+        fields = msgspec.structs.asdict(value)
+        if not _AS_IS.issuperset(map(type, fields.values())):
+            fields = {name: item if type(item) in _AS_IS else pack(item) for name, item in fields.items()}
+        return {"$": kind.__name__, **fields}
     if isinstance(value, enum.Enum):
         return {"#": "enum", "n": kind.__name__, "m": value.name, "v": pack(value.value)}
-    if kind is tuple:
-        return {"#": "tuple", "v": [pack(item) for item in value]}
-    if kind is dict:
-        return {"#": "dict", "v": [[pack(key), pack(item)] for key, item in value.items()]}
     if kind is set or kind is frozenset:
-        return {"#": kind.__name__, "v": [pack(item) for item in value]}
+        return {"#": kind.__name__, "v": _packed(value)}
     if kind is bytes:
         return {"#": "bytes", "v": base64.b64encode(value).decode()}
     if isinstance(value, msgspec.Struct):
@@ -256,6 +264,10 @@ def pack(value: Any) -> Any:
     if isinstance(value, dict):  # a defaultdict, a Counter: a receiver gets a plain one
         return pack(dict(value))
     return msgspec.to_builtins(value)  # dates and the like travel as text, and their declared type brings them back
+
+
+def _packed(items: Iterable[Any]) -> list[Any]:
+    return [item if type(item) in _AS_IS else pack(item) for item in items]
 
 
 class Makers:
@@ -274,16 +286,18 @@ class Makers:
 def unpack(data: Any, make: Makers) -> Any:
     """The value that `pack` packed. Raises `WireError` if nothing packs to this."""
     kind = type(data)
-    if kind is str or kind is int or kind is float or kind is bool or data is None:
+    if kind in _SCALARS:
         return data
     if kind is list:
-        return [unpack(item, make) for item in data]
+        return [item if type(item) in _SCALARS else unpack(item, make) for item in data]
     if kind is not dict:
         raise WireError(f"a {kind.__name__} in a value")
     name = data.pop("$", None)
     try:
         if name is not None:
-            return make.message(_message_name(name), {_name(key): unpack(item, make) for key, item in data.items()})
+            _check_names(name, *data)
+            fields = {key: item if type(item) in _SCALARS else unpack(item, make) for key, item in data.items()}
+            return make.message(name, fields)
         return _special(data, make)
     except (KeyError, TypeError, ValueError) as error:
         raise WireError(f"a value that nothing packs to: {error}") from None
@@ -301,17 +315,21 @@ def _special(data: dict[str, Any], make: Makers) -> Any:
         return make.data(_name(data["n"]), {_name(key): unpack(item, make) for key, item in value.items()})
     if type(value) is not list:
         raise WireError(f"a {what!r} of a {type(value).__name__}")
+    items = unpack(value, make)
     if what == "dict":
-        return {unpack(key, make): unpack(item, make) for key, item in value}
-    items = [unpack(item, make) for item in value]
+        return dict(zip(unpack(data["k"], make), items, strict=True))
     return {"tuple": tuple, "set": set, "frozenset": frozenset}[what](items)
 
 
-def _message_name(text: Any) -> str:
-    """The name of a class of messages, with the part that they are for in front: "Vote", "log.Vote"."""
-    if type(text) is str and len(text) <= 100:
-        return ".".join(map(_name, text.split(".")))
-    raise WireError(f"{text!r:.50} is not the name of a message")
+@functools.lru_cache(maxsize=256)
+def _check_names(message: Any, *fields: str) -> None:
+    """Those of a message and its fields. The part that it is for stands in front: "Vote", "log.Vote"."""
+    if not (type(message) is str and len(message) <= 100):
+        raise WireError(f"{message!r:.50} is not the name of a message")
+    if len(fields) > FIELD_LIMIT:
+        raise WireError(f"a message with {len(fields):,} fields")
+    for name in (*message.split("."), *fields):
+        _name(name)
 
 
 def _name(text: Any) -> str:

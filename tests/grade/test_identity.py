@@ -215,6 +215,29 @@ def test_a_replay_of_the_faults_in_the_sandbox_is_exact() -> None:
         assert again.trace.digest() == first.trace.digest()
 
 
+def test_a_lab_and_the_earlier_one_under_it_may_have_the_very_same_message() -> None:
+    lower = """
+from labkit import Message, Node, on
+
+class Vote(Message):
+    yes: bool
+
+class Voter(Node):
+    def start(self):
+        self.broadcast(Vote(True))
+
+    @on(Vote)
+    def count(self, msg, sender):
+        self.heard = sender
+"""
+    upper = lower.replace("self.broadcast", "self.part('lower', earlier('votes', 'Voter')); self.broadcast")
+    cells = [("earlier lab votes", lower), ("cell", f"from labkit.course import earlier{upper}")]
+    with Child(cells, ["Voter"], probe()) as child:
+        cluster = builder(child)(size=2)
+        cluster.advance(1.0)
+    assert cluster.trace.at(1.0).state["n1"] == {"heard": "n2", "lower.heard": "n2"}
+
+
 def test_the_processes_of_old_runs_are_ended() -> None:
     with Child(EVERYTHING, ["Player"], probe()) as child:
         build = builder(child)
