@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from functools import lru_cache, wraps
-from itertools import compress
+from itertools import chain
+from operator import itemgetter
 from typing import Any, TypeVar
 
 import msgspec
@@ -37,12 +39,11 @@ class _Events:
 
     def __init__(self, trace: Trace):
         self.all: list[Event] = []
-        self._kinds: list[str] = []
+        self._of: dict[str, list[Event]] = defaultdict(list)
         self._selected: dict[frozenset[str], list[Event]] = {frozenset(): self.all}
         new, event, take, sent = tuple.__new__, Event, self.all.append, dict[int | None, Any]()
         for first, values in trace.raw():
             columns = [values[place::WIDTH] for place in range(WIDTH)]
-            self._kinds += columns[1]
             for seq, (time, kind, node, peer, id, due, data) in enumerate(zip(*columns, strict=True), first):
                 if kind == "deliver":
                     data = sent.get(id, {})
@@ -50,11 +51,12 @@ class _Events:
                     data = sent[id] = _fields(data)
                 elif kind in CARRYING:
                     data = plain(data)
-                take(new(event, (seq, time, kind, node, peer, id, due, data)))  # half the time of Event(...)
+                take(one := new(event, (seq, time, kind, node, peer, id, due, data)))  # half the time of Event(...)
+                self._of[kind].append(one)
 
     def select(self, kinds: frozenset[str]) -> list[Event]:
         if kinds not in self._selected:
-            self._selected[kinds] = list(compress(self.all, map(kinds.__contains__, self._kinds)))
+            self._selected[kinds] = sorted(chain.from_iterable(self._of[kind] for kind in kinds), key=itemgetter(0))
         return self._selected[kinds]
 
 

@@ -234,12 +234,12 @@ class Trace(Shown):
                 if node is None or values[start + 2] == node:
                     yield Event(first + start // WIDTH, *values[start : start + WIDTH])
 
-    def backwards(self, *kinds: str) -> Iterator[Event]:
-        """The events of these kinds, the latest first."""
+    def backwards(self, *kinds: str, node: str | None = None) -> Iterator[Event]:
+        """The events of these kinds, at this node if one is given, the latest first."""
         for number in range(len(self._chunks), -1, -1):
             values = self._values(number)
             for start in range(len(values) - WIDTH, -1, -WIDTH):
-                if values[start + 1] in kinds:
+                if values[start + 1] in kinds and (node is None or values[start + 2] == node):
                     yield Event(number * EVENTS + start // WIDTH, *values[start : start + WIDTH])
 
     def message(self, event: Event) -> Any:

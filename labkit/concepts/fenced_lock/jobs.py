@@ -112,6 +112,8 @@ class Jobs:
 
     def late(self, now: float) -> tuple[str, str, float] | None:
         """A job that has waited too long, though nothing is wrong."""
+        if now <= self.calm + PATIENCE or not self.waiting:
+            return None
         moment = self.lock.moment
         if not moment.clean or moment.sides or self.paused or not {SERVER, STORAGE} <= set(moment.state):
             return None

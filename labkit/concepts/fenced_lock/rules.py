@@ -66,16 +66,22 @@ class Lock:
             yield event
 
     def take(self, event: Event) -> None:
-        node, peer = str(event.node), str(event.peer)
-        if event.kind == "start":
-            self.boots[node].append(event.time)
+        _, time, kind, node, peer, id, _, data = event
+        if node is None:
+            return
+        if kind == "send":
+            self._send(event, data.get("$"), node, peer or "")
+        elif kind == "deliver":
+            self._deliver(event, data.get("$"), node, peer or "")
+        elif kind == "duplicate":
+            self._sent[id] = time
+        elif kind == "start":
+            self.boots[node].append(time)
             self.got.pop(node, None)
-        elif event.kind == "clock":
-            self.rates[node] = event.data.get("rate", 1.0)
-        elif event.kind == "state" and node == STORAGE:
-            self.lines = pairs(event.data.get("lines", self.lines)) or []
-        elif event.kind in ("send", "duplicate", "deliver"):
-            getattr(self, f"_{event.kind}")(event, event.data.get("$"), node, peer)
+        elif kind == "clock":
+            self.rates[node] = data.get("rate", 1.0)
+        elif kind == "state" and node == STORAGE and "lines" in data:
+            self.lines = pairs(data["lines"]) or []
 
     def _send(self, event: Event, kind: str, node: str, peer: str) -> None:
         self._sent[event.id] = event.time
@@ -83,9 +89,6 @@ class Lock:
             self.asked.setdefault((node, str(event.data.get("request"))), event.time)
         elif kind == "Granted" and node == SERVER:
             self.grants.append((event.time, peer, event.data.get("token")))
-
-    def _duplicate(self, event: Event, kind: str, node: str, peer: str) -> None:
-        self._sent[event.id] = event.time
 
     def _deliver(self, event: Event, kind: str, node: str, peer: str) -> None:
         sent, token = self._sent.get(event.id, 0.0), event.data.get("token")

@@ -94,7 +94,7 @@ def present_view(trace: Trace) -> ToldView | None:
 def _lately(trace: Trace, node: str, name: str) -> Iterator[Event]:
     """The messages of this name that a node has sent recently, the latest first."""
     oldest = len(trace) - RECENT
-    for event in trace.backwards("send"):
+    for event in trace.backwards("send", node=node):
         if event.seq < oldest:
             return
         if event.node == node and type(event.data).__name__ == name:

@@ -127,8 +127,12 @@ def late_request(cluster: Cluster, late: float) -> None:
 def until(cluster: Cluster, role: str, seconds: float = 0.4) -> None:
     """Run until somebody is in this role; not for longer than this."""
     end = cluster.now + seconds
-    while not in_role(cluster, role) and cluster.now < end:
+    found = bool(in_role(cluster, role))
+    while not found and cluster.now < end:
+        seen = len(cluster.trace)
         cluster.advance(cluster.now + 0.002)
+        if any(event.kind == "state" and event.data.get("role") == role for event in cluster.trace[seen:]):
+            found = bool(in_role(cluster, role))
 
 
 def lose_the_leader(cluster: Cluster) -> None:
