@@ -20,8 +20,9 @@ from labkit.course.checking import classes
 from labkit.course.concepts import load
 from labkit.course.exercise import Build, Exercise, builder
 from labkit.course.predictions import Card
-from labkit.course.questions import DefenceQuestion, questions
+from labkit.course.questions import questions
 from labkit.course.state_shown import state_shown
+from labkit.course.unseen import DefenceQuestion
 from labkit.errors import LabkitError
 from labkit.look import STYLE
 from labkit.view import Replay

@@ -118,6 +118,26 @@ def _is_word(value: Any) -> bool:
     return isinstance(value, bool) or (isinstance(value, str) and value.isalpha())
 
 
+def cues(one: Reaction) -> tuple[Any, ...]:
+    """What suggests an answer even to a stranger: a message with a higher number than the node's, one that names its
+    receiver, or a Get inside a Request."""
+    trace = one.run.trace
+    if trace[one.seq].kind == "timer":
+        return ()
+    fields, state = _fields(trace.message(trace[one.seq])), trace.after(one.seq).state[one.node]
+    own = {name.rpartition(".")[2]: value for name, value in state.items()}
+    numbers = [(value, own[name]) for name, value in fields.items() if type(value) is type(own.get(name)) is int]
+    named = [name for name, value in fields.items() if value == one.node]
+    return *((new > old) - (new < old) for new, old in numbers), *named, *_enclosed(fields)
+
+
+def _enclosed(fields: dict[str, Any]) -> Iterator[str]:
+    for value in fields.values():
+        if isinstance(value, Message):
+            yield type(value).__name__
+            yield from _enclosed(_fields(value))
+
+
 def just_before(one: Reaction) -> Cluster:
     """The run once more, up to what happens to the node."""
     return one.run.fork(at=one.seq - 1)

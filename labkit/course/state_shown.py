@@ -14,7 +14,7 @@ from labkit.cluster import Cluster
 from labkit.engine.flights import under_way
 from labkit.engine.process import Process
 from labkit.engine.timers import Timer
-from labkit.engine.values import Opened, opened
+from labkit.engine.values import Opened, opened, plain
 from labkit.engine.words import brief, describe
 from labkit.node import Node
 
@@ -107,6 +107,16 @@ def pending_timers(cluster: Cluster, id: str) -> list[tuple[float, str]]:
         else:
             pending.pop(event.id, None)
     return sorted(pending.values())
+
+
+def timer_arguments(cluster: Cluster, id: str, timer: int | None) -> str:
+    """What a timer that is about to fire will pass to its method, if anything."""
+    process = cluster.network.machines[id].process
+    for _, _, fire, one in cluster.loop.heap:
+        if isinstance(one, Timer) and one.id == timer and one.args and getattr(fire, "__self__", None) is process:
+            said = ", ".join("…" if OPAQUE.search(repr(value)) else brief(plain(value), SHORT) for value in one.args)
+            return f" It calls `{one.name}({said})`."
+    return ""
 
 
 def call_answered(cluster: Cluster, id: str, message: int | None) -> str:

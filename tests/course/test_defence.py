@@ -13,7 +13,7 @@ from labkit.course import Exercise, Part
 from labkit.course.defence import coded, marked
 from labkit.course.exercise import builder
 from labkit.course.questions import questions
-from labkit.course.state_shown import state_shown
+from labkit.course.state_shown import state_shown, timer_arguments
 from labkit.errors import LabkitError
 from tests.concepts.tried import answers
 
@@ -124,6 +124,22 @@ def test_the_state_of_a_part_is_shown_too() -> None:
     assert "oracle.asked" in state_shown(cluster, ["n1"], disk=True)
 
 
+def test_a_timer_is_shown_with_its_own_arguments() -> None:
+    class Alarm(Node):
+        def start(self) -> None:
+            self.after(1.0, self.note, self.id)
+
+    cluster = Cluster(Alarm, size=2)
+    cluster.run(0.1)
+    assert timer_arguments(cluster, "n2", 1) == " It calls `note(n2)`."
+
+
+def test_a_program_that_keeps_its_state_private_can_be_defended_too() -> None:
+    trial = answers("vector-clocks")
+    *_, private = trial.right.values()
+    assert len(list(islice(questions(trial.exercise, trial.build(private), "monday"), 5))) == 5
+
+
 def test_a_program_that_is_not_written_yet_has_nothing_to_defend() -> None:
     assert next(questions(EXERCISE, program(Unwritten), "monday"), None) is None
 
@@ -140,9 +156,10 @@ def test_a_code_holds_the_answers_to_one_program_on_one_day() -> None:
 
 
 @pytest.mark.parametrize("lab", ["rpc", "vector-clocks"])
-def test_the_first_labs_ask_nothing_that_the_state_alone_would_answer(lab: str) -> None:
+def test_the_first_labs_ask_about_both_the_state_and_the_code(lab: str) -> None:
     trial = answers(lab)
     asked = list(islice(questions(trial.exercise, trial.build(trial.solution), "monday"), 5))
     assert len({one.text for one in asked}) == 5
-    assert not [one.text for one in asked if "What does" in one.text or "answers is over" in one.text]
+    assert sum("were negated" in one.text for one in asked) in (2, 3)
+    assert not [one.text for one in asked if "answers is over" in one.text]
     assert not [one.options for one in asked if "answer=" in "".join(one.options)], "the customer's data give it away"

@@ -17,7 +17,7 @@ from tests.grade.course import EXERCISE, SOLUTION, course, hand_in, notebook, so
 def test_answers_are_marked_by_running_the_program_that_was_handed_in(tmp_path: Path) -> None:
     exercises, trial = course(tmp_path), Trial(load(EXERCISE), *cells.sources(solved()))
     asked = list(islice(questions(trial.exercise, trial.build(trial.solution), "tuesday"), 5))
-    assert "were negated" in asked[0].text
+    assert "were negated" in asked[1].text
     answers = [one.answer for one in asked]
     answers[0] = next(option for option in asked[0].options if option != answers[0])
     said = f"Defence of {EXERCISE}, tuesday: {coded(asked, answers)}"
