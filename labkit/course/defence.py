@@ -145,7 +145,7 @@ def _asked(question: DefenceQuestion, number: int) -> str:
     picture = Replay(question.now, at=float(question.now.now)).poster()
     text = sealed.rendered(f"{number} of {NUMBER}. {question.text}")
     state = state_shown(question.now, question.nodes, question.disk)
-    return f'{text}<div class="picture">{picture}</div>{state}{sealed.rendered(question.note)}'
+    return f'{text}<div class="picture">{picture}</div>{state}<div class="note">{sealed.rendered(question.note)}</div>'
 
 
 def revealed(question: DefenceQuestion, given: str | None) -> Card:
