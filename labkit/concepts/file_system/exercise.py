@@ -11,7 +11,6 @@ from typing import Any
 from labkit.cluster import Cluster
 from labkit.concepts.file_system import copies
 from labkit.concepts.file_system.copies import MASTER
-from labkit.concepts.file_system.messages import BANDWIDTH
 from labkit.course.exercise import Exercise, Part
 from labkit.course.measure import Measure
 from labkit.course.requests import request
@@ -19,6 +18,7 @@ from labkit.course.workload import Program, client_random, drive
 
 Asking = Generator[Any, Any, Any]  # part of a customer's program
 PAUSE = 0.1  # seconds, before a customer tries again
+BANDWIDTH = 25_000  # bytes a second: on narrower links, a burst of the master's orders can make a server seem dead
 WORDS = ["tea", "milk", "bread", "salt", "apples", "rice", "honey", "eggs", "pepper", "oats", "beans", "lemons"]
 
 
