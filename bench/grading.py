@@ -29,6 +29,6 @@ def grade(solution: Path) -> float:
 
 
 if __name__ == "__main__":
-    for solution in sorted(SOLUTIONS.glob("*.ipynb")):
+    for solution in sorted(SOLUTIONS.glob("[a-z]*.ipynb")):  # the labs: units begin with a number
         if len(sys.argv) == 1 or solution.stem in sys.argv:
             print(f"{solution.stem:<20} {grade(solution):6.1f} s", flush=True)
