@@ -27,8 +27,8 @@ HIDDEN = ("loss", "duplicate", "reorder", "corrupt", "cut", "clog", "schedule") 
 
 def turns_out(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
     """Something goes wrong: what does a node's state say half a second later? The options are what it says after other
-    faults of the same kind and size at the same moment. What it says now is no option, and no name of a node is:
-    those would be everybody's guess."""
+    faults of the same kind and size at the same moment. The present value and the names of nodes are never offered,
+    because everybody would guess them."""
     names = unseen.names
     for _ in range(MOMENTS):
         run = draw.choice(unseen.runs)

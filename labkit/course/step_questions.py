@@ -18,6 +18,7 @@ from labkit.errors import BudgetExceeded
 
 STEPS, CONDITIONS = 24, 10  # that are tried for a question: steps of nodes, and conditions in each
 LUCKS = 4  # tries of a step that draws random numbers
+OURS = ("EndlessLoop", "Flood", "UnknownNode", "HandlerError", "MessageError")  # errors that test knowledge of labkit
 CHANGED = (
     "An option lists all that the node sends and changes until it has to wait, unless it raises an error. An attribute "
     "*changes* if it ends up with a different value. Timers, the disk and attributes that begin with `_` aren't listed."
@@ -71,7 +72,7 @@ def _outcomes(
 
 
 def _does(one: Reaction, conditions: Conditions, negated: Condition | None = None) -> Did | None:
-    """What the node does in this step. None if chance decides that, or the step never ends."""
+    """What the node does in this step. None if chance decides that, or labkit stops it."""
     done = set[Did]()
     for luck in range(LUCKS):
         again = just_before(one)
@@ -84,7 +85,7 @@ def _does(one: Reaction, conditions: Conditions, negated: Condition | None = Non
                 done.add(take_step(one, again))
         except BudgetExceeded:
             return None
-        if any(event.data["error"].startswith(("EndlessLoop", "Flood")) for event in again.trace.select("error")):
+        if any(event.data["error"].startswith(OURS) for event in again.trace.select("error")):
             return None
         if numbers.getstate() == before:
             break
@@ -97,7 +98,7 @@ def reacts(
     """What does the node do, as it is? The options are what nodes did at other times, with the same `cues`."""
     for group in _alike(unseen, draw, asked, fewest):
         drawn = [draw.choice(those) for those in mixed(group, draw)]
-        sure = (one for one in drawn if is_clear(one, just_before(one)) and _does(one, unseen.conditions))
+        sure = (one for one in drawn if is_clear(one, just_before(one)) and _does(one, unseen.conditions) == one.did)
         if len(shown := list(islice(sure, MOST))) >= fewest:
             one = draw.choice(shown)
             options = [other.did for other in shown]

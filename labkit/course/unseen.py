@@ -64,9 +64,8 @@ class UnseenRuns:
         makes the run again up to its moment."""
         data = data_in(self.runs)
         found: dict[str, dict[Did, list[Reaction]]] = {}
-        for one in sorted(
-            (one for run in self.runs for one in reactions(run, self.names, data)), key=attrgetter("seq")
-        ):
+        seen = [one for run in self.runs for one in reactions(run, self.names, data)]
+        for one in sorted(seen, key=attrgetter("seq")):
             if len(one.happens) <= READABLE and not one.did.failed:
                 found.setdefault(one.cause, {}).setdefault(one.did, []).append(one)
         return {cause: {did: those[:SOONEST] for did, those in group.items()} for cause, group in found.items()}

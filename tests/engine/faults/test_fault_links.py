@@ -35,7 +35,7 @@ def test_a_narrow_link_sends_one_message_after_the_other():
     assert came(cluster) == [(n, round(1.05 + 0.1 * (n + 1), 6)) for n in range(10)]
 
 
-def test_the_bandwidth_of_a_cluster_is_no_fault_and_is_back_after_one():
+def test_the_bandwidth_of_a_cluster_is_not_a_fault_and_is_back_after_one():
     size = len(msgspec.msgpack.encode(Number(n=0)))
     cluster = Cluster(Burst, size=2, latency=0.05, bandwidth=10 * size)
     cluster.link("n1", "n2", bandwidth=1)
