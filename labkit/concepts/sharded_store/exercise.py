@@ -94,6 +94,8 @@ def serve(
             for server in needed:
                 if not cluster.up(server):  # a strike from before
                     cluster.restart(server)
+            if guests and not (telling or needed or all_have_a_majority(cluster)):  # guests' servers may crash late
+                repair(cluster, links=False)
             running = [server for server in SERVERS if server in cluster.ids and cluster.up(server)]
             if not running:
                 yield MOMENT
@@ -172,6 +174,10 @@ def repair(cluster: Cluster, links: bool = True) -> None:
     for id in cluster.ids:
         if not cluster.up(id):
             cluster.restart(id)
+
+
+def all_have_a_majority(cluster: Cluster) -> bool:
+    return all(2 * sum(map(cluster.up, servers)) > len(servers) for servers in GROUPS.values())
 
 
 def leader(cluster: Cluster, group: str) -> str:

@@ -1,0 +1,8 @@
+"""The capstone's scenarios."""
+
+from tests.concepts.tried import answers
+
+
+def test_nobody_is_blamed_when_late_crashes_take_the_majority_of_a_group() -> None:
+    trial = answers("sharded-store")
+    assert trial.run(trial.right["asks the controller when it is refused"], "together", 149).violation is None
