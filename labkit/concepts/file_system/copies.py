@@ -14,6 +14,7 @@ from labkit.engine.trace import Event, Trace
 
 MASTER = "master"
 COPIES = 3
+CHECKSUM = "Disks may spoil what is on them. Store a checksum with each chunk, and compare it after a restart"
 HEALED = 1.5  # seconds after which lost copies have been replaced
 PATIENCE = 1.0  # seconds that customers wait
 NOTICED = 0.3  # seconds, at the end of a run, in which there need be no answer yet
@@ -120,7 +121,7 @@ def reads_what_was_stored(trace: Trace) -> Violation | None:
         chunk, text = str(request.data["chunk"]), event.data.get("text")
         if chunk in disks.stored and text != disks.stored[chunk]:
             what = f"{event.node} had stored {show(disks.stored[chunk])}, and now reads {show(text)} from {event.peer}"
-            hint = "Disks may spoil what is on them. Store a checksum with each chunk, and compare it after a restart"
+            hint = CHECKSUM
             if (chunk, text) in disks.sent:
                 hint = f"Two texts have the number {chunk}. Does the master remember which numbers it has given out?"
             return Violation.at(event, "You read what you stored", what, event.peer, hint=hint)
@@ -219,7 +220,10 @@ def grows_back(trace: Trace) -> Violation | None:
             where = f"is only on {listed(having)}" if having else "is gone"
             what = f"{event.time - disks.disturbed:.1f} s after the last trouble, {named(place)} {where}"
             hint = "Who notices that a copy is lost? The next server may go at any moment"
-            if having and len(running) > len(having):
+            texts = {server: disks.chunks[server][chunk] for server in sorted(running) if chunk in disks.chunks[server]}
+            if spoilt := [server for server, text in texts.items() if (chunk, text) not in disks.sent]:
+                what, hint = f"{what}. {spoilt[0]} keeps a spoilt copy", CHECKSUM
+            elif having and len(running) > len(having):
                 hint += f". {min(running - set(having))} could take one"
             return Violation.at(event, "Lost copies grow back", what, *having, hint=hint)
     return None

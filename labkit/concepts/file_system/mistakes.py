@@ -68,7 +68,7 @@ class ClonesWhileOthersWrite(Master):
 
 MISTAKES = (
     Mistake("answers too early", AnswersTooEarly, {"storm": "What is written stays"}),
-    Mistake("appends at its own end", AppendsAtItsOwnEnd, {"storm": "What is written stays"}, seed=19),
+    Mistake("appends at its own end", AppendsAtItsOwnEnd, {"storm": "What is written stays"}, seed=2),
     Mistake("keeps chunks in memory", KeepsChunksInMemory, {"storm": "What is written stays"}),
     Mistake("trusts its disk", TrustsItsDisk, {"disks": "What is written stays"}),
     Mistake("keeps the version", KeepsTheVersion, {"storm": "What is written stays"}, seed=45),
