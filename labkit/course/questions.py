@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import io
 import random
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import redirect_stderr, redirect_stdout
 from itertools import cycle
 from typing import Any
@@ -21,6 +21,9 @@ from labkit.course.exercise import Build, Exercise, Part
 from labkit.course.fault_questions import forgets, turns_out
 from labkit.course.step_questions import either_or, reacts, what_if
 from labkit.course.unseen import DefenceQuestion, UnseenRuns, mixed
+
+Kind = Callable[..., DefenceQuestion | None]
+ORDER: list[list[Kind]] = [[reacts], [what_if], [turns_out], [forgets, reacts], [what_if]]  # what each tries first
 
 
 def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQuestion]:
@@ -34,7 +37,7 @@ def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQu
     ]
     asked: list[str] = []
     barren = set[Any]()  # kinds of questions that a part gives nothing for: to look again would take as long
-    for wanted in cycle([[reacts], [what_if], [turns_out], [forgets, reacts], [what_if]]):
+    for wanted in cycle(ORDER):
         kinds = dict.fromkeys([*wanted, what_if, reacts, either_or])
         tries = [(kind, part) for kind in kinds for part in mixed(parts, draw)[: 1 if kind is turns_out else None]]
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
