@@ -142,6 +142,8 @@ class Server(Replica):
         self._works = True
         number, leaving = self.config.number, {*self._all} - {*self.mine()}
         for shard in leaving:
+            if shard not in self._all or self.config.number != number:
+                break  # while we waited, the log has moved on
             if await self.ask(self.config.owners[shard], Give(number=number, shard=shard, content=self._all[shard])):
                 await self.ask(self.group, Gone(number=number, shard=shard))
         if not leaving:
