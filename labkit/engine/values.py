@@ -51,8 +51,6 @@ def copy(value: Any, where: str = "the value") -> Any:
     if isinstance(value, enum.Enum):
         return value
     if kind is tuple:
-        if SCALARS.issuperset(map(type, value)):
-            return value
         return tuple(copy(item, f"{where}[{index}]") for index, item in enumerate(value))
     if isinstance(value, dict):
         return {
@@ -224,15 +222,11 @@ def plain(value: Any) -> Any:
         return _plain_dict(value)
     if kind is list or isinstance(value, tuple):
         return [
-            item
-            if type(item) in _AS_IS or (type(item) is int and -_SMALL < item < _SMALL)
-            else known[1]
-            if (known := _fixed.get(id(item)))
-            else _item(item)
+            item if type(item) in _AS_IS else known[1] if (known := _fixed.get(id(item))) else _item(item)
             for item in value
         ]
     if kind is set or kind is frozenset:
-        return in_order(plain(list(value)))
+        return in_order([item if type(item) in _AS_IS else plain(item) for item in value])
     if kind is bytes:
         return repr(value)
     if isinstance(value, enum.Enum):
