@@ -57,7 +57,7 @@ class Cluster(Faulty, look.Shown):
     seed: where all random choices come from; the same code, seed and faults give the same trace.
     latency: virtual seconds from one node to another: a number, the two bounds of a uniform distribution, or a
     distribution such as `latency.Exponential(mean=0.02)`.
-    bandwidth: bytes a second that a healthy link carries, in each direction; if not given, size takes no time.
+    bandwidth: bytes a second that a healthy link carries, in each direction; unlimited if not given.
     faults: what to do to the cluster, and when (`Faults`, as in another run's `cluster.faults`, or from `nemesis`).
     trace: False to record nothing, for speed.
 

@@ -4,7 +4,6 @@ from labkit import Message, Node
 from labkit.errors import RemoteError
 
 CHUNK = 64  # characters
-BANDWIDTH = 5_000  # bytes a second on each link: small chunks need narrow links for their size to matter
 PAD = "\0"  # stands where a replica has missed something, and at the end of a chunk that was too full
 MASTER = "master"  # "Clients use only the canonical name of the master" (section 5.1.3)
 ABSENT, RETRY = 20, 11  # codes of errors: there is no such thing; not now

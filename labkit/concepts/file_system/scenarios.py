@@ -6,7 +6,7 @@ import random
 
 from labkit import Cluster
 from labkit.concepts.file_system.client import Application, Program
-from labkit.concepts.file_system.messages import BANDWIDTH, MASTER
+from labkit.concepts.file_system.messages import MASTER
 from labkit.concepts.file_system.rules import every_chunk_is_safe, what_is_written_stays, writes_succeed_again
 from labkit.course.exercise import Exercise, Part, Storm
 from labkit.course.workload import client_random, drive
@@ -52,6 +52,7 @@ def disks(cluster: Cluster) -> None:
     drive(cluster, {"c1": orders(cluster, "c1"), "c2": books(cluster, "c2")}, 7.0, spoil)
 
 
+BANDWIDTH = 5_000  # bytes a second on each link: small chunks need narrow links for their size to matter
 PROPERTIES = (what_is_written_stays, every_chunk_is_safe, writes_succeed_again)
 NODES = {MASTER: "Master"} | dict.fromkeys(("n1", "n2", "n3", "n4", "n5"), "ChunkServer")
 

@@ -97,5 +97,5 @@ def _lately(trace: Trace, node: str, name: str) -> Iterator[Event]:
     for event in trace.backwards("send", node=node):
         if event.seq < oldest:
             return
-        if event.node == node and type(event.data).__name__ == name:
+        if type(event.data).__name__ == name:
             yield event
