@@ -140,15 +140,15 @@ class Links:
         Loss, duplication and reordering each draw once for each message, whether they strike or not.
         """
         network, src, to, message = self._network, flight.sender, flight.target.id, flight.message
-        now = network.now
-        link = self.link(src, to)
+        now = network.loop.now
+        link = self._links.get((src, to)) or self.link(src, to)
         draw = link.draw
         late, lost, twice, again = draw(), draw(), draw(), draw()
         if link.sample is not None:
             due = now + link.sample()
         if late < link.reorder:
             due += (due - now) * (1 + 4 * late / link.reorder)  # held back, so that later ones overtake it
-        why = self.obstacle(src, to)
+        why = self.obstacle(src, to) if link.cut or self._groups else None
         if (bandwidth := link.bandwidth or self._bandwidth) and not why:
             wait = link.transmit(now, message, bandwidth)
             why = "queue" if wait is None else None
@@ -160,14 +160,14 @@ class Links:
             network.drop(flight, why)
             return
         if (own := network.another(message)) is not message:  # the receiver may change what it gets
-            flight = flight._replace(message=own)
+            flight = flight.carrying(own)
         arrive: Callable[[Flight], None] = network.arrive
         if link.corrupt and link.stream("corrupt").random() < link.corrupt:
             altered = None if link.checksum else _altered(message, link.stream("corrupt"))
             if altered is None:
                 arrive = network.arrive_corrupted
             else:
-                flight = flight._replace(message=network.another(altered))
+                flight = flight.carrying(network.another(altered))
                 network.record((now, "corrupt", src, to, flight.id, None, altered))
         network.put(flight, due, arrive)
         if twice < link.duplicate:

@@ -12,6 +12,7 @@ from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
 import msgspec
+from msgspec.structs import asdict
 
 from labkit.engine import handlers
 from labkit.engine.disk import Disk
@@ -51,18 +52,19 @@ def to_part(message: Any, part: str) -> Any:
     """The message with a part's name in front. (What is no message is refused when it is sent.)"""
     if not isinstance(message, Message):
         return message
-    return rename(message, kind_for(type(message), part))
+    kind = _named.get((type(message), part)) or kind_for(type(message), part)
+    return kind(**asdict(message))
 
 
 def rename(message: Any, kind: type) -> Any:
     """The same message, of another class with the same fields."""
-    return kind(**msgspec.structs.asdict(message))
+    return kind(**asdict(message))
 
 
 def as_written(message: Any) -> Any:
     """The message without a part's name, as the programs know it."""
-    found = original(type(message))
-    return message if found is None else rename(message, found[0])
+    found = _original.get(type(message))
+    return message if found is None else found[0](**asdict(message))
 
 
 # --- what a part runs on

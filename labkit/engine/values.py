@@ -7,13 +7,14 @@ import dataclasses
 import enum
 import re
 import sys
-from collections.abc import Container
+from collections.abc import Container, Iterator
 from contextlib import suppress
 from copy import copy as shallow
 from math import isfinite
 from typing import Any
 
 import msgspec
+from msgspec.structs import asdict, astuple
 
 from labkit.errors import LabkitError
 from labkit.message import Message
@@ -22,9 +23,11 @@ SCALARS = frozenset({int, float, str, bool, bytes, type(None)})
 _AS_IS = frozenset({str, bool, type(None)})
 _CONTAINERS = frozenset({list, dict, set, tuple, frozenset})
 _ABSENT = object()
-_SMALL = 2**63  # whole numbers below fit into every encoding
+_BUILT_IN = SCALARS | _CONTAINERS
+_LEAST, _MOST = -(2**63), 2**64 - 1  # whole numbers that fit into every encoding
+_SHORT = 5  # items of a list that are quicker to look at one by one
 _REMEMBERED = 10_000
-_fixed: dict[int, tuple[Message, dict[str, Any]]] = {}  # see `_remember`
+_fixed: dict[int, tuple[Message, dict[str, Any]]] = {}  # see `_plain_struct`
 _items: dict[int, tuple[Message, Message, dict[str, Any]]] = {}  # see `_item`
 
 
@@ -33,67 +36,101 @@ def copy(value: Any, where: str = "the value") -> Any:
 
     Raises LabkitError, saying where, for anything else.
     """
+    try:
+        return _copy(value)
+    except _NotData:
+        place, found = next(_strangers(value, where))
+    raise LabkitError(
+        f"{place} is a {type(found).__name__}; only data can be kept: numbers, strings, lists, dicts, sets, messages"
+    )
+
+
+class _NotData(Exception):
+    """A value holds something that cannot be kept."""
+
+
+def _copy(value: Any) -> Any:
     kind = type(value)
     if kind in SCALARS:
         return value
     if kind is list:
-        return [
-            item if type(item) in SCALARS or id(item) in _fixed else copy(item, f"{where}[{index}]")
-            for index, item in enumerate(value)
-        ]
-    if isinstance(value, Message):
-        known = _items.get(id(value))
-        if known is not None and known[1] is not value and known[1] == value:
-            return known[1]
-        if id(value) not in _fixed:
-            plain(value)
-        return value if id(value) in _fixed else _copied(value, where)
-    if isinstance(value, enum.Enum):
-        return value
-    if kind is tuple:
-        return tuple(copy(item, f"{where}[{index}]") for index, item in enumerate(value))
+        return [item if type(item) in SCALARS or id(item) in _fixed else _copy(item) for item in value]
     if isinstance(value, dict):
         return {
-            key if type(key) in SCALARS else copy(key, f"a key of {where}"): item
-            if type(item) in SCALARS
-            else copy(item, f"{where}[{key!r}]")
+            key if type(key) in SCALARS else _copy(key): item if type(item) in SCALARS else _copy(item)
             for key, item in value.items()
         }
-    if kind in (set, frozenset):
-        return kind(copy(item, f"an item of {where}") for item in value)
-    raise LabkitError(
-        f"{where} is a {kind.__name__}; only data can be kept: numbers, strings, lists, dicts, sets, messages"
-    )
+    if kind in _CONTAINERS:
+        return kind([item if type(item) in SCALARS else _copy(item) for item in value])
+    known = _items.get(id(value))
+    if known is not None and known[1] is not value and known[1] == value:
+        return known[1]
+    if isinstance(value, Message):
+        if id(value) not in _fixed and _CONTAINERS.isdisjoint(map(type, astuple(value))):
+            plain(value)  # finds out whether it is immutable
+        return value if id(value) in _fixed else _copied(value)
+    if isinstance(value, enum.Enum):
+        return value
+    raise _NotData
 
 
-def _copied(message: Message, where: str) -> Message:
-    fields = [(field, getattr(message, field)) for field in message.__struct_fields__]
-    return type(message)(**{name: it if type(it) in SCALARS else copy(it, f"{where}.{name}") for name, it in fields})
+def _copied(message: Message) -> Message:
+    return type(message)(**_copy(asdict(message)))
 
 
-def _remember(message: Message, form: dict[str, Any]) -> None:
-    """Keep a message that is immutable all the way down with its plain form, so that a list of many (a log, say) is
+def _strangers(value: Any, where: str) -> Iterator[tuple[str, Any]]:
+    """Whatever in a value is not plain data, each with its place."""
+    kind = type(value)
+    if kind is list or kind is tuple:
+        for index, item in enumerate(value):
+            yield from _strangers(item, f"{where}[{index}]")
+    elif isinstance(value, dict):
+        for key, item in value.items():
+            yield from _strangers(key, f"a key of {where}")
+            yield from _strangers(item, f"{where}[{key!r}]")
+    elif kind is set or kind is frozenset:
+        for item in value:
+            yield from _strangers(item, f"an item of {where}")
+    elif isinstance(value, Message):
+        for name, item in asdict(value).items():
+            yield from _strangers(item, f"{where}.{name}")
+    elif kind not in SCALARS and not isinstance(value, enum.Enum):
+        yield where, value
+
+
+def _plain_struct(value: msgspec.Struct) -> dict[str, Any]:
+    """A message that is immutable all the way down is kept with its plain form, so that a list of many (a log, say) is
     shown and stored without going through all of them anew each time that one is added."""
-    if all(_is_fixed(getattr(message, field)) for field in message.__struct_fields__):
+    if known := _fixed.get(id(value)):
+        return dict(known[1])
+    form: dict[str, Any] = {"$": type(value).__name__}
+    fixed = True
+    for name, item in asdict(value).items():
+        kind = type(item)
+        if kind in _AS_IS or (kind is int and _LEAST <= item <= _MOST):
+            form[name] = item
+        else:
+            form[name] = plain(item)
+            fixed = fixed and kind not in _CONTAINERS and _is_fixed(item)
+    if fixed and isinstance(value, Message) and value.__struct_config__.frozen:
         if len(_fixed) >= _REMEMBERED:
             _fixed.clear()
-        _fixed[id(message)] = message, form
+        _fixed[id(value)] = value, dict(form)
+    return form
 
 
 def _item(value: Any) -> Any:
     """The plain form of an item of a list. A message that holds a list or a dict is kept with a copy, which tells
     whether it is still the same."""
-    if not isinstance(value, Message):
-        return plain(value)
     known = _items.get(id(value))
     if known is not None and known[1] == value:
         return known[2]
     form = plain(value)
-    if id(value) not in _fixed:
+    if id(value) not in _fixed and isinstance(value, Message):
         if len(_items) >= _REMEMBERED:
             _items.clear()
-        with suppress(LabkitError):  # it may hold something that is no data
-            copied = _copied(value, "a message")
+        with suppress(_NotData):
+            copied = _copied(value)
             _items[id(value)], _items[id(copied)] = (value, copied, form), (copied, copied, form)
     return form
 
@@ -110,7 +147,7 @@ def opened(value: Any) -> Any:
     """An object of a plain class by its public attributes, which change while it stays the same object; anything else
     as it is."""
     kind = type(value)
-    if kind in SCALARS or kind in _CONTAINERS or kind.__module__.partition(".")[0] in sys.stdlib_module_names:
+    if kind in _BUILT_IN or kind.__module__.partition(".")[0] in sys.stdlib_module_names:
         return value
     attributes = getattr(value, "__dict__", None)
     if not attributes or isinstance(value, type | enum.Enum) or _is_sized(value) or not is_shown("", value):
@@ -140,6 +177,9 @@ def changes(attributes: dict[str, Any], shown: dict[str, Any], hidden: Container
                     changed[name] = value
         elif name[0] == "_" or id(value) in hidden:  # the thing itself, so that to compare it costs nothing
             shown[name] = value
+        elif kind in _BUILT_IN:
+            if not same(old, value):
+                shown[name], changed[name] = snapshot(value), plain(value)
         elif old is _ABSENT or not same(old, value := opened(value)):
             shown[name] = snapshot(value := opened(value))
             if is_shown(name, value):
@@ -173,7 +213,9 @@ def snapshot(value: Any) -> Any:
     if kind in SCALARS:
         return value
     if kind is list:
-        return [item if type(item) in SCALARS or id(item) in _fixed else snapshot(item) for item in value]
+        if len(value) > _SHORT and all(one in SCALARS or issubclass(one, Message) for one in set(map(type, value))):
+            return value.copy()
+        return [item if type(item) in SCALARS else snapshot(item) for item in value]
     if kind is tuple:
         return tuple([item if type(item) in SCALARS else snapshot(item) for item in value])
     if isinstance(value, dict):
@@ -215,16 +257,15 @@ def plain(value: Any) -> Any:
     if kind in _AS_IS:  # most values are; the order of the questions is for speed
         return value
     if kind is int:
-        return value if -(2**63) <= value < 2**64 else repr(value)
+        return value if _LEAST <= value <= _MOST else repr(value)
     if kind is float:
         return value if isfinite(value) else repr(value)
     if kind is dict:
         return _plain_dict(value)
     if kind is list or isinstance(value, tuple):
-        return [
-            item if type(item) in _AS_IS else known[1] if (known := _fixed.get(id(item))) else _item(item)
-            for item in value
-        ]
+        return _plain_list(value)
+    if isinstance(value, msgspec.Struct):
+        return _plain_struct(value)
     if kind is set or kind is frozenset:
         return in_order([item if type(item) in _AS_IS else plain(item) for item in value])
     if kind is bytes:
@@ -233,13 +274,6 @@ def plain(value: Any) -> Any:
         return value.name
     if isinstance(value, dict):
         return _plain_dict(value)
-    if isinstance(value, msgspec.Struct):
-        if id(value) in _fixed:
-            return dict(_fixed[id(value)][1])
-        form = {"$": kind.__name__} | {field: plain(getattr(value, field)) for field in kind.__struct_fields__}
-        if isinstance(value, Message) and kind.__struct_config__.frozen:
-            _remember(value, dict(form))
-        return form
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         shown = [f.name for f in dataclasses.fields(value) if f.repr]
         return {"$": kind.__name__} | {name: plain(getattr(value, name)) for name in shown}
@@ -250,10 +284,23 @@ def plain(value: Any) -> Any:
     return f"<{kind.__name__}>"
 
 
+def _plain_list(items: Any) -> list[Any]:
+    form = []
+    for item in items:
+        kind = type(item)
+        if kind not in _BUILT_IN:
+            form.append(known[1] if (known := _fixed.get(id(item))) else _item(item))
+        elif kind in _AS_IS or (kind is int and _LEAST <= item <= _MOST):
+            form.append(item)
+        else:
+            form.append(plain(item))
+    return form
+
+
 def _plain_dict(value: dict[Any, Any]) -> dict[str, Any]:
     return {
         key if isinstance(key, str) else str(plain(key)): item
-        if type(item) in _AS_IS or (type(item) is int and -_SMALL < item < _SMALL)
+        if type(item) in _AS_IS or (type(item) is int and _LEAST <= item <= _MOST)
         else plain(item)
         for key, item in value.items()
     }
@@ -272,10 +319,8 @@ def is_shown(name: str, value: Any) -> bool:
     """Whether an attribute of a node is part of its public state: not private, and data rather than machinery."""
     if name[:1] == "_":
         return False
-    return (
-        type(value) in SCALARS
-        or type(value) in _CONTAINERS
-        or not (isinstance(value, asyncio.Future) or callable(value) or hasattr(value, "cancel"))
+    return type(value) in _BUILT_IN or not (
+        isinstance(value, asyncio.Future) or callable(value) or hasattr(value, "cancel")
     )
 
 

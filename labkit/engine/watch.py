@@ -24,7 +24,7 @@ class Watch:
 
     def __init__(self, network: Network, trace: Trace, strike: Callable[[Fault], None]):
         self._network, self._trace, self._strike = network, trace, strike
-        self._armed: list[tuple[Fault, int]] = []  # fault, how many more of its events
+        self.armed: list[tuple[Fault, int]] = []  # fault, how many more of its events
         self._first = -1 << 60  # before everything else on the heap at that time
         self._acting: str | None = None  # the node that sends, writes or syncs just now
         self._doomed: Fault | None = None  # its crash, once that is done
@@ -35,15 +35,13 @@ class Watch:
             raise LabkitError(f"{fault!r} waits for an event, and this cluster records none: leave out trace=False")
         if self._network.watch is None:
             self._network.watch_with(self)
-        self._armed.append((fault, fault.count))
+        self.armed.append((fault, fault.count))
 
     def happened(self, kind: str, node: str | None) -> None:
         """Something happened; the trace ends with it, unless it was a write, which the trace does not tell."""
-        if not self._armed:
-            return
         seq = len(self._trace) - 1
         still: list[tuple[Fault, int]] = []
-        for fault, left in self._armed:
+        for fault, left in self.armed:
             left -= fault.waits_for(seq, kind, node)
             if left > 0:
                 still.append((fault, left))
@@ -52,7 +50,7 @@ class Watch:
             else:
                 self._first += 1
                 heappush(self._network.loop.heap, (self._network.now, self._first, self._strike, fault))
-        self._armed = still
+        self.armed = still
 
     @contextmanager
     def acting(self, id: str) -> Iterator[None]:

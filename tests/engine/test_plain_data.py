@@ -2,7 +2,7 @@
 
 import pytest
 
-from labkit import Message
+from labkit import LabkitError, Message
 from labkit.engine import values
 
 
@@ -72,3 +72,18 @@ def test_only_so_many_messages_are_remembered(monkeypatch):
     lines = [Line(number=number, word=Word(text="a")) for number in range(10)]
     assert [form["number"] for form in values.plain(lines)] == list(range(10))
     assert len(values._fixed) <= 3
+
+
+@pytest.mark.parametrize(
+    ("value", "place"),
+    [
+        ([1, (2, object())], "x[1][1]"),
+        ({object(): 1}, "a key of x"),
+        ({"a": {object()}}, "an item of x['a']"),
+        ([Entry({"key": object()})], "x[0].command['key']"),
+    ],
+)
+def test_what_cannot_be_kept_is_named_with_its_place(value, place):
+    with pytest.raises(LabkitError) as raised:
+        values.copy(value, "x")
+    assert str(raised.value).startswith(f"{place} is ")
