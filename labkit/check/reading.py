@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from functools import lru_cache, wraps
-from itertools import chain
+from itertools import chain, repeat
 from operator import itemgetter
 from typing import Any, TypeVar
 
@@ -35,32 +35,41 @@ def read_once(read: Callable[[Trace], Read]) -> Callable[[Trace], Read]:
 
 
 class _Events:
-    """All events of a trace, and those of the kinds that were asked for."""
+    """The events of a trace. Those of a kind are made when they are first asked for: few rules read all kinds."""
 
     def __init__(self, trace: Trace):
-        self.all: list[Event] = []
-        self._of: dict[str, list[Event]] = defaultdict(list)
-        self._selected: dict[frozenset[str], list[Event]] = {frozenset(): self.all}
-        new, event, take, sent = tuple.__new__, Event, self.all.append, dict[int | None, Any]()
-        for first, values in trace.raw():
-            columns = [values[place::WIDTH] for place in range(WIDTH)]
-            for seq, (time, kind, node, peer, id, due, data) in enumerate(zip(*columns, strict=True), first):
-                if kind == "deliver":
-                    data = sent.get(id, {})
-                elif kind in SENDING:
-                    data = sent[id] = _fields(data)
-                elif kind in CARRYING:
-                    data = plain(data)
-                take(one := new(event, (seq, time, kind, node, peer, id, due, data)))  # half the time of Event(...)
-                self._of[kind].append(one)
+        self._columns: list[list[Any]] = [[] for _ in range(WIDTH)]
+        for _, values in trace.raw():
+            for place, column in enumerate(self._columns):
+                column += values[place::WIDTH]
+        self._places: dict[str, list[int]] = defaultdict(list)
+        for seq, kind in enumerate(self._columns[1]):
+            self._places[kind].append(seq)
+        self._selected: dict[frozenset[str], list[Event]] = {}
 
     def select(self, kinds: frozenset[str]) -> list[Event]:
         if kinds not in self._selected:
-            self._selected[kinds] = sorted(chain.from_iterable(self._of[kind] for kind in kinds), key=itemgetter(0))
+            if len(kinds) == 1:
+                self._selected[kinds] = self._of(*kinds)
+            else:
+                each = [self.select(frozenset({kind})) for kind in self._places if kind in kinds or not kinds]
+                self._selected[kinds] = sorted(chain.from_iterable(each), key=itemgetter(0))
         return self._selected[kinds]
 
+    @collector_paused()
+    def _of(self, kind: str) -> list[Event]:
+        places = self._places.get(kind, [])
+        time, kinds, node, peer, id, due, data = (map(column.__getitem__, places) for column in self._columns)
+        if kind == "deliver":
+            sent = {event.id: event.data for event in self.select(SENDING)}
+            data = map(sent.get, map(self._columns[4].__getitem__, places), repeat({}))
+        elif kind in CARRYING:
+            data = map(_fields if kind in SENDING else plain, data)
+        rows = zip(places, time, kinds, node, peer, id, due, data, strict=True)
+        return list(map(tuple.__new__, repeat(Event), rows))  # in a fraction of the time that Event(...) takes
 
-_read = read_once(collector_paused()(_Events))
+
+_read = read_once(_Events)
 
 
 def _fields(message: Any) -> Any:

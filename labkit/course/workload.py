@@ -29,16 +29,18 @@ def drive(
     `step()` is called, too; it may end the run by returning True."""
     end, waiting = cluster.now + seconds, dict.fromkeys(programs, 0.0)
     asked: dict[str, Operation] = {}
-    while cluster.now < end:
+    while (now := cluster.now) < end:
         for name in list(programs):
             operation = asked.get(name)
-            if cluster.now < waiting[name] or (operation is not None and operation.outcome == "pending"):
+            if now < waiting[name] or (operation is not None and operation.outcome == "pending"):
                 continue
             try:
                 wish = programs[name].send(asked.pop(name, None))
             except StopIteration:
                 del programs[name]
                 continue
+            finally:
+                now = cluster.now  # a program may run the cluster itself
             if isinstance(wish, tuple):
                 to, request, timeout = wish
                 asked[name] = cluster.client(name).invoke(to, request, timeout=timeout)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Collection, Iterator
+from itertools import filterfalse
 from typing import Any
 
 from labkit.check.invariants import Violation
@@ -48,8 +49,8 @@ class Disks:
             (self.up.add if event.kind == "start" else self.up.discard)(node)
             self.disturbed = event.time
         elif event.kind == "state" and node in self.chunks and "chunks" in event.data:
-            self.chunks[node] = event.data["chunks"]
-            for item in self.chunks[node].items():
+            before, self.chunks[node] = self.chunks[node], event.data["chunks"]
+            for item in filterfalse(before.items().__contains__, self.chunks[node].items()):
                 self.had.setdefault(item, set()).add(node)
         elif event.kind == "invoke":
             self.asked[event.node, event.id] = event

@@ -44,7 +44,7 @@ class Heard:
                     commands.setdefault(key, plain(message["command"]))
                     news = {key: 0}
                 mine, me = knows[node], 1 << SERVERS.index(str(node))
-                new = {key: mine.get(key, 0) | bits | me for key, bits in news.items()}
+                new = {key: mine.get(key, 0) | bits | me for key, bits in news.items() - mine.items()}
                 if any(mine.get(key) != bits for key, bits in new.items()):
                     knows[node] = mine | new
 
