@@ -62,7 +62,7 @@ class Balancer(Node):
             free = [id for id in able if self.open[id] < limit]
             return max(free, key=lambda id: hashlib.md5(f"{msg.customer} at {id}".encode()).digest(), default=None)
         best = min(able, key=lambda id: (self.open[id] + 1) * self._pace[id])
-        if self.open[best] < 5:
+        if self.open[best] < 5 or tried:
             return best
         best = min(self.servers, key=self.open.get)
         return None if self.open[best] >= 3 else best

@@ -1,5 +1,6 @@
 """Cheats for the exercise load-balancer: the cheapest programs that might pass a part without solving it."""
 
+from labkit.concepts.load_balancer.mistakes import CHOICE, TURNS
 from labkit.course.mistakes import Mistake
 
 ALL = {"spread": "", "tail": "", "trouble": "", "sticky": "", "overload": ""}
@@ -51,6 +52,11 @@ CHEATS = (
     Mistake(
         "takes turns, and looks at nothing", simple("self.servers[self.turn % len(self.servers)]"),
         {"tail": "", "trouble": "", "sticky": "", "overload": ""},
+    ),
+    Mistake(
+        "takes turns, and leaves nobody out",
+        [(CHOICE, TURNS), ("if self._failures[server] >= self.FALL and server not in self.out:", "if False:")],
+        {"trouble": "The broken are left alone"},
     ),
     Mistake(
         "knows the quick servers by name",

@@ -141,7 +141,7 @@ exercise = Exercise(
             unequal,
             (no_errors, told_once, no_needless_refusal, partial(served, seconds=30.0)),
             cast=cast(*EQUAL),
-            measure=Measure("the slowest twentieth of the orders", "s", slowest, reference=0.915, full=1.3, none=3.0),
+            measure=Measure("the slowest twentieth of the orders", "s", slowest, reference=0.915, full=1.75, none=3.0),
         ),
         Part(
             "trouble",
@@ -175,7 +175,7 @@ exercise = Exercise(
             (no_errors, told_once, no_needless_refusal, no_storm),
             cast=cast(*EQUAL),
             measure=Measure(
-                "orders not done in time", "of all", partial(unserved, patience=PATIENCE), reference=0.369, full=1.15,
+                "orders not done in time", "of all", partial(unserved, patience=PATIENCE), reference=0.369, full=1.2,
                 none=1.6,
             ),
         ),

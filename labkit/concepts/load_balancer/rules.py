@@ -16,7 +16,7 @@ from labkit.engine.trace import Trace
 
 TROUBLES = {"crash": "has crashed", "slow": "is slow", "full": "fails everything at once, as its disk is full"}
 FEW = 3  # open orders at a server: with fewer, nobody is refused
-BURST = 10  # orders may go to a broken server that is tried again, before its first failure is back
+BURST = 3  # orders may go to a broken server that is tried again, before its first failure is back
 REFUSED = 5.0  # seconds
 
 
@@ -148,7 +148,7 @@ def passed_once(trace: Trace, times: float = 1.1) -> Violation | None:
 
 def left_alone(trace: Trace, after: float, rate: float) -> Violation | None:
     """A server that has crashed, or fails everything, gets but a few orders, from `after` seconds on: no more than
-    `rate` a second, and one burst."""
+    `rate` a second, and one burst. Orders for which no other server has room don't count."""
     orders = Orders(trace)
     sent: dict[str, int] = {}
     for event in orders.follow():
@@ -159,11 +159,14 @@ def left_alone(trace: Trace, after: float, rate: float) -> Violation | None:
         server = orders.latest.server
         what, since = orders.trouble[server]
         late = event.time - since - after
-        if what == "slow" or late < 0:
+        room = any(orders.open[str(event.node), id] < FEW for id in orders.servers if id not in orders.trouble)
+        if what == "slow" or late < 0 or not room:
             continue
         sent[server] = sent.get(server, 0) + 1
         if sent[server] > rate * late + BURST:
-            why = ". It has the fewest open orders because it fails them" if what == "full" else ""
+            others = [orders.open[str(event.node), id] for id in orders.servers if id != server]
+            fewest = orders.open[str(event.node), server] - 1 <= min(others)  # before this order
+            why = ". It has the fewest open orders because it fails them" if what == "full" and fewest else ""
             message = (
                 f"{server} {TROUBLES[what]}, since {since:.2f} s, and {event.node} has given it {sent[server]} orders "
                 f"in the last {late:.2f} s{why}"

@@ -206,7 +206,7 @@ class Balancer(Node):
             walk = [id for place, id in self._circle if place >= at] + [id for _, id in self._circle]
             full = room(total, len(self.servers))
             return next((id for id in walk if id in able and self.open[id] < full), None)
-        if all(self.open[id] >= self.ROOM for id in able):
+        if without is None and all(self.open[id] >= self.ROOM for id in able):  # a new order
             able = [id for id in self.servers if self.open[id] < self.ROOM]  # better one that is left out than none
         fewest = min((self.open[id] for id in able), default=None)
         return self.random.choice([id for id in able if self.open[id] == fewest]) if able else None
