@@ -5,11 +5,12 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Container, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from html import escape
-from itertools import count
 from typing import Any
 
+from labkit.check import Violation
 from labkit.course.awaits import sources
 from labkit.course.concepts import load
 from labkit.course.exercise import Exercise, builder
@@ -50,14 +51,16 @@ def check(name: str, *, part: str | None = None, seeds: int | None = None, seed:
     chosen: Sequence[int] | None = None if seeds is None else range(seeds)
     if seed is not None:
         chosen = [seed]
-    say, done = _progress(len(exercise.parts))
+    progress = _Progress(len(exercise.parts))
     try:
-        result = exercise.evaluate(build, chosen, progress=say, shrinking=SHRINKING_RUNS, texts=texts)
+        result = exercise.evaluate(
+            build, chosen, progress=progress.begin, alert=progress.alert, shrinking=SHRINKING_RUNS, texts=texts
+        )
         if part is None and seed is None and result.score == result.max:
             result = replace(result, kept=keep(name, namespace))
         return result
     finally:
-        done()
+        progress.show("")
 
 
 def _needed(exercise: Exercise, notebook: Container[str]) -> Sequence[str]:
@@ -99,24 +102,35 @@ def classes(notebook: Mapping[str, Any], earlier: Sequence[str] = ()) -> Callabl
     return find
 
 
-def _progress(parts: int) -> tuple[Callable[[str], None], Callable[[], None]]:
-    """A line that says what is being checked, and goes when it is done; nothing outside a notebook."""
-    try:
-        from IPython import get_ipython
-        from IPython.display import HTML, display
-    except ImportError:
-        return (lambda text: None), (lambda: None)
-    if get_ipython() is None or not hasattr(get_ipython(), "kernel"):  # type: ignore[no-untyped-call]
-        return (lambda text: None), (lambda: None)
-    handle: Any = display(HTML("<em>checking …</em>"), display_id=True)  # type: ignore[no-untyped-call]
+class _Progress:
+    """What a notebook shows during a check: the part that is being judged, and the first failure once there is one."""
 
-    numbers = count(1)
+    def __init__(self, parts: int):
+        self._parts, self._begun = parts, 0
+        self._doing = self._found = ""
+        self._handle: Any = None
+        with suppress(ImportError):
+            from IPython import get_ipython
+            from IPython.display import display
 
-    def say(text: str) -> None:
-        place = f"part {next(numbers)} of {parts}"
-        handle.update(HTML(f"<em>checking {place}: {escape(text)} …</em>"))  # type: ignore[no-untyped-call]
+            if hasattr(get_ipython(), "kernel"):  # type: ignore[no-untyped-call]
+                self._handle = display({"text/html": ""}, raw=True, display_id=True)  # type: ignore[no-untyped-call]
 
-    def done() -> None:
-        handle.update(HTML(""))  # type: ignore[no-untyped-call]
+    def begin(self, title: str) -> None:
+        self._begun += 1
+        self._doing = f"<p><em>checking part {self._begun} of {self._parts}: {escape(title)} …</em></p>"
+        self.show(self._found + self._doing)
 
-    return say, done
+    def alert(self, violation: Violation) -> None:
+        if not self._found:
+            self._found = (
+                f"<p><strong>Broken rule: {escape(violation.property)}</strong><br>{escape(violation.message)}.<br>"
+                "A picture of a run like this follows when all parts are checked.</p>"
+            )
+            self.show(self._found + self._doing)
+
+    def show(self, html: str) -> None:
+        if self._handle is not None:
+            from IPython.display import HTML
+
+            self._handle.update(HTML(html))  # type: ignore[no-untyped-call]

@@ -39,6 +39,8 @@ RUNS = 4  # of a part: most mistakes show in the first
 FAILURES = 3  # of a part: once there are so many, more of them say nothing new
 COLLECT = 8  # runs between two garbage collections
 Build = Callable[..., Cluster]  # build(size=5, seed=..., faults=...), or nodes={id: name of a class} instead of size
+Alert = Callable[[Violation], None]  # hears of a failure as soon as it is certain, before it is made small
+Cause = tuple[str, str]  # see `labkit.explore.causes.cause`
 Property = Callable[[Trace], Violation | None]
 
 
@@ -51,6 +53,17 @@ def builder(find: Callable[[str], Any], first: str) -> Build:
         return Cluster(nodes={id: as_node(name, find(name)) for id, name in nodes.items()}, **options)
 
     return build
+
+
+def causes(results: Iterable[PartResult]) -> set[Cause]:
+    """The causes that these results explain."""
+    failures = [result.failure for result in results if result.failure is not None]
+    return {cause(failure.property, failure.message, failure.hint) for failure in failures}
+
+
+def _is_told(run: Run | None, told: Collection[Cause]) -> bool:
+    found = None if run is None else run.violation
+    return found is not None and cause(found.property, found.message, found.hint) in told
 
 
 @dataclass(frozen=True)
@@ -125,17 +138,17 @@ class Part:
             violation = violation or runaway(cluster, str(spent))
             return Run(plan, cluster.trace, cluster.faults, cluster.now, violation, ENDLESS)
 
-    def _runs(self, build: Build, seeds: Sequence[int]) -> Iterator[Run]:
+    def all_runs(self, build: Build, seeds: Sequence[int]) -> Iterator[Run]:
         """The runs with these seeds. Python's collector rests meanwhile: what a run makes lives as long as the run."""
         with collector_paused():
             for number, seed in enumerate(seeds, 1):
                 yield self.run(build, seed)
                 if number % COLLECT == 0:
-                    gc.collect(1)
+                    gc.collect(1 if number % COLLECT**2 else 2)  # the run that was alive last time is old by now
 
     def judge(
         self, build: Build, seeds: Sequence[int], nodes: Sequence[str], shrinking: int = SHRINKING_RUNS,
-        right: Mapping[str, Any] | None = None, told: Collection[tuple[str, str]] = (),
+        right: Mapping[str, Any] | None = None, told: Collection[Cause] = (), alert: Alert = lambda violation: None,
     ) -> PartResult:  # fmt: skip
         """Make a run for every seed, or until enough of them fail; of those take the shortest, and make it smaller.
 
@@ -146,7 +159,7 @@ class Part:
         control = None if right is None else self.control(right, nodes[0])
         shortest: Run | None = None
         tried, failed, excused, measured = 0, 0, 0, []
-        for run in self._runs(build, seeds):
+        for run in self.all_runs(build, seeds):
             tried += 1
             if run.ended == ENDLESS:  # the next one would be as endless
                 endless = runaway_failure(self, run)
@@ -156,10 +169,11 @@ class Part:
                     measured.append(self.measure.of(run.trace))
             elif control is None or control.run(run.plan).violation is None:
                 failed += 1
+                alert(run.violation)
                 shortest = run if shortest is None else min(shortest, run, key=length)
             else:
                 excused += 1
-            if failed == FAILURES or (failed and len(run.trace) > LONG):
+            if failed == FAILURES or (failed and len(run.trace) > LONG) or _is_told(shortest, told):
                 break
         if excused == tried or 1 < excused >= len(seeds) / 10:  # else whoever hands in nothing would pass
             raise LabkitError(
@@ -168,12 +182,12 @@ class Part:
             )
         if shortest is not None and shortest.violation is not None:
             found = shortest.violation
-            if cause(found.property, found.message, found.hint) in told:
+            if _is_told(shortest, told):
+                seed = shortest.plan.seed
                 message = (
-                    f"{found.property}: {found.message}. That is the mistake from above; here it failed in {failed} of "
-                    f"{tried} runs, first with seed {shortest.plan.seed}"
+                    f"{found.property}: {found.message}. That is the mistake from above; here, seed {seed} shows it"
                 )
-                return PartResult(self.name, self.title, 0, self.points, message, tried)
+                return PartResult(self.name, self.title, 0, self.points, message, tried, repeated=seed)
             worst = shrunk_failure(self, self.maker(build), shortest, nodes, shrinking, control)
             message = (
                 f"{worst.property}: {worst.message}. It failed in {failed} of {tried} runs; this is the smallest found"
@@ -216,7 +230,7 @@ class SearchedPart:
 
     def judge(
         self, build: Build, seeds: Sequence[int], nodes: Sequence[str], shrinking: int = SHRINKING_RUNS,
-        right: Mapping[str, Any] | None = None, told: Collection[tuple[str, str]] = (),
+        right: Mapping[str, Any] | None = None, told: Collection[Cause] = (), alert: Alert = lambda violation: None,
     ) -> PartResult:  # fmt: skip
         """Search. What is printed meanwhile is not shown."""
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
@@ -234,6 +248,8 @@ class Exercise:
     its parts.
 
     earlier: the labs that it builds on, such as "rpc". What one of them builds on comes after it.
+    budget: seconds of processor time that grading one submission may take. It should be several times what the
+    reference answer needs on a slow machine, because a right answer may send many more messages.
     """
 
     name: str
@@ -241,6 +257,7 @@ class Exercise:
     nodes: tuple[str, ...]
     parts: tuple[Part | SearchedPart, ...]
     earlier: tuple[str, ...] = ()
+    budget: float = 60.0
 
     @property
     def version(self) -> str:
@@ -276,25 +293,25 @@ class Exercise:
         seeds: Iterable[int] | None = None,
         *,
         progress: Callable[[str], None] = lambda title: None,
+        alert: Alert = lambda violation: None,
         shrinking: int = SHRINKING_RUNS,
         texts: Iterable[str] = (),
         control: bool = True,
+        told: Collection[Cause] = (),
     ) -> ExerciseResult:
         """Judge the nodes that `build(size=, seed=, faults=)` makes a cluster of, part by part.
 
         seeds: of the runs; if not given, as many as each part needs. shrinking: how many runs it may cost to make a
         failure small. texts: of the program, where a part that fails may have its reason. control: whether to
-        excuse the runs that the reference answer fails too."""
+        excuse the runs that the reference answer fails too. told: causes that have been explained already."""
         chosen = None if seeds is None else list(seeds)
         if chosen == []:
             raise LabkitError("no seeds: there is nothing to judge by")
         results, right = list[PartResult](), solution(self.name) if control else None
         for part in self.parts:
             progress(part.title)
-            failures = [result.failure for result in results if result.failure is not None]
-            told = {cause(failure.property, failure.message, failure.hint) for failure in failures}
             taken = range(part.runs) if chosen is None else chosen
-            results.append(part.judge(build, taken, self.nodes, shrinking, right, told))
+            results.append(part.judge(build, taken, self.nodes, shrinking, right, causes(results).union(told), alert))
         slip = next(filter(None, map(forgotten, texts)), "")
         first = next((place for place, result in enumerate(results) if not result.passed), None)
         if slip and first is not None:

@@ -42,7 +42,9 @@ class Failure:
 
 @dataclass(frozen=True)
 class PartResult:
-    """What came of a part: `points` of `max`, and the smallest failing run found if there was one."""
+    """What came of a part: `points` of `max`, and the smallest failing run found if there was one.
+
+    repeated: the seed of a run that fails for the same cause as an earlier part, and so is not shown again."""
 
     name: str
     title: str
@@ -51,6 +53,12 @@ class PartResult:
     message: str
     runs: int
     failure: Failure | None = None
+    repeated: int | None = None
+
+    @property
+    def seed(self) -> int | None:
+        """Of a run that fails, if there is one."""
+        return self.repeated if self.failure is None else self.failure.seed
 
     @property
     def passed(self) -> bool:

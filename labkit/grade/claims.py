@@ -46,7 +46,7 @@ class Witness:
 def claim(part: PartResult, witness: Witness) -> wire.Claim:
     """The result of a part, to be sent to the referee."""
     failure = None if part.failure is None else msgspec.to_builtins(part.failure, enc_hook=_fault, str_keys=True)
-    return wire.Claim(part.points, part.message, witness.digests, failure)
+    return wire.Claim(part.points, part.message, witness.digests, failure, part.repeated)
 
 
 def _fault(value: Any) -> Any:

@@ -21,7 +21,7 @@ from labkit.grade.sandbox import Sandbox, SandboxError
 from labkit.grade.seeds import Seeds
 from labkit.grade.verdict import Referee
 
-GRADER = "3"  # raise it when grades of the same notebook may come out otherwise
+GRADER = "4"  # raise it when grades of the same notebook may come out otherwise
 
 
 @dataclass(frozen=True)
@@ -103,8 +103,7 @@ def grade(
     if outcome.result is not None:
         made.score = outcome.result.score
         made.parts = [
-            PartGrade(p.name, p.title, p.points, p.max, p.passed, p.message, p.failure.seed if p.failure else None)
-            for p in outcome.result.parts
+            PartGrade(p.name, p.title, p.points, p.max, p.passed, p.message, p.seed) for p in outcome.result.parts
         ]
     elif exercise is not None:
         made.parts = [PartGrade(part.name, part.title, 0, part.points, False, "not reached") for part in exercise.parts]
@@ -140,7 +139,7 @@ def run(
 
     It ends in bounded time and memory, whatever the program does, and what was earned by then is kept.
     """
-    budget, judged = Budget(limits or SubmissionLimits()), PartsSoFar(exercise)
+    budget, judged = Budget(limits or SubmissionLimits(cpu=exercise.budget)), PartsSoFar(exercise)
     try:
         with budget.enforced(), Referee(exercise, program, where, seeds, budget) as judge:
             try:

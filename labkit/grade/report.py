@@ -70,11 +70,12 @@ def page(grade: Grade, exercise: Exercise | None, result: ExerciseResult | None,
 
 
 def _part(grade: Grade, part: Any, result: PartResult | None, exercise: Exercise | None) -> dict[str, Any]:
-    found: dict[str, Any] = {"part": part, "failure": None}
+    found: dict[str, Any] = {"part": part, "failure": None, "snippet": ""}
+    if result is not None and result.seed is not None:
+        found["snippet"] = f'check("{grade.exercise}", part="{part.name}", seed={result.seed})'
     failure = result.failure if result is not None else None
     if failure is not None and exercise is not None:
         found["failure"] = failure
-        found["snippet"] = f'check("{grade.exercise}", seed={failure.seed})'
         found["again"] = failure.test
         found["replay"] = Replay(failure.document).fragment()
     return found

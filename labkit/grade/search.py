@@ -5,6 +5,7 @@ student's code shares the process with the judge and could change what it says. 
 point (`labkit.grade.verdict`).
 """
 
+import importlib
 import socket
 import sys
 from asyncio import events
@@ -23,6 +24,8 @@ def prepare() -> None:
     """Import what judging needs, once for all submissions."""
     for name in labkit.course.concepts.exercises():
         labkit.course.load(name)
+    for module in ("labkit.check.transactions", "labkit.explore.as_test", "labkit.view.evidence"):
+        importlib.import_module(module)
     labkit.course.check = lambda *_, **__: None  # type: ignore[assignment]  # a cell may call it; this is the check
 
 
@@ -40,7 +43,7 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
                 continue
             exercise = claims.one_part(labkit.course.load(asked.exercise), asked.part)
             witness = claims.Witness(builder(find, program.nodes[0]))
-            (part,) = exercise.evaluate(witness, asked.seeds, shrinking=SHRINKING_RUNS).parts
+            (part,) = exercise.evaluate(witness, asked.seeds, shrinking=SHRINKING_RUNS, told=asked.told).parts
             link.sendall(wire.encode(claims.claim(part, witness)) + b"\n")
 
 

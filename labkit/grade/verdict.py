@@ -20,7 +20,7 @@ import msgspec
 
 from labkit.course import Exercise, Part, PartResult
 from labkit.course.awaits import forgotten
-from labkit.course.exercise import RUNS, SearchedPart
+from labkit.course.exercise import RUNS, Cause, SearchedPart, causes
 from labkit.errors import LabkitError
 from labkit.grade import claims, wire
 from labkit.grade.budget import Budget
@@ -30,10 +30,10 @@ from labkit.grade.sandbox import Sandbox
 from labkit.grade.submission import SubmittedProgram
 
 STRICT = 2  # strict runs for each part, if the search can be believed,
-ALONE = 4  # and if it can't, or if a figure came out worse than it says
+ALONE = 4  # and if it can't
 BREAKS = 2  # processes of the search that may break before it is given up
 SHRINKING = 4  # runs to make a failure small that only strict runs show
-SEARCH_CPU = 15.0  # seconds of processor time for the search of one part
+SEARCH_SHARE = 0.25  # of the exercise's budget, for the search of one part
 CLAIM_LIMIT = 32 << 20  # bytes
 
 
@@ -53,6 +53,7 @@ class Referee:
         texts = [source for name, source in program.cells if name not in program.given]
         self._slip = next(filter(None, map(forgotten, texts)), "")
         self._believed = True  # whether the search can be believed
+        self._told: set[Cause] = set()  # one mistake is explained once, however many parts it costs
         self._broken = 0  # how many processes of the search broke
         self._nodes: Child | None = None
         self._whole: Child | None = None
@@ -88,6 +89,7 @@ class Referee:
         child = self._nodes
         try:
             result = self._judge(part, child)
+            self._told |= causes([result])
             if self._slip and not result.passed:  # the first part that fails may have its reason there
                 result, self._slip = replace(result, message=f"{self._slip}. {result.message}"), ""
             return result
@@ -109,8 +111,8 @@ class Referee:
         if claim is None:
             return self._strict(part, child, seeds[:ALONE])[0]
         reported = _result(part, claim, len(seeds))
-        if reported is not None and reported.failure is not None:
-            if part.run(builder(child), reported.failure.seed).violation is not None:
+        if reported is not None and reported.seed is not None:
+            if part.run(builder(child), reported.seed).violation is not None:
                 return reported
             self._disbelieve()
             return self._strict(part, child, seeds[:ALONE])[0]
@@ -122,15 +124,16 @@ class Referee:
             return replace(seen, message=f"held in {_runs(len(seeds))}", runs=len(seeds))
         elif seen.points >= reported.points:
             return reported if reported.points < seen.points else seen
-        if seen.failure is not None or len(seeds) <= strict:
+        if seen.seed is not None or len(seeds) <= strict:
             return seen
-        return self._strict(part, child, seeds[:ALONE])[0]
+        again = max(ALONE, part.runs) if self._believed else ALONE  # a figure is the mean of as many runs as at home
+        return self._strict(part, child, seeds[:again])[0]
 
     def _strict(self, part: Part | SearchedPart, child: Child, seeds: list[int]) -> tuple[PartResult, dict[int, str]]:
         """Referee a part by runs whose nodes are alone. Returns the runs' digests, too."""
         witness = claims.Witness(builder(child))
         exercise = claims.one_part(self.exercise, part.name)
-        (result,) = exercise.evaluate(witness, seeds, shrinking=SHRINKING).parts
+        (result,) = exercise.evaluate(witness, seeds, shrinking=SHRINKING, told=self._told).parts
         return result, witness.digests
 
     def _disbelieve(self) -> None:
@@ -147,8 +150,8 @@ class Referee:
             if self._whole is None:
                 self._whole = self._started(whole=True)
                 self._channel = self._whole.start(share=2)
-                self._channel.cpu, self._channel.size = SEARCH_CPU, CLAIM_LIMIT
-            asked = wire.Search(self.exercise.name, part.name, sorted(seeds))
+                self._channel.cpu, self._channel.size = SEARCH_SHARE * self.exercise.budget, CLAIM_LIMIT
+            asked = wire.Search(self.exercise.name, part.name, sorted(seeds), self._told)
             return wire.decode_claim(self._channel.exchange(wire.encode(asked) + b"\n"))
         except (Trouble, msgspec.MsgspecError):
             if self._whole is not None:
@@ -168,5 +171,5 @@ def _result(part: Part, claim: wire.Claim, runs: int) -> PartResult | None:
         failure = None if claim.failure is None else claims.failure(claim.failure)
     except (msgspec.ValidationError, LabkitError, TypeError, ValueError):
         return None
-    points = min(max(claim.points, 0.0), part.points) if failure is None else 0
-    return PartResult(part.name, part.title, points, part.points, claim.message[:2_000], runs, failure)
+    points = min(max(claim.points, 0.0), part.points) if failure is None and claim.repeated is None else 0
+    return PartResult(part.name, part.title, points, part.points, claim.message[:2_000], runs, failure, claim.repeated)

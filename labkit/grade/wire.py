@@ -94,6 +94,7 @@ class Search(msgspec.Struct, forbid_unknown_fields=True, tag=True):
     exercise: str
     part: str
     seeds: list[int]
+    told: set[tuple[str, str]]  # causes that earlier parts have explained
 
 
 class Defence(msgspec.Struct, forbid_unknown_fields=True, tag=True):
@@ -196,6 +197,7 @@ class Claim(msgspec.Struct, forbid_unknown_fields=True):
     message: str
     digests: dict[int, str]  # of the run with each seed
     failure: Any = None
+    repeated: int | None = None  # the seed of a run that fails for one of the causes that were told
 
 
 class Marked(msgspec.Struct, forbid_unknown_fields=True):

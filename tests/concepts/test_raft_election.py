@@ -57,6 +57,18 @@ def test_a_mistake_has_one_picture_though_it_loses_many_parts():
     assert all("That is the mistake from above" in part.message for part in others)
 
 
+def test_a_failure_is_announced_before_any_further_run():
+    trial, made, heard = answers("raft-election"), [], []
+    build = trial.build(trial.wrong("never times out"))
+
+    def counted(**options):
+        made.append(options["seed"])
+        return build(**options)
+
+    trial.only(["quiet"]).evaluate(counted, alert=lambda violation: heard.append((violation.property, len(made))))
+    assert heard[0] == ("A leader in time", 1) and len(made) > 1
+
+
 def test_results_are_the_same_every_time_and_are_plain_data():
     first, second = judged(FICKLE, seeds=5), judged(FICKLE, seeds=5)
     assert first.to_json() == second.to_json()

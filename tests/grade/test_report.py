@@ -1,6 +1,7 @@
 """The feedback page: everything in it escaped, nothing asked of the network, the replay playing."""
 
 from dataclasses import replace
+from html import unescape
 from pathlib import Path
 
 import pytest
@@ -57,7 +58,7 @@ def test_a_page_escapes_everything_and_its_replay_plays(outcome: Outcome, page: 
     assert all(inside.title() != "owned" for inside in page.frames)
     assert page.locator("main img[onerror], main img[src=x], main script").count() == 0
     assert HOSTILE in page.locator("main").inner_text()
-    assert f'check("{EXERCISE}", seed=7)' in page.locator("main").inner_text()
+    assert f'check("{EXERCISE}", part="quiet", seed=7)' in page.locator("main").inner_text()
 
 
 @pytest.mark.parametrize("status", STATUSES)
@@ -66,6 +67,20 @@ def test_every_status_has_its_words(status: str, tmp_path: Path) -> None:
     html = report.page(made, None, None)
     assert report.WORDS[status][0] in html or status == "wrong"
     assert "it went so" in html
+
+
+def test_a_mistake_has_one_replay_and_every_part_that_it_costs_has_a_seed(tmp_path: Path) -> None:
+    exercises = course(tmp_path)
+    broken = SOLUTION + "\nclass Raft(Raft):\n    def start(self):\n        1 / 0"
+    task = Submission(
+        submission.Entry("bob", hand_in(tmp_path / "bob.ipynb", notebook(exercises, broken)), "bob"), None
+    )
+    made, html = grade(task, Course({EXERCISE: (exercises / f"{EXERCISE}.ipynb").read_bytes()}), probe(), Seeds())
+    assert made.score == 0 and not made.notes
+    assert html.count("<iframe") == 1
+    for part in made.parts:
+        assert part.seed in made.seeds
+        assert f'part="{part.name}", seed={part.seed})' in unescape(html)
 
 
 def test_a_page_allows_itself_no_network() -> None:

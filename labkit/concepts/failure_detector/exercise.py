@@ -163,4 +163,5 @@ exercise = Exercise(
         Part("back", "Whoever comes back is trusted again, whatever old news says", 2, back,
              (*ALWAYS, trusted, not_again, complete), size=6),
     ),
+    budget=120.0,
 )  # fmt: skip

@@ -194,4 +194,5 @@ exercise = Exercise(
         part("master", "The master restarts, and knows everything", 2, master, CLEAN, runs=6),
         part("everything", "All of this at once", 3, everything, CLEAN),
     ),
+    budget=120.0,
 )  # fmt: skip

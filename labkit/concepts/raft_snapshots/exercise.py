@@ -189,4 +189,5 @@ exercise = Exercise(
         Part("churn", "Whatever happens, everybody sees the same chat", 3, churn, LOG, size=5, runs=8),
     ),
     earlier=("raft-log",),
+    budget=120.0,
 )  # fmt: skip

@@ -190,4 +190,5 @@ exercise = Exercise(
         Part("everything", "All of that, on a bad network", 2, everything, STORE, cast=CAST),
     ),
     earlier=("rpc", "raft-log"),
+    budget=120.0,
 )  # fmt: skip

@@ -385,4 +385,5 @@ exercise = Exercise(
         part("everything", "All of that at once, on a bad network", 4, everything, STORE),
     ),
     earlier=("raft-log", "shards", "rpc"),
+    budget=180.0,
 )  # fmt: skip
