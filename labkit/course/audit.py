@@ -113,20 +113,21 @@ def table(rows: list[tuple[str, ...]]) -> str:
 @click.argument("names", nargs=-1, metavar="[EXERCISE]...")
 @click.option("--solutions", default="solutions", type=click.Path(path_type=Path), help="The solved notebooks.")
 @click.option("--seeds", type=click.IntRange(min=1), default=20, show_default=True, help="Runs of each right answer.")
+@click.option("--first", type=click.IntRange(min=0), default=0, help="The long search begins with this seed.")
 @click.option("--right", is_flag=True, help="The long search: right answers and reference protocols alone.")
 @click.option("--protocols", is_flag=True, help="The long search, for reference protocols alone.")
-def command(names: tuple[str, ...], solutions: Path, seeds: int, right: bool, protocols: bool) -> None:
+def command(names: tuple[str, ...], solutions: Path, seeds: int, first: int, right: bool, protocols: bool) -> None:
     """Try exercises before a class does: right answers must get full marks, each wrong one must lose its parts and be
     told why; cheats, and the untouched stub, must get nothing.
 
-    With --right, it looks for a run in which a correct program fails, and prints its seed: for several hours with
-    --seeds 1000.
+    With --right, it looks for a run in which a correct program fails or loses points, and prints its seed. That takes
+    several hours with --seeds 1000; --first lets you go on another day, or share the seeds out among machines.
 
     The answers are in the concepts' folders. Exits with 0 if all is well, with 1 if not, with 3 if it cannot be tried.
     """
     try:
         if right or protocols:
-            sys.exit(_long_search(names, None if protocols else solutions, seeds))
+            sys.exit(_long_search(names, None if protocols else solutions, range(first, first + seeds)))
         audits = list(_audits(names, solutions, seeds))
     except LabkitError as error:
         click.echo(f"labkit audit: {error}", err=True)
@@ -138,7 +139,7 @@ def command(names: tuple[str, ...], solutions: Path, seeds: int, right: bool, pr
     sys.exit(1 if any(found.problems for found in audits) else 0)
 
 
-def _long_search(names: tuple[str, ...], solutions: Path | None, seeds: int) -> int:
+def _long_search(names: tuple[str, ...], solutions: Path | None, seeds: range) -> int:
     wrong = 0
     for line, well in report(names, solutions, seeds):
         click.echo(line)

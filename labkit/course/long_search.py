@@ -10,17 +10,20 @@ from typing import NamedTuple
 from labkit.catalogue import holding
 from labkit.course.concepts import exercises
 from labkit.course.exercise import SearchedPart
+from labkit.course.measure import Measure
 from labkit.course.trial import Trial, of_exercise, of_protocol
 from labkit.errors import LabkitError
 
 
 class Tried(NamedTuple):
-    """What came of one program in one part: the seeds under which it failed, each with the reason."""
+    """What came of one program in one part: the seeds under which it failed or lost points, each with the reason.
+    margin: how close it came to losing points, if the part is scored by a figure."""
 
     program: str
     part: str
     seeds: int
     failures: dict[int, str]
+    margin: str = ""
 
 
 def outcomes(trial: Trial, seeds: Sequence[int]) -> Iterator[Tried]:
@@ -32,8 +35,26 @@ def outcomes(trial: Trial, seeds: Sequence[int]) -> Iterator[Tried]:
                 result = part.judge(build, seeds[:1], trial.exercise.nodes)
                 yield Tried(name, part.name, 1, {} if result.passed else {seeds[0]: result.message})
                 continue
-            found = ((seed, part.run(build, seed).violation) for seed in seeds)
-            yield Tried(name, part.name, len(seeds), {seed: str(why) for seed, why in found if why is not None})
+            failures, figures = dict[int, str](), dict[int, float]()
+            for run in part.all_runs(build, seeds):
+                if run.violation is not None:
+                    failures[run.plan.seed] = str(run.violation)
+                elif part.measure is not None:
+                    figures[run.plan.seed] = part.measure.of(run.trace)
+            lost, margin = _scored(part.measure, figures, part.runs) if part.measure else ({}, "")
+            yield Tried(name, part.name, len(seeds), failures | lost, margin)
+
+
+def _scored(measure: Measure, figures: dict[int, float], runs: int) -> tuple[dict[int, str], str]:
+    """A grade takes the mean of a few runs, so one unlucky run weighs far more in it than in the mean of all. Grades
+    every stretch of so many runs. Returns those that lose points, by their first seed, and how the worst one fares."""
+    values = list(figures.values())
+    grades = {seed: values[first : first + runs] for first, seed in enumerate(figures) if first + runs <= len(values)}
+    if not grades:
+        return {}, ""
+    lost = {seed: measure.sentence(grade) for seed, grade in grades.items() if measure.share(grade) < 1}
+    worst = max(map(measure.times, grades.values()))
+    return lost, f"at worst {worst:.2f} times the reference's figure, and {measure.full:g} is allowed"
 
 
 def trials(names: Sequence[str], solutions: Path | None) -> Iterator[tuple[str, Trial]]:
@@ -54,12 +75,13 @@ def trials(names: Sequence[str], solutions: Path | None) -> Iterator[tuple[str, 
             yield f"{name}, the exercise", of_exercise(solved)
 
 
-def report(names: Sequence[str], solutions: Path | None, seeds: int) -> Iterator[tuple[str, bool]]:
+def report(names: Sequence[str], solutions: Path | None, seeds: Sequence[int]) -> Iterator[tuple[str, bool]]:
     """The lines to print, as they come, each with whether all is well."""
     for name, trial in trials(names, solutions):
-        for outcome in outcomes(trial, range(seeds)):
+        for outcome in outcomes(trial, seeds):
             program = f", “{outcome.program}”" if len(trial.right) > 1 else ""
             where = f"{name}{program}, {outcome.part}"
-            yield f"{where}: {len(outcome.failures)} of {outcome.seeds} runs fail", not outcome.failures
+            margin = f" ({outcome.margin})" if outcome.margin else ""
+            yield f"{where}: {len(outcome.failures)} of {outcome.seeds} runs fail{margin}", not outcome.failures
             for seed, why in outcome.failures.items():
                 yield f"  seed {seed}: {why}", False

@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from labkit.cli import main
 from labkit.course.audit import Audit, audit
 from labkit.course.long_search import outcomes
+from labkit.course.measure import Measure
 from labkit.course.mistakes import Mistake
 from labkit.course.trial import OWN, Trial
 from labkit.errors import LabkitError
@@ -74,6 +75,14 @@ def test_the_long_search_names_the_program_the_part_and_the_seeds_that_fail() ->
     found = {(outcome.program, outcome.part): set(outcome.failures) for outcome in outcomes(trial, [3, 4])}
     assert found[OWN, "quiet"] == set()
     assert found["silent", "quiet"] == {3, 4}
+
+
+def test_the_long_search_finds_the_grades_that_one_unlucky_run_spoils() -> None:
+    luck = Measure("cost", "coins", lambda trace: 3.0 if trace.seed == 5 else 1.0, reference=1.0, full=1.5)
+    exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=luck, runs=2),))
+    (outcome,) = outcomes(Trial(exercise, RAFT.given, RAFT.solution), range(10))  # the mean of all ten is fine
+    assert set(outcome.failures) == {4, 5}
+    assert "at worst 2.00 times" in outcome.margin
 
 
 def test_the_long_search_tries_the_protocols_too() -> None:
