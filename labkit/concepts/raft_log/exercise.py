@@ -23,7 +23,7 @@ from labkit.course.measure import Measure
 from labkit.course.requests import request
 from labkit.engine.trace import WIDTH
 
-CALM = 1.5  # seconds: several election timeouts of at most 0.3 s
+CALM = 3.0  # seconds to elect a leader: a bare majority with an old log in it may need ten tries
 PATIENCE = 0.4  # seconds, after which a customer proposes another command
 STEP = 0.01  # seconds between two looks
 
@@ -80,7 +80,7 @@ class Customers:
     def agree(self, commands: int = 1, *, without: tuple[str | None, ...] = ()) -> None:
         """Let all running servers but these apply so many commands, one after the other; or wait in vain."""
         for _ in range(commands):
-            command, due, end = "", 0.0, self.cluster.now + CALM + 1.0
+            command, due, end = "", 0.0, self.cluster.now + CALM + 0.1
             while self.cluster.now < end:
                 leader = self.leader(*without)
                 if self.cluster.now >= due and leader is not None:
