@@ -9,6 +9,7 @@ from typing import Any
 from labkit.check.invariants import no_errors
 from labkit.cluster import Cluster
 from labkit.concepts.replicated_store.rules import (
+    LOSSY_PATIENCE,
     PATIENCE,
     answers_are_replies,
     answers_what_was_asked,
@@ -42,7 +43,7 @@ def serving(cluster: Cluster) -> str:
     return next((server for server in SERVERS if cluster.up(server)), SERVERS[0])
 
 
-def serve(cluster: Cluster, troubles: Troubles) -> None:
+def serve(cluster: Cluster, troubles: Troubles, longest: float = LONGEST) -> None:
     """Customers at work while there is trouble, and until all of them have been served after it; or have waited too
     long."""
     clients = [cluster.client(name) for name in CUSTOMERS]
@@ -56,20 +57,22 @@ def serve(cluster: Cluster, troubles: Troubles) -> None:
                 calm = cluster.now
             else:
                 due = cluster.now + pause
+        if calm and cluster.now > calm + 2 * PATIENCE:  # for the request that was open, and for one more
+            return True
         return bool(calm) and all(
             any(one.invoked > calm and one.outcome == "ok" for one in client.operations[-2:]) for client in clients
         )
 
     programs = {name: customer(cluster, name, client) for name, client in CUSTOMERS.items()}
-    drive(cluster, programs, LONGEST + PATIENCE, step, every=MOMENT)
+    drive(cluster, programs, longest + PATIENCE, step, every=MOMENT)
 
 
-def served_again(cluster: Cluster) -> Troubles:
+def served_again(cluster: Cluster, patience: float = PATIENCE) -> Troubles:
     """Wait until somebody who asks from now on has an answer; or until it has taken too long, as `served` will say. So
     nobody can sit the troubles out."""
     since = cluster.now
     clients = [cluster.client(name) for name in CUSTOMERS]
-    while cluster.now < since + PATIENCE + MOMENT and not any(
+    while cluster.now < since + patience + MOMENT and not any(
         one.invoked > since and one.outcome == "ok" for client in clients for one in client.operations[-2:]
     ):
         yield MOMENT
@@ -159,8 +162,8 @@ def everything(cluster: Cluster) -> None:
     def troubles() -> Troubles:
         yield from served_again(cluster)
         links(loss=draw.choice([0.05, 0.15]), duplicate=0.1, reorder=0.1)
-        for _ in range(3):
-            yield from served_again(cluster)
+        for patience in (PATIENCE, LOSSY_PATIENCE, LOSSY_PATIENCE):
+            yield from served_again(cluster, patience)
             draw.choice(strikes)()
             yield draw.uniform(0.1, 0.6)
         cluster.heal()
@@ -171,7 +174,7 @@ def everything(cluster: Cluster) -> None:
         yield 0.5
         cluster.crash(serving(cluster))
 
-    serve(cluster, troubles())
+    serve(cluster, troubles(), LONGEST + 2 * LOSSY_PATIENCE)
 
 
 CAST = dict.fromkeys(SERVERS, "Server") | dict.fromkeys(CLIENTS, "Clerk")

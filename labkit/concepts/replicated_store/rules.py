@@ -14,6 +14,7 @@ from labkit.engine.moment import Event, Moment
 from labkit.engine.trace import Trace
 
 PATIENCE = 3.0  # seconds in which a customer must have an answer, if nothing strikes meanwhile
+LOSSY_PATIENCE = 8.0  # the same for a bare majority that loses messages: an election alone may take seconds
 LOST = 0.2  # the share of messages that a network may lose all the while
 MAJORITY = len(SERVERS) // 2 + 1
 TRIES = 3.0  # Requests for each answer, when nothing goes wrong
@@ -71,10 +72,10 @@ def served(trace: Trace) -> Violation | None:
     """Progress: whoever can reach a majority of the servers is answered, as soon as there is calm."""
     waiting: dict[tuple[str | None, int | None], Event] = {}
     able: set[str] = set()
-    since, groups = 0.0, None
+    since, groups, patience = 0.0, None, PATIENCE
     for event, moment in moments_of(trace, *TROUBLES, "invoke", "ok", "info"):
-        if late := _late(waiting.values(), able, since, event.time):
-            return _unserved(trace, late, event)
+        if late := _late(waiting.values(), able, since, event.time - patience):
+            return _unserved(trace, late, patience, event)
         if event.kind == "invoke":
             waiting[event.node, event.id] = event
         elif event.kind in ("ok", "info"):
@@ -82,13 +83,20 @@ def served(trace: Trace) -> Violation | None:
         else:
             groups = event.data if event.kind == "partition" else groups if moment.sides else None
             able, since = _able(trace, groups, moment), event.time
-    late = _late(waiting.values(), able, since, trace.now)
-    return _unserved(trace, late) if late else None
+            patience = _patience(groups, moment)
+    late = _late(waiting.values(), able, since, trace.now - patience)
+    return _unserved(trace, late, patience) if late else None
 
 
-def _late(waiting: Any, able: set[str], since: float, now: float) -> Event | None:
-    """Somebody who has waited too long."""
-    return next((one for one in waiting if one.peer in able and now > max(since, one.time) + PATIENCE), None)
+def _patience(groups: Any, moment: Moment) -> float:
+    up = {server for server in SERVERS if server in moment.state}
+    spare = any(len(up.intersection(group)) > MAJORITY for group in groups or [SERVERS])
+    return PATIENCE if moment.clean or spare else LOSSY_PATIENCE
+
+
+def _late(waiting: Any, able: set[str], since: float, then: float) -> Event | None:
+    """Somebody who was already waiting, and could have been served, before `then`."""
+    return next((one for one in waiting if one.peer in able and max(since, one.time) < then), None)
 
 
 def _able(trace: Trace, groups: Any, moment: Moment) -> set[str]:
@@ -101,10 +109,12 @@ def _able(trace: Trace, groups: Any, moment: Moment) -> set[str]:
     return {id for group in together if len(group & up) >= MAJORITY for id in group if id not in SERVERS}
 
 
-def _unserved(trace: Trace, asked: Event, when: Event | None = None) -> Violation:
+def _unserved(trace: Trace, asked: Event, patience: float, when: Event | None = None) -> Violation:
     """Somebody has waited too long when this happens; or at the end."""
     property = "Everybody is served"
-    what = f"{asked.node} has waited {PATIENCE:g} s for an answer, and nothing was in the way"
+    what = f"{asked.node} has waited {patience:g} s for an answer, and nothing was in the way"
+    if patience == LOSSY_PATIENCE:
+        what += " (apart from some lost messages)"
     if when is None:
         return Violation.at_end(trace, property, what, str(asked.peer), hint=stuck(trace, asked, trace.now))
     return Violation.at(when, property, what, asked.peer, hint=stuck(trace, asked, when.time))
