@@ -371,7 +371,7 @@ STORE = (
     no_errors, shows_what_it_owns, answers_fit, refused_for_a_reason, one_owner, all_or_nothing, serializable, served,
 )  # fmt: skip
 RECOVERY = Measure("Time from a crash to the next answer", "s", time_to_recover, reference=0.47, full=3.0, none=6.0)
-COST = Measure("Commands in the logs for each transaction", "commands", commands_logged, reference=9.0, full=2.5)
+COST = Measure("Commands in the logs for each transaction", "commands", commands_logged, 9.0, full=3.5, none=6.0)
 
 part = partial(Part, cast=CAST, latency=LATENCY, runs=3)  # runs are long, and nearly every one shows a mistake
 

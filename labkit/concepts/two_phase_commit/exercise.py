@@ -220,8 +220,8 @@ RULES = (
     no_errors, shows_its_state, service.served, if_shown(all_or_nothing), if_shown(service.settled),
     if_shown(service.willing),
 )  # fmt: skip
-MESSAGES = Measure("messages for each transfer", "messages", service.messages, 14.5, 1.3, 3.0)
-WRITES = Measure("forced writes for each transfer", "writes", service.writes, 7.3, 1.3, 3.0)
+MESSAGES = Measure("messages for each transfer", "messages", service.messages, 14.5, 1.4, 3.0)
+WRITES = Measure("forced writes for each transfer", "writes", service.writes, 7.3, 1.6, 3.0)
 TRIES = Measure("tries for each transfer that is done", "tries", service.tries, 2.7, 1.6, 3.0)
 
 exercise = Exercise(
