@@ -78,3 +78,8 @@ def test_the_untouched_stub_gets_nothing_and_is_told_why(name: str) -> None:
         "has no discarded",
     )
     assert any(said in result.parts[0].message for said in told)
+
+
+def test_the_capstone_does_not_keep_restarting_servers_that_cannot_boot() -> None:
+    run = answers("sharded-store").run(stub(SOLUTIONS / "sharded-store.ipynb"), "together", 0)
+    assert len(list(run.trace.select("start"))) < 200

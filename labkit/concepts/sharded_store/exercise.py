@@ -95,6 +95,8 @@ def serve(
                 if not cluster.up(server):  # a strike from before
                     cluster.restart(server)
             if guests and not (telling or needed or all_have_a_majority(cluster)):  # guests' servers may crash late
+                if stuck := any(cluster.trace.select("error")):  # the run is lost, and a restart may only fail again
+                    return
                 repair(cluster, links=False)
             running = [server for server in SERVERS if server in cluster.ids and cluster.up(server)]
             if not running:
