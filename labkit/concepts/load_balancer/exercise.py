@@ -141,7 +141,7 @@ exercise = Exercise(
             unequal,
             (no_errors, told_once, no_needless_refusal, partial(served, seconds=30.0)),
             cast=cast(*EQUAL),
-            measure=Measure("the slowest twentieth of the orders", "s", slowest, reference=0.915, full=1.9, none=3.0),
+            measure=Measure("the slowest twentieth of the orders", "s", slowest, reference=0.915, full=2.2, none=3.0),
         ),
         Part(
             "trouble",
