@@ -61,6 +61,9 @@ class Balancer(Node):
             limit = room(sum(self.open[id] for id in self.servers), len(self.servers))
             free = [id for id in able if self.open[id] < limit]
             return max(free, key=lambda id: hashlib.md5(f"{msg.customer} at {id}".encode()).digest(), default=None)
+        for id in able:
+            if not self.open[id]:
+                self._pace[id] *= 0.98  # else a server that was slow once never gets to show that it has recovered
         best = min(able, key=lambda id: (self.open[id] + 1) * self._pace[id])
         if self.open[best] < 5 or tried:
             return best
