@@ -1,4 +1,4 @@
-"""`python -m bench.grading [EXERCISE ...]`: what grading takes, in seconds of the processor.
+"""`python -m bench.grading [EXERCISE ...]`: what grading takes, in seconds of processor time.
 
 For each exercise, a small class hands in the notebook's own solution and some of the mistakes that are kept with the
 exercise, and `labkit grade` grades it. Machines differ, so the bare heap loop is measured before and after each class.
@@ -55,7 +55,7 @@ def grade(exercise: str, wrong: int) -> tuple[float, list[float]]:
 
 
 def pace() -> float:
-    """Millions of events that the bare loop takes in a second of the processor."""
+    """Millions of events that the bare loop handles in a second of processor time."""
     work, began = bare(5, 200_000), time.process_time()
     return work() / (time.process_time() - began) / 1e6
 

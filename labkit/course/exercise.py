@@ -144,7 +144,7 @@ class Part:
             for number, seed in enumerate(seeds, 1):
                 yield self.run(build, seed)
                 if number % COLLECT == 0:
-                    gc.collect(1 if number % COLLECT**2 else 2)  # the run that was alive last time is old by now
+                    gc.collect(1 if number % COLLECT**2 else 2)  # only a full one frees runs that survived another
 
     def judge(
         self, build: Build, seeds: Sequence[int], nodes: Sequence[str], shrinking: int = SHRINKING_RUNS,

@@ -46,8 +46,9 @@ def outcomes(trial: Trial, seeds: Sequence[int]) -> Iterator[Tried]:
 
 
 def _scored(measure: Measure, figures: dict[int, float], runs: int) -> tuple[dict[int, str], str]:
-    """A grade takes the mean of a few runs, so one unlucky run weighs far more in it than in the mean of all. Grades
-    every stretch of so many runs. Returns those that lose points, by their first seed, and how the worst one fares."""
+    """Grade every stretch of `runs` runs: an unlucky one weighs far more in a grade than in the mean of all.
+
+    Returns the stretches that lose points, by their first seed, and how the worst one fares."""
     values = list(figures.values())
     grades = {seed: values[first : first + runs] for first, seed in enumerate(figures) if first + runs <= len(values)}
     if not grades:

@@ -57,7 +57,7 @@ class PartResult:
 
     @property
     def seed(self) -> int | None:
-        """Of a run that fails, if there is one."""
+        """The seed of a failing run, if there is one."""
         return self.repeated if self.failure is None else self.failure.seed
 
     @property

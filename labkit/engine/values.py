@@ -39,7 +39,7 @@ def copy(value: Any, where: str = "the value") -> Any:
     try:
         return _copy(value)
     except _NotData:
-        place, found = next(_strangers(value, where))
+        place, found = next(_non_data(value, where))
     raise LabkitError(
         f"{place} is a {type(found).__name__}; only data can be kept: numbers, strings, lists, dicts, sets, messages"
     )
@@ -78,22 +78,22 @@ def _copied(message: Message) -> Message:
     return type(message)(**_copy(asdict(message)))
 
 
-def _strangers(value: Any, where: str) -> Iterator[tuple[str, Any]]:
+def _non_data(value: Any, where: str) -> Iterator[tuple[str, Any]]:
     """Whatever in a value is not plain data, each with its place."""
     kind = type(value)
     if kind is list or kind is tuple:
         for index, item in enumerate(value):
-            yield from _strangers(item, f"{where}[{index}]")
+            yield from _non_data(item, f"{where}[{index}]")
     elif isinstance(value, dict):
         for key, item in value.items():
-            yield from _strangers(key, f"a key of {where}")
-            yield from _strangers(item, f"{where}[{key!r}]")
+            yield from _non_data(key, f"a key of {where}")
+            yield from _non_data(item, f"{where}[{key!r}]")
     elif kind is set or kind is frozenset:
         for item in value:
-            yield from _strangers(item, f"an item of {where}")
+            yield from _non_data(item, f"an item of {where}")
     elif isinstance(value, Message):
         for name, item in asdict(value).items():
-            yield from _strangers(item, f"{where}.{name}")
+            yield from _non_data(item, f"{where}.{name}")
     elif kind not in SCALARS and not isinstance(value, enum.Enum):
         yield where, value
 

@@ -53,7 +53,7 @@ class Referee:
         texts = [source for name, source in program.cells if name not in program.given]
         self._slip = next(filter(None, map(forgotten, texts)), "")
         self._believed = True  # whether the search can be believed
-        self._told: set[Cause] = set()  # one mistake is explained once, however many parts it costs
+        self._told: set[Cause] = set()  # a cause is explained once, however many parts it costs
         self._broken = 0  # how many processes of the search broke
         self._nodes: Child | None = None
         self._whole: Child | None = None
