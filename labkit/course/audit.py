@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import click
 
+from labkit.course import escapes, long_search
 from labkit.course.checking import SHRINKING_RUNS
 from labkit.course.concepts import exercises
-from labkit.course.long_search import report
 from labkit.course.result import Failure
 from labkit.course.trial import Trial, of_exercise, stub
 from labkit.errors import LabkitError
@@ -113,22 +113,33 @@ def table(rows: list[tuple[str, ...]]) -> str:
 @click.argument("names", nargs=-1, metavar="[EXERCISE]...")
 @click.option("--solutions", default="solutions", type=click.Path(path_type=Path), help="The solved notebooks.")
 @click.option("--seeds", type=click.IntRange(min=1), default=20, show_default=True, help="Runs of each right answer.")
-@click.option("--first", type=click.IntRange(min=0), default=0, help="The long search begins with this seed.")
+@click.option("--first", type=click.IntRange(min=0), default=0, help="The seed, or the student, to begin with.")
 @click.option("--right", is_flag=True, help="The long search: right answers and reference protocols alone.")
 @click.option("--protocols", is_flag=True, help="The long search, for reference protocols alone.")
-def command(names: tuple[str, ...], solutions: Path, seeds: int, first: int, right: bool, protocols: bool) -> None:
+@click.option("--wrong", type=click.IntRange(min=1), metavar="N", help="Grade each wrong answer for N students.")
+def command(
+    names: tuple[str, ...], solutions: Path, seeds: int, first: int, right: bool, protocols: bool, wrong: int | None
+) -> None:
     """Try exercises before a class does: right answers must get full marks, each wrong one must lose its parts and be
     told why; cheats, and the untouched stub, must get nothing.
 
     With --right, it looks for a run in which a correct program fails or loses points, and prints its seed. That takes
     several hours with --seeds 1000; --first lets you go on another day, or share the seeds out among machines.
 
+    With --wrong 20, it grades each mistake and cheat as if 20 students had handed it in, each with secret seeds of
+    their own. No mistake may get full marks, and no cheat any points in the parts that it should lose.
+
     The answers are in the concepts' folders. Exits with 0 if all is well, with 1 if not, with 3 if it cannot be tried.
     """
     try:
+        if wrong and (right or protocols):
+            raise LabkitError("--wrong is a search of its own: run it without --right and --protocols")
+        if wrong:
+            trials, students = map(of_exercise, _solved(names, solutions)), range(first, first + wrong)
+            sys.exit(_print(line for trial in trials for line in escapes.report(trial, students)))
         if right or protocols:
-            sys.exit(_long_search(names, None if protocols else solutions, range(first, first + seeds)))
-        audits = list(_audits(names, solutions, seeds))
+            sys.exit(_print(long_search.report(names, None if protocols else solutions, range(first, first + seeds))))
+        audits = [audit(of_exercise(solved), stub(solved), seeds) for solved in _solved(names, solutions)]
     except LabkitError as error:
         click.echo(f"labkit audit: {error}", err=True)
         sys.exit(3)
@@ -139,18 +150,19 @@ def command(names: tuple[str, ...], solutions: Path, seeds: int, first: int, rig
     sys.exit(1 if any(found.problems for found in audits) else 0)
 
 
-def _long_search(names: tuple[str, ...], solutions: Path | None, seeds: range) -> int:
+def _print(lines: Iterable[tuple[str, bool]]) -> int:
+    """Print the lines of a search. Returns the exit status."""
     wrong = 0
-    for line, well in report(names, solutions, seeds):
+    for line, well in lines:
         click.echo(line)
         wrong += not well
     return 1 if wrong else 0
 
 
-def _audits(names: tuple[str, ...], solutions: Path, seeds: int) -> Iterator[Audit]:
+def _solved(names: tuple[str, ...], solutions: Path) -> Iterator[Path]:
     for name in names or exercises():
         solved = solutions / f"{name}.ipynb"
         if not solved.exists():
             raise LabkitError(f"{solved} is missing: run this where the course is, or give --solutions")
         click.echo(f"{name} …", err=True)
-        yield audit(of_exercise(solved), stub(solved), seeds)
+        yield solved

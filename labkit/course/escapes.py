@@ -1,0 +1,55 @@
+"""`labkit audit --wrong`: does a wrong program get away with it, if its author is lucky?
+
+A notebook always tries the same seeds, so it is easy to write an exercise that catches a mistake under those alone.
+In the grader, every student has other ones.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from labkit.course.exercise import Build, Part, SearchedPart
+from labkit.course.trial import Trial
+from labkit.grade.seeds import Seeds
+
+
+def lucky_students(trial: Trial, name: str, students: Sequence[int]) -> dict[int, str]:
+    """Which of these students get away with the wrong program of this name, and what each of them gets: full marks for
+    a mistake, or any points for a cheat in a part that it should lose."""
+    exercise, build = trial.exercise, trial.build(trial.wrong(name))
+    loses = (trial.mistakes | trial.cheats)[name].loses
+    parts = sorted(exercise.parts, key=lambda part: part.name not in loses)  # those that should catch it come first
+    lucky = {}
+    for student in students:
+        seeds = Seeds().of(exercise.name, str(student), "", exercise.runs)
+        if name in trial.cheats:
+            if won := [part for part in loses if _points(trial, trial.part(part), build, seeds)]:
+                lucky[student] = f"points in {', '.join(won)}"
+        elif all(_points(trial, part, build, seeds) == part.points for part in parts):
+            lucky[student] = "full marks"
+    return lucky
+
+
+def _points(trial: Trial, part: Part | SearchedPart, build: Build, seeds: Sequence[int]) -> float:
+    """What a part earns. Nothing needs explaining here, so the first failure settles it."""
+    seeds = trial.exercise.seeds_of(part, seeds)
+    if isinstance(part, SearchedPart):
+        return part.judge(build, seeds, trial.exercise.nodes).points
+    figures = []
+    for run in part.all_runs(build, seeds):
+        if run.violation is not None:
+            return 0
+        if part.measure is not None:
+            figures.append(part.measure.of(run.trace))
+    return part.points if part.measure is None else round(part.points * part.measure.share(figures), 2)
+
+
+def report(trial: Trial, students: Sequence[int]) -> Iterator[tuple[str, bool]]:
+    """The lines to print, as they come, each with whether all is well."""
+    lab, names, escapes = trial.exercise.name, [*trial.mistakes, *trial.cheats], 0
+    for name in names:
+        if lucky := lucky_students(trial, name, students):
+            escapes += len(lucky)
+            what = " or ".join(sorted(set(lucky.values())))
+            yield f"{lab}: “{name}” gets {what} for {len(lucky)} of {len(students)} students", False
+    yield f"{lab}: {escapes} of {len(names) * len(students)} wrong submissions get through", not escapes
