@@ -31,7 +31,7 @@ class Trial:
 
     given: the text of the cells before a solution. solution: the text that `mistakes` and `cheats` change. right: other
     right solutions. names: what is defined before all that. Raises LabkitError if a mistake changes a line that is not
-    there, or does not lose any of the parts.
+    there, does not lose any of the parts, or shares its name with another.
     """
 
     def __init__(
@@ -48,6 +48,8 @@ class Trial:
 
     def _check(self, mistake: Mistake) -> None:
         where = f"{self.exercise.name}, mistake {mistake.name!r}"
+        if (self.mistakes | self.cheats)[mistake.name] is not mistake:
+            raise LabkitError(f"{where}: another mistake or cheat has the same name, and would be tried in its place")
         if not isinstance(mistake.program, type | str):
             for line, _ in mistake.program:
                 if line not in self.solution:

@@ -12,7 +12,7 @@ NOTHING = "class LockServer(Node): pass\nclass Storage(Node): pass\nclass Worker
 
 CHEATS = (
     Mistake("nobody does anything", NOTHING, ALL),
-    Mistake("grants the lock to all", [EVERYBODY], ALL),
+    Mistake("lets everybody in at once", [EVERYBODY], ALL),
     Mistake(
         "grants the lock to all, who hold it for a moment",
         [EVERYBODY, (WORKS, "            self.write(msg.token)\n            self.holding = False\n"),
