@@ -12,6 +12,8 @@ from typing import Any
 
 from labkit import Cluster, Operation
 from labkit.check.meaning import refused
+from labkit.engine.faults import Fault
+from labkit.engine.trace import Event
 from labkit.message import Message
 
 Program = Generator[float | tuple[str, Message, float], Operation | None, None]
@@ -49,6 +51,29 @@ def drive(
         if step is not None and step() is True:
             return
         cluster.advance(min(end, cluster.now + every))
+
+
+def until_sent(
+    cluster: Cluster, kind: str, seconds: float, fits: Callable[[Event], bool] = lambda event: True
+) -> Event | None:
+    """Run until a message of this kind is sent that `fits`, so that a fault can be aimed at that moment. Returns the
+    event; None if there was none in so many seconds."""
+    seen, found = len(cluster.trace), list[Event]()
+
+    def sent() -> bool:
+        nonlocal seen
+        new, seen = cluster.trace[seen:], len(cluster.trace)
+        found.extend(one for one in new if one.kind == "send" and type(one.data).__name__ == kind and fits(one))
+        return bool(found)
+
+    cluster.advance(cluster.now + seconds, sent)
+    return found[0] if found else None
+
+
+def plan(cluster: Cluster, delay: float, action: str, *args: Any, **options: Any) -> None:
+    """Schedule a fault for so many seconds from now. In a run whose faults are all given, it is among them already."""
+    if not cluster.scripted:
+        cluster.inject([Fault(cluster.now + delay, action, *args, **options)])
 
 
 def client_random(cluster: Cluster, name: str) -> random.Random:
