@@ -14,7 +14,7 @@ from labkit.concepts.shards.record import ADMIN, CONTROLLER, KEYS, SERVERS, SETT
 from labkit.concepts.shards.rules import asks_seldom, frees_memory, keeps_apart, one_store, owners_answer, served
 from labkit.course.exercise import Exercise, Part
 from labkit.course.requests import request
-from labkit.course.workload import Program, client_random, drive
+from labkit.course.workload import Program, client_random, drive, plan, until_sent
 from labkit.engine.faults import Fault
 
 CUSTOMERS = {"ann": "client1", "bob": "client2", "eve": "client3"}
@@ -22,13 +22,15 @@ DOWN = 0.2  # seconds until a server that has crashed is up again
 LONGEST = 7.0  # seconds that a run may take
 MOMENT = 0.02  # seconds between two looks at customers
 
-Orders = Generator[Any, Any, None]  # what the administrator tells the controller, and does to the cluster
+Orders = Generator[Any, Any, Any]  # what the administrator tells the controller, and does to the cluster
 
 
 def tell(cluster: Cluster, order: str, **fields: Any) -> Orders:
-    """The administrator asks until the controller answers."""
-    while (yield CONTROLLER, request(cluster, order, **fields), 0.2).outcome != "ok":
-        pass
+    """The administrator asks until the controller answers. Returns the answer."""
+    while True:
+        asked = yield CONTROLLER, request(cluster, order, **fields), 0.2
+        if asked.outcome == "ok":
+            return asked.reply
 
 
 def serve(
@@ -132,9 +134,11 @@ def moves(cluster: Cluster) -> None:
             yield 1.1
             cluster.restart(third)
         else:
-            for to in (first, second, first):
-                yield from tell(cluster, "Move", shard=busy, to=to)
-                yield 0.2
+            yield from tell(cluster, "Move", shard=busy, to=first)
+            for to in (second, first):
+                yield 0.3
+                yield from slow_move(cluster, busy, first, second, to)
+            yield 0.2
             yield from tell(cluster, "Join", server=third)
             yield 0.2
             yield from tell(cluster, "Leave", server=first)
@@ -142,6 +146,73 @@ def moves(cluster: Cluster) -> None:
     if late:
         cluster.crash(third)
     serve(cluster, orders(), busy, leaves=None if late else first, late=third if late else None)
+
+
+def slow_move(cluster: Cluster, shard: int, one: str, other: str, to: str) -> Orders:
+    """A shard is slow on its way between two servers, and clients hear of the move late: they ask the old owner."""
+    cluster.link(one, other, clog=True)
+    for client in CUSTOMERS.values():
+        cluster.link(CONTROLLER, client, one_way=True, clog=True)
+    yield from tell(cluster, "Move", shard=shard, to=to)
+    yield 0.4
+    cluster.heal()
+
+
+def unheard(cluster: Cluster) -> None:
+    """A shard moves there and back. The old owner's last answers get lost, so clients ask the new one again. What the
+    new owner tells the old one gets lost, too, so the shard may come again when it is already in use."""
+    draw = random.Random(f"{cluster.seed}/unheard")
+    pair, busy = draw.sample(SERVERS, 2), draw.randrange(10)
+
+    def orders() -> Orders:
+        for server in pair:
+            yield from tell(cluster, "Join", server=server)
+        yield from tell(cluster, "Move", shard=busy, to=pair[0])
+        yield 0.7
+        for old, new in (pair, pair[::-1]):
+            for client in CUSTOMERS.values():
+                cluster.link(old, client, one_way=True, cut=True)
+            cluster.link(new, old, one_way=True, cut=True)
+            yield 0.15
+            yield from tell(cluster, "Move", shard=busy, to=new)
+            yield 0.6
+            cluster.heal()
+            yield 0.6
+
+    serve(cluster, orders(), busy)
+
+
+def worst_moments(cluster: Cluster) -> None:
+    """A server gives away one shard after the other, and crashes at the worst moment of each move."""
+    old, new = random.Random(f"{cluster.seed}/worst").sample(SERVERS, 2)
+
+    def orders() -> Orders:
+        yield from tell(cluster, "Join", server=old)
+        config = yield from tell(cluster, "Join", server=new)
+        yield 0.7
+        own = [shard for shard, owner in enumerate(getattr(config, "owners", ())) if owner == old]
+        for shard, move in zip(own, (both_crash, half_written, half_written, half_written), strict=False):
+            yield from move(cluster, shard, old, new)
+            yield 0.5
+
+    serve(cluster, orders())
+
+
+def both_crash(cluster: Cluster, shard: int, old: str, new: str) -> Orders:
+    """The new owner is down when the shard is sent, and the old one crashes before it can try again."""
+    cluster.crash(new)
+    plan(cluster, DOWN, "crash", old)
+    yield from tell(cluster, "Move", shard=shard, to=new)
+    yield DOWN
+
+
+def half_written(cluster: Cluster, shard: int, old: str, new: str) -> Orders:
+    """The old owner crashes at its first write after it hears of the move."""
+    cluster.client(ADMIN).invoke(CONTROLLER, request(cluster, "Move", shard=shard, to=new), timeout=0.2)
+    if until_sent(cluster, "Config", 0.3, lambda sent: sent.peer == old and new in sent.data.owners[shard : shard + 1]):
+        plan(cluster, 0.001, "crash", old, when=("write", old, 1))
+        plan(cluster, 0.002, "deliver", CONTROLLER, old, "Config")  # before a request makes it write something else
+    yield DOWN
 
 
 def shuffle(cluster: Cluster, draw: random.Random, trouble: Callable[[], Orders]) -> None:
@@ -172,6 +243,8 @@ def shuffle(cluster: Cluster, draw: random.Random, trouble: Callable[[], Orders]
 
 def lost(cluster: Cluster) -> None:
     """What servers say and hear gets lost, comes twice, and may come much later."""
+    if cluster.seed % 2:
+        return unheard(cluster)
     for server in SERVERS:
         cluster.link(server, latency=(0.005, 0.06), loss=0.1, duplicate=0.2, reorder=0.2)
 
@@ -183,6 +256,8 @@ def lost(cluster: Cluster) -> None:
 
 def crashes(cluster: Cluster) -> None:
     """Servers crash in the middle of a move, maybe between two writes."""
+    if cluster.seed % 2:
+        return worst_moments(cluster)
     draw = random.Random(f"{cluster.seed}/crashes")
 
     def trouble() -> Orders:
@@ -221,11 +296,11 @@ exercise = Exercise(
     "shards", "A store that outgrows its server", ("Controller", "Server", "Clerk"),
     (
         Part("shares", "Everybody gets a fair share, and little has to move", 2, shares, (no_errors, shares_out),
-             cast={CONTROLLER: "Controller", **dict.fromkeys(("n1", "n2", "n3", "n4"), "Node")}),
-        Part("one", "One server has everything, and restarts", 1, one, (*STORE, asks_seldom), cast=CAST),
-        Part("moves", "Shards move while customers read and write", 3, moves, STORE, cast=CAST),
-        Part("lost", "Messages get lost, come twice, and overtake each other", 3, lost, STORE, cast=CAST),
-        Part("crashes", "Servers crash in the middle of a move", 3, crashes, STORE, cast=CAST),
+             cast={CONTROLLER: "Controller", **dict.fromkeys(("n1", "n2", "n3", "n4"), "Node")}, runs=8),
+        Part("one", "One server has everything, and restarts", 1, one, (*STORE, asks_seldom), cast=CAST, runs=8),
+        Part("moves", "Shards move while customers read and write", 3, moves, STORE, cast=CAST, runs=6),
+        Part("lost", "Messages get lost, come twice, and overtake each other", 3, lost, STORE, cast=CAST, runs=8),
+        Part("crashes", "Servers crash in the middle of a move", 3, crashes, STORE, cast=CAST, runs=8),
         Part("controller", "The controller crashes, and its old answers come late", 2, controller, STORE, cast=CAST),
     ),
     earlier=("rpc",),

@@ -113,7 +113,7 @@ MISTAKES = (
           '            self.config = self.disk["config"] = config\n'
           '            self.leaving = self.disk["leaving"] = [one for one in self.stores if not self.owns(one)]\n')],
         {"crashes": "in one write"},
-        seed=1,
+        seed=2,
     ),
     Mistake(
         "leaves on the disk what has moved away",
@@ -138,7 +138,6 @@ MISTAKES = (
         [("GetConfig(number=self.config.number + 1)", "GetConfig()"),
          ("if config.number == self.config.number + 1:", "if config.number > self.config.number:")],
         {"lost": "leaves a configuration out"},
-        seed=1,
     ),
     Mistake(
         "asks who owns what at every try",

@@ -48,7 +48,7 @@ def _unserved(trace: Trace, seen: Record, asked: Event, when: float, stays: bool
     shard = shard_of(asked.data["key"])
     what = f"{asked.node} has waited {when - asked.time:.1f} s for an answer about shard {shard}"
     if stays:
-        what += f", which stays at {seen.owner(shard, when)[0]} all the time"
+        what += f", which has belonged to {seen.owner(shard, when)[0]} all that time"
     at = next((event for event in events(trace) if event.time >= when), None)
     hint = stuck(trace, asked, when, stays)
     if at is None:

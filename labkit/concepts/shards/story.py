@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from labkit.check.invariants import Violation
 from labkit.check.reading import events
 from labkit.concepts.rpc.customers import said_twice
@@ -107,7 +109,7 @@ class Story:
                 f"{what}. {new} took an old copy of shard {shard}, which came late or twice. How does a server know "
                 "that a copy is old?"
             )
-        if any(word in str(event.data) for event in about) or not about:
+        if any(word in str(event.data) for event in about) or not (about or self._heard_since_move(old, now)):
             return (
                 f"{what}. {new} answered for shard {shard} before it had what was in it. A new owner has to wait "
                 "until the old one has sent it"
@@ -115,6 +117,14 @@ class Story:
         return (
             f"{what}. {new} became the owner of shard {shard} without it. The old owner has to stop answering before "
             "it sends the shard, and the new one has to wait until it's there"
+        )
+
+    def _heard_since_move(self, old: str, now: Answer) -> bool:
+        """Whether the new owner had heard from the old one. A shard that was sent empty can't be told by its keys."""
+        _, since = self.record.owner(now.shard, now.sent.time)
+        return any(
+            (event.kind, event.node, event.peer) == ("deliver", now.server, old) and since < event.time < now.sent.time
+            for event in self.between
         )
 
     def _replaced(self, answer: Answer) -> Answer | None:
@@ -169,7 +179,8 @@ def stuck(trace: Trace, asked: Event, when: float, stays: bool) -> str:
         return f"{asked.peer} has stopped asking"
     if all(event.peer != owner for event in lately):
         return f"{asked.peer} asks {lately[-1].peer}, and {owner} owns shard {shard}. Who can tell {asked.peer} that?"
-    if stays:
+    held = _holders(trace, when)[0].get(str(owner))
+    if stays and (held is None or shard in held):
         return f"{owner} was asked, and doesn't answer. What moves elsewhere is no reason to let others wait"
     return (
         went_back(trace)
@@ -179,21 +190,39 @@ def stuck(trace: Trace, asked: Event, when: float, stays: bool) -> str:
     )
 
 
-def went_back(trace: Trace) -> str:
-    """A server that shows its `config`, and went from one to an older one."""
-    newest: dict[str | None, int] = {}
+def _changes(trace: Trace) -> Iterator[tuple[Event, int, int]]:
+    """When a server that shows its `config` went from one to another, and their numbers."""
+    last: dict[str | None, int] = {}
     for event in events(trace, "start", "state"):
         if event.kind == "start":  # what a crash took isn't the controller's doing
-            newest.pop(event.node, None)
+            last.pop(event.node, None)
             continue
         config = event.data.get("config") if event.node in SERVERS else None
         if isinstance(config, dict) and isinstance(number := config.get("number"), int):
-            if number < newest.get(event.node, 0):
-                return (
-                    f"{event.node} went from configuration {newest[event.node]} back to {number} at {event.time:.3f} "
-                    "s. What the controller said before may come late: look at the number"
-                )
-            newest[event.node] = number
+            if event.node in last:
+                yield event, last[event.node], number
+            last[event.node] = number
+
+
+def went_back(trace: Trace) -> str:
+    """A server that went from one configuration to an older one."""
+    for event, before, number in _changes(trace):
+        if number < before:
+            return (
+                f"{event.node} went from configuration {before} back to {number} at {event.time:.3f} s. What the "
+                "controller said before may come late: look at the number"
+            )
+    return ""
+
+
+def _skipped(trace: Trace, until: float) -> str:
+    """A server that had skipped a configuration by then, as a further sentence."""
+    for event, before, number in _changes(trace):
+        if number > before + 1 and event.time <= until:
+            return (
+                f". {event.node} went from configuration {before} straight to {number}. A server that leaves a "
+                "configuration out doesn't know what happened in it"
+            )
     return ""
 
 
@@ -202,27 +231,14 @@ def _nowhere(trace: Trace, when: float, asked: int) -> str:
     held, had = _holders(trace, when)
     if not held:
         return ""  # this program has no `stores`
-    for shard in sorted(range(10), key=lambda shard: shard != asked):
-        owner, since = record(trace).owner(shard, when)
+    owners = [record(trace).owner(shard, when) for shard in range(10)]
+    for shard in sorted(range(10), key=lambda shard: (owners[shard][1], shard != asked)):  # the oldest move first
+        owner, _ = owners[shard]
         servers = [server for server in SERVERS if shard in held.get(server, ())]
         if owner is None or owner in servers:
             continue
         if servers:
-            lately = [
-                event for event in events(trace, "send")
-                if (event.node, event.peer) == (servers[0], owner) and when - LATELY <= event.time <= when
-            ]  # fmt: skip
-            what = f"{servers[0]} still has shard {shard}, which has belonged to {owner} for {when - since:.1f} s"
-            if lately:
-                return (
-                    f"{what}. It sends {owner} a {lately[-1].data['$']} again and again. Why doesn't {owner} take it?"
-                )
-            if Story(trace).restarted(servers[0], since, when):
-                return (
-                    f"{what}, and doesn't send it. {servers[0]} has restarted since. Which configuration it's in, and "
-                    "what it still has to give away, belong on the disk, in one write"
-                )
-            return f"{what}, and doesn't send it. Messages get lost: send it until the new owner confirms"
+            return _still_there(trace, when, shard, servers[0])
         if shard not in had:
             return (
                 f"Nobody has ever had shard {shard}. Who owns it in configuration 1 begins with an empty one. A "
@@ -238,9 +254,31 @@ def _nowhere(trace: Trace, when: float, asked: int) -> str:
             )
         return (
             f"Nobody has shard {shard} any more. {server} had it until {time:.3f} s. A server has to keep a shard "
-            "until the new owner has it, and may only confirm what it has taken"
+            f"until the new owner has it, and may only confirm what it has taken{_skipped(trace, time)}"
         )
     return ""
+
+
+def _still_there(trace: Trace, when: float, shard: int, old: str) -> str:
+    """Why a shard is still with its old owner."""
+    owner, since = record(trace).owner(shard, when)
+    sent = [
+        event for event in events(trace, "send")
+        if (event.node, event.peer) == (old, owner) and since <= event.time <= when
+        and event.data.get("shard", shard) == shard
+    ]  # fmt: skip
+    what = f"{old} still has shard {shard}, which has belonged to {owner} for {when - since:.1f} s"
+    cure = "Which configuration it's in, and what it still has to give away, belong on the disk, in one write"
+    if not sent or sent[-1].time < when - LATELY:
+        if Story(trace).restarted(old, since, when):
+            return f"{what}, and doesn't send it. {old} has restarted since. {cure}"
+        return f"{what}, and doesn't send it. Messages get lost: send it until the new owner confirms"
+    move = next(one.number for one in record(trace).configurations if one.told.time == since)
+    for event, _, number in _changes(trace):
+        too_soon = event.node == old and number > move and event.time <= sent[0].time
+        if too_soon and Story(trace).restarted(old, since, event.time):
+            return f"{what}. After a restart, it went on to configuration {number} before it had sent the shard. {cure}"
+    return f"{what}. It sends {owner} a {sent[-1].data['$']} again and again. Why doesn't {owner} take it?"
 
 
 def _holders(trace: Trace, when: float) -> tuple[dict[str, set[int]], dict[int, tuple[str, float]]]:
