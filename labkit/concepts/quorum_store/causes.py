@@ -110,7 +110,10 @@ def _passed_over(calls: Calls, known: Call, read: Call) -> Cause:
     for said in fresh:
         if said.value == known.value or less(new, said.version):
             what = f"{then}, though {said.server} had told {read.client} of {_quoted(said.value)}"
-            return what, "Of all the answers, the one with the highest version is the newest"
+            hint = "Of all the answers, the one with the highest version is the newest"
+            if any(old.server == said.server and old.seq > said.seq and old not in fresh for old in heard):
+                hint += f". After that, {said.server}'s answer to an earlier question came. Did it replace the new one?"
+            return what, hint
     return then, ""
 
 

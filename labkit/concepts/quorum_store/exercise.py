@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Sequence
-from itertools import count
+from itertools import count, cycle
 from typing import Any
 
 from labkit.check.invariants import no_errors
@@ -16,7 +16,7 @@ from labkit.concepts.quorum_store.rules import keeps_apart, messages_per_operati
 from labkit.course.exercise import Exercise, Part
 from labkit.course.measure import Measure
 from labkit.course.requests import request
-from labkit.course.workload import Program, client_random, drive
+from labkit.course.workload import Program, client_random, drive, plan, until_sent
 from labkit.engine.flights import under_way
 from labkit.message import Message
 
@@ -50,6 +50,7 @@ class Outages:
     def __init__(self, cluster: Cluster, up: tuple[float, float], down: tuple[float, float]):
         self.cluster, self.up, self.down = cluster, up, down
         self.draw = random.Random(f"{cluster.seed}/outages")
+        self.turns = cycle(self.draw.sample(SERVERS, len(SERVERS)))
         self.victim, self.due = "", self.draw.uniform(*up)
 
     def step(self) -> None:
@@ -60,7 +61,7 @@ class Outages:
             self.cluster.restart(self.victim)
             self.victim, self.due = "", self.cluster.now + self.draw.uniform(*self.up)
         else:
-            self.victim, self.due = self.draw.choice(SERVERS), self.cluster.now + self.draw.uniform(*self.down)
+            self.victim, self.due = next(self.turns), self.cluster.now + self.draw.uniform(*self.down)
             self.cluster.crash(self.victim)
 
 
@@ -107,6 +108,8 @@ def one_dies(cluster: Cluster) -> None:
 def last_write(cluster: Cluster) -> None:
     """Ann is the only one who writes. Servers restart, and messages get lost, doubled and late."""
     ask, draw = Customers(cluster), random.Random(f"last/{cluster.seed}")
+    if cluster.seed % 2 and not until_done(cluster, {"Ann": old_answers(cluster, ask, *draw.sample(SERVERS, 3))}):
+        return
     network(cluster, latency=(0.005, 0.09), loss=0.1, duplicate=0.1, reorder=0.2)
 
     def ann() -> Program:
@@ -118,25 +121,54 @@ def last_write(cluster: Cluster) -> None:
     until_done(cluster, {"Ann": ann()}, Outages(cluster, (0.05, 0.4), (0.02, 0.3)).step)
 
 
+def old_answers(cluster: Cluster, ask: Customers, behind: str, late: str, third: str) -> Program:
+    """A read first hears from a server that has missed the last write, twice, and gets another server's answer to an
+    earlier read. After that, one server after the other restarts."""
+    yield ask.write("Ann", "client1")
+    cluster.link(late, "client2", one_way=True, clog=True)
+    yield ask.read("client2")
+    cluster.link("client1", behind, cut=True)
+    yield ask.write("Ann", "client1")
+    cluster.link(behind, "client2", one_way=True, duplicate=1.0)
+    for server in (late, third):
+        cluster.link("client2", server, one_way=True, clog=True)
+    plan(cluster, 0.1, "link", late, "client2", one_way=True, clog=False)
+    plan(cluster, 0.3, "heal")
+    yield ask.read("client2")
+    for server in SERVERS:
+        cluster.restart(server)
+        yield 0.1
+    yield ask.read("client3")
+
+
 def writers(cluster: Cluster) -> None:
     """Several customers write the same key at the same moment. When all have done so, they look at what is there. All
     the while, one server or another can't be reached. Clients have clocks, and no two show the same time."""
     ask, draw = Customers(cluster), random.Random(f"writers/{cluster.seed}")
     network(cluster, latency=(0.005, 0.08))
-    for client in CLIENTS:
-        cluster.clock(client, offset=draw.uniform(0, 3))
+    for client, offset in zip(CLIENTS, draw.sample([0.0, 30.0, 60.0], 3), strict=True):
+        cluster.clock(client, offset=offset)
     people = {"Ann": "client1", "Bob": "client2", "Eve": "client1"}
     together = [["Ann", "Bob"]] * 3 + [["Ann", "Eve"]] * 2  # at two clients that have written as often; at one client
-    for number in range(9):
-        some = together[number] if number < 5 else draw.sample(sorted(people), draw.randint(1, 3))
+    for number, some in enumerate([*together, ["Bob"], ["Ann"], list(people), draw.sample(sorted(people), 2)]):
         rounds = [{name: wanting(ask.write(name, people[name])) for name in some}]
         rounds += [{name: wanting(ask.read(draw.choice(CLIENTS)))} for name in people]
         for place, programs in enumerate(rounds):
             cluster.heal()
             for client in CLIENTS:
                 cluster.link(client, SERVERS[(cluster.seed + number + place) % 3], cut=True)
+            if len(programs) > 1:
+                programs["network"] = crossing(cluster)
             if not until_done(cluster, programs):
                 return
+
+
+def crossing(cluster: Cluster) -> Program:
+    """The first Update is late at one server, so that two servers get two writes in opposite orders."""
+    if sent := until_sent(cluster, "Update", 0.3):
+        for server in telling(cluster, str(sent.node))[:1]:
+            plan(cluster, 0.001, "delay", sent.node, server, "Update", seconds=0.1)
+    yield 0.0
 
 
 def power_cuts(cluster: Cluster) -> None:
@@ -144,12 +176,18 @@ def power_cuts(cluster: Cluster) -> None:
     and writes at once, while servers restart."""
     ask, draw = Customers(cluster), random.Random(f"power/{cluster.seed}")
     network(cluster, latency=(0.02, 0.08))
-    for _ in range(6):
+    for number in range(8):
         if not until_done(cluster, {"Eve": wanting(ask.read("client3"))}):
             return
         half_told = cluster.client("Eve").invoke(*ask.write("Eve", "client3")[:2], timeout=0.4)
         cluster.advance(cluster.now + 0.4, lambda: len(telling(cluster, "client3")) == len(SERVERS))
-        power_cut(cluster, "client3", draw.sample(SERVERS, 2))
+        told, *others = draw.sample(SERVERS, 3)
+        power_cut(cluster, "client3", others)
+        if number % 4 == 3:  # the same client writes again, and can't see what it wrote before
+            cluster.link(told, "client3", one_way=True, cut=True)
+            if not until_done(cluster, {"Joe": wanting(ask.write("Joe", "client3"))}):
+                return
+            cluster.heal()
         for _ in range(3):
             name, client = draw.choice([("Ann", "client1"), ("Bob", "client2"), ("Joe", "client3")])
             wish = ask.write(name, client) if name == "Joe" else ask.read(client)
@@ -233,7 +271,7 @@ exercise = Exercise(
              cast=CAST, runs=8),
         Part("writers", "Several write at the same moment, and all agree on who was last", 2, writers, STORE,
              cast=CAST, runs=8),
-        Part("back", "Nobody reads an older value than somebody before", 3, power_cuts, STORE, cast=CAST, runs=6),
+        Part("back", "Nobody reads an older value than somebody before", 3, power_cuts, STORE, cast=CAST, runs=8),
         Part("repair", "A server that has missed something is told by those who read", 1, new_disk, STORE, cast=CAST),
         Part("cheap", "A read asks once, if a majority agrees", 1, everyday, STORE, cast=CAST, measure=COST),
     ),
