@@ -18,6 +18,7 @@ from labkit.concepts.bully.rules import (
 )
 from labkit.course.exercise import Exercise, Part
 from labkit.course.measure import Measure
+from labkit.course.workload import until_sent
 from labkit.engine.faults import Fault
 
 CALM = SETTLE + 0.3  # seconds
@@ -85,12 +86,25 @@ def returns(cluster: Cluster) -> None:
     """Nodes crash and come back, the highest above all, also while others are holding an election."""
     draw = links(cluster, "returns")
     cluster.advance(CALM)
+    if cluster.seed % 4 == 1:
+        return overtakes(cluster)
     for _ in range(draw.randint(2, 5)):
         node = draw.choice([cluster.ids[-1], draw.choice(cluster.ids)])
         (cluster.crash if cluster.up(node) else cluster.restart)(node)
         cluster.advance(cluster.now + draw.choice([draw.uniform(0, 0.3), CALM]))
     if not cluster.up(cluster.ids[-1]):
         cluster.restart(cluster.ids[-1])
+    cluster.advance(cluster.now + CALM)
+
+
+def overtakes(cluster: Cluster) -> None:
+    """The highest comes back just as its successor announces itself, and the older news arrives last."""
+    highest = cluster.ids[-1]
+    cluster.link(latency=0.025)
+    cluster.link(highest, latency=0.001)
+    cluster.crash(highest)
+    until_sent(cluster, "Coordinator", CALM)
+    cluster.restart(highest)
     cluster.advance(cluster.now + CALM)
 
 
@@ -113,7 +127,7 @@ exercise = Exercise(
     parts=(
         Part("highest", "Everybody agrees on the highest that is up", 2, boot, RULES),
         Part("crash", "A leader that crashes is noticed, and replaced", 2, crashes, RULES),
-        Part("during", "Crashes during an election: nobody waits for ever", 2, during, RULES),
+        Part("during", "Crashes during an election: nobody waits for ever", 2, during, RULES, runs=16),
         Part("return", "A node that comes back takes part, and the highest takes over", 2, returns, RULES, runs=20),
         Part(
             "messages",
