@@ -13,6 +13,7 @@ from labkit.concepts.fenced_lock.jobs import PATIENCE, finished, jobs_were_done,
 from labkit.concepts.fenced_lock.rules import DRIFT, SERVER, STORAGE, fenced, one_holder, one_lease, tokens_grow
 from labkit.course.exercise import Exercise, Part
 from labkit.course.requests import request
+from labkit.course.workload import until_sent
 from labkit.engine.faults import Fault
 
 CAST = {SERVER: "LockServer", STORAGE: "Storage", "n3": "Worker", "n4": "Worker", "n5": "Worker"}
@@ -158,6 +159,8 @@ def pauses(cluster: Cluster) -> None:
 
 def restarts(cluster: Cluster) -> None:
     """Lock service and storage crash, also in the middle of a write, and come back."""
+    if cluster.seed % 4 == 3:
+        return old_write(cluster)
     shift = Shift(cluster, "restart", jobs=12)
     draw = shift.draw
     drifting(cluster, draw, DRIFT)
@@ -180,6 +183,23 @@ def restarts(cluster: Cluster) -> None:
             strikes.append((time, lambda victim=victim: cluster.crash(victim)))  # type: ignore[misc]
             strikes.append((time + draw.uniform(0.01, 0.5), repair))
     shift.run(10.0, strikes)
+    shift.close()
+
+
+def old_write(cluster: Cluster) -> None:
+    """A Write is held up while others take the lock and write. It is the first thing that the storage hears after a
+    restart."""
+    shift = Shift(cluster, "old write", jobs=3)
+    slow = shift.draw.choice(WORKERS)
+    cluster.link(slow, STORAGE, one_way=True, clog=True)
+    cluster.advance(TICK)
+    shift.bring(slow)
+    until_sent(cluster, "Write", 2.0)
+    cluster.link(slow, SERVER, cut=True)
+    shift.run(cluster.now + 2.5)
+    cluster.restart(STORAGE)
+    cluster.heal()
+    shift.run(10.0)
     shift.close()
 
 

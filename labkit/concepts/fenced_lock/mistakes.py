@@ -174,7 +174,7 @@ MISTAKES = (
             ),
         ],
         {"restart": "belongs on the disk"},
-        seed=3,
+        seed=4,
     ),
     Mistake(
         "keeps the lines in memory", [('self.disk["lines"] = self.lines', "pass")], {"restart": "keep it on the disk"}
