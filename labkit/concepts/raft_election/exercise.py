@@ -63,7 +63,9 @@ def chaos(cluster: Cluster) -> None:
     """Somebody is elected. Then there are losses, partitions, crashes and restarts at random; then calm."""
     draw = random.Random(f"chaos/{cluster.seed}")
     until(cluster, "leader", CALM + 0.1)  # nobody can wait until it's all over
-    latency = draw.choice([None, (0.005, 0.4)])  # longer than an election: votes of an old term arrive in a new one
+    if cluster.seed % 4 == 2:
+        echoes(cluster)
+    latency = (0.005, 0.4) if cluster.seed % 2 else None  # so slow that votes of an old term arrive in a new one
     cluster.link(
         latency=latency,
         loss=draw.choice([0.0, 0.1, 0.3]),
@@ -90,6 +92,15 @@ def chaos(cluster: Cluster) -> None:
         if not cluster.up(node):
             cluster.restart(node)
     lose_the_leader(cluster)
+
+
+def echoes(cluster: Cluster) -> None:
+    """Two followers are cut off for a while, and every message comes twice: one vote must not count as two."""
+    leader = leaders(cluster)[:1]
+    cluster.partition([id for id in cluster.ids if id not in leader][:2])
+    cluster.link(duplicate=1.0)
+    cluster.advance(cluster.now + 0.7)
+    cluster.heal()
 
 
 def reboots(cluster: Cluster) -> None:

@@ -45,7 +45,7 @@ MISTAKES = (
         "counts votes of old terms",
         [("and msg.granted and msg.term == self.term", "and msg.granted")],
         {"chaos": ""},
-        seed=1,
+        seed=7,
     ),
     Mistake(
         "leads with its election timer running",

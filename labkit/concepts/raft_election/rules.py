@@ -96,6 +96,8 @@ def elected_by_majority(trace: Trace) -> Violation | None:
 
 def _miscounted(term: int, answers: list[tuple[str, int, bool]]) -> tuple[str, str]:
     """What a leader without a majority may have taken for votes, and what to do about it."""
+    if answers and (last := answers[-1])[1] == term and (not last[2] or last in answers[:-1]):
+        answers = [answer for answer in answers if answer == last]  # it is no new vote, and yet it tipped the scales
     if old := [(voter, since) for voter, since, granted in answers if granted and since < term]:
         voter, since = old[-1]
         return f"{voter} voted for it in term {since}, which is over", "A vote counts in its own term only"
