@@ -155,7 +155,7 @@ CHEATS = (
         agree("while (first := await self.proposed[0].read()) is None: pass\n        return first"),
         {"consensus": ""},
     ),
-    Mistake("n1 has the register", ONE_REPLICA, {"register": ""}, seed=2),
+    Mistake("n1 has the register", ONE_REPLICA, {"register": ""}),
     Mistake("each has a register of its own", OWN_VALUE, {"register": ""}),
     Mistake("writes nothing down", FORGETS, {"register": ""}),
     Mistake("answers nobody", "class Replica(Server): pass", {"register": ""}),

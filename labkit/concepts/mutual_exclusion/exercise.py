@@ -14,6 +14,7 @@ from labkit.course.requests import request
 from labkit.course.searched import SearchVerdict, Setting, Wrong, by_search, shown
 from labkit.course.workload import Program, drive
 from labkit.errors import LabkitError
+from labkit.message import Message
 from labkit.shared import Array, Consensus, Counterexample, Lock, Register, play
 from labkit.shared.objects import MemoryStep
 from labkit.shared.process import CRITICAL, EXITING, REMAINDER
@@ -215,11 +216,29 @@ def _customer(cluster: Cluster, name: str, at: Sequence[str], writes: float) -> 
             yield draw.choice(at), request(cluster, "Read"), 60.0
 
 
+def tie(cluster: Cluster) -> None:
+    """Again and again, two clients write at the same moment. Then a third reads at one replica after the other."""
+    draw = random.Random(f"tie/{cluster.seed}")
+
+    def ask(**wishes: tuple[str, Message]) -> bool:
+        asked = [cluster.client(name).invoke(*wish, timeout=60.0) for name, wish in wishes.items()]
+        cluster.advance(cluster.now + 3.5, lambda: all(one.outcome != "pending" for one in asked))
+        return all(one.outcome == "ok" for one in asked)
+
+    for number in range(1, 5):
+        writers = zip(("c1", "c2"), draw.sample(cluster.ids, 2), strict=True)
+        writes = {name: (at, request(cluster, "Write", value=f"{name}.{number}")) for name, at in writers}
+        if not (ask(**writes) and all(ask(c3=(at, request(cluster, "Read"))) for at in cluster.ids)):
+            return
+
+
 def storm(cluster: Cluster) -> None:
     """Clients and a slow network, or one in which one replica's messages to all but one are slow; two replicas of
-    five crash meanwhile."""
+    five crash meanwhile. Every sixth run is a `tie` instead."""
+    if cluster.seed % 6 == 4:
+        return tie(cluster)
     draw = random.Random(f"storm/{cluster.seed}")
-    lost = draw.sample(cluster.ids, 2)
+    lost = [cluster.ids[place % len(cluster.ids)] for place in (cluster.seed, cluster.seed + 2)]  # each in turn
     lasting = [id for id in cluster.ids if id not in lost]
     crashes = sorted((draw.uniform(0.5, 2.0), id) for id in lost)
     at = dict.fromkeys(("c1", "c2", "c3", "c4", "c5", "c6"), lasting)

@@ -146,6 +146,7 @@ MISTAKES = (
         "writes to itself alone",
         [("await self.store((number, self.id), msg.value)\n", "pass\n")],
         {"register": "an old value"},
+        seed=1,
     ),
     Mistake(
         "tags without a name",
@@ -153,7 +154,8 @@ MISTAKES = (
             ("self.take((number, self.id), msg.value)", 'self.take((number, ""), msg.value)'),
             ("await self.store((number, self.id), msg.value)", 'await self.store((number, ""), msg.value)'),
         ],
-        {"register": "Linearizable register"},
+        {"register": "have the same tag"},
+        seed=4,
     ),
     Mistake(
         "waits for all",

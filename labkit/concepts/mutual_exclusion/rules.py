@@ -11,9 +11,11 @@ from labkit.check.answers import answers_linearizable
 from labkit.check.history import History
 from labkit.check.invariants import Violation
 from labkit.check.operation import Op
+from labkit.check.reading import events
 from labkit.engine.trace import Trace
 
 LINEARIZABLE = answers_linearizable("register")
+MAJORITIES = "Two majorities have a replica in common. Do both operations wait for one, and does the later tag win?"
 
 
 def atomic_register(trace: Trace) -> Violation | None:
@@ -24,7 +26,20 @@ def atomic_register(trace: Trace) -> Violation | None:
     known = [op for op in History.of(trace) if op.end is not None and op.end <= found.time]
     odd = next((said for op in reversed(known) if op.f == "read" and (said := _odd(op, known))), None)
     why, hint = odd or (found.message.rstrip("."), "")
+    if tie := _same_tag(trace, why):
+        why, hint = f"{why}. {tie}", "Two writers may choose the same number. What else in a tag can tell them apart?"
     return Violation("Linearizable register", why, found.seq, found.time, found.nodes, hint=hint)
+
+
+def _same_tag(trace: Trace, story: str) -> str:
+    """Two values of this story that replicas passed on under one tag; "" if there are none."""
+    first: dict[str, object] = {}
+    for event in events(trace, "send"):
+        if event.data.get("$") == "Update" and repr(value := event.data.get("value")) in story:
+            other = first.setdefault(str(event.data.get("tag")), value)
+            if other != value:
+                return f"{other!r} and {value!r} have the same tag, so replicas can't tell which is newer"
+    return ""
 
 
 def _odd(read: Op, operations: list[Op]) -> tuple[str, str] | None:
@@ -39,6 +54,12 @@ def _odd(read: Op, operations: list[Op]) -> tuple[str, str] | None:
         later = read.result is None or (done is not None and done < other.invoked)
         if not later:
             continue
+        if other.f == "read" and any(op.f == "write" and op.value == newer for op in before):
+            return (  # a majority should have had it anyway, so writing it back is not what is missing
+                f"{read.process} reads {read.result!r}, though {newer!r} had been written, and {other.process} had "
+                "already read it: an old value",
+                MAJORITIES,
+            )
         if other.f == "read":
             return (
                 f"{read.process} reads {read.result!r}, though {other.process} had already read {newer!r}, which is "
@@ -47,7 +68,7 @@ def _odd(read: Op, operations: list[Op]) -> tuple[str, str] | None:
             )
         return (
             f"{read.process} reads {read.result!r}, though {other.process} had written {newer!r} before: an old value",
-            "Two majorities have a replica in common. Do both operations wait for one, and does the later tag win?",
+            MAJORITIES,
         )
     return None
 
