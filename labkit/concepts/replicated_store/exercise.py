@@ -86,14 +86,18 @@ def quiet(cluster: Cluster) -> None:
 
 
 def crashes(cluster: Cluster) -> None:
-    """The server that answers crashes, and the next one too. Both stay dead."""
+    """The server that answers crashes, and the next one too. Both stay dead. The last answers before each crash get
+    lost, so clients ask again for what is done already."""
     draw = random.Random(f"{cluster.seed}/crashes")
 
     def troubles() -> Troubles:
         for _ in range(2):
             yield from served_again(cluster)
-            yield draw.uniform(0.2, 0.5)
+            yield draw.uniform(0.1, 0.3)
+            cluster.partition(SERVERS, CLIENTS, one_way=True)
+            yield 0.25
             cluster.crash(serving(cluster))
+            cluster.heal()
 
     serve(cluster, troubles())
 
@@ -188,7 +192,7 @@ exercise = Exercise(
              cast=CAST, measure=COST),
         Part("crashes", "The leader dies, and the next one too", 3, crashes, STORE, cast=CAST),
         Part("apart", "A leader is cut off, and doesn't know that it has been replaced", 3, apart, STORE, cast=CAST,
-             runs=6),
+             runs=10),
         Part("restarts", "The power fails, and everybody restarts", 2, restarts, STORE, cast=CAST),
         Part("everything", "All of that, on a bad network", 2, everything, STORE, cast=CAST),
     ),
