@@ -43,7 +43,7 @@ CHEATS = (
         "keeps the old commands elsewhere on its disk",
         [("def save(self, log):\n",
           'def save(self, log):\n        self.disk["old"] = self.disk.get("old", []) + log[-1:]\n')],
-        ALL,
+        dict.fromkeys(("small", "restarts", "rough"), ""),  # in the others, too few commands may pile up
     ),
     Mistake(
         "takes no commands",

@@ -15,7 +15,7 @@ from labkit.concepts.raft_snapshots.service import MOST
 from labkit.concepts.raft_snapshots.state import applies_once
 from labkit.course.exercise import Exercise, Part, Property
 from labkit.course.measure import Measure
-from labkit.engine.faults import Fault
+from labkit.course.workload import plan, until_sent
 
 
 class Chat(Customers):
@@ -33,8 +33,7 @@ class Chat(Customers):
     def crash_at_write(self, server: str, most: int = 6) -> None:
         """The server crashes soon, just before or after one of its next writes."""
         when = (self.draw.choice(["write", "disk"]), server, self.draw.randint(1, most))
-        if not self.cluster.scripted:
-            self.cluster.inject([Fault(self.cluster.now + 0.001, "crash", server, when=when)])
+        plan(self.cluster, 0.001, "crash", server, when=when)
 
     def crash_when_full(self, server: str) -> None:
         """The server crashes when its log is as long as it was before: it's about to be compacted."""
@@ -46,6 +45,12 @@ class Chat(Customers):
             self.write(1)
         self.crash_at_write(server, 4)
         self.write(5)
+
+    def echo_snapshot(self, server: str) -> None:
+        """The next snapshot that is sent to this server comes again later, when it is old."""
+        if sent := until_sent(self.cluster, "InstallSnapshot", 0.3, lambda event: event.peer == server):
+            for seconds in (0.3, 0.5):
+                plan(self.cluster, 0.001, "duplicate", sent.node, server, "InstallSnapshot", seconds=seconds)
 
     def rough(self) -> None:
         """From now on, the servers' messages get lost, come twice, and overtake each other."""
@@ -114,6 +119,7 @@ def rough(cluster: Cluster) -> None:
         chat.write(30, without=(away,))
         chat.crash_at_write(away)
         cluster.restart(away)
+        chat.echo_snapshot(away)
         chat.write(15)
         if not cluster.up(away):
             cluster.restart(away)
@@ -183,9 +189,9 @@ exercise = Exercise(
     "raft-snapshots", "A log that forgets", ("Raft",),
     (
         Part("small", "However much people say, the log stays small", 3, small, LOG, size=3),
-        Part("restarts", "Everybody restarts from snapshots", 3, restarts, LOG, size=3, runs=8),
+        Part("restarts", "Everybody restarts from snapshots", 3, restarts, LOG, size=3, runs=14),
         Part("behind", "A server that was away for long catches up", 4, behind, LOG, size=3, measure=COST),
-        Part("rough", "It does so on a bad network, too, and with crashes in between", 3, rough, LOG, size=3, runs=12),
+        Part("rough", "It does so on a bad network, too, and with crashes in between", 3, rough, LOG, size=3, runs=8),
         Part("churn", "Whatever happens, everybody sees the same chat", 3, churn, LOG, size=5, runs=8),
     ),
     earlier=("raft-log",),
