@@ -57,6 +57,7 @@ CHEATS = (
         "takes turns, and leaves nobody out",
         [(CHOICE, TURNS), ("if self._failures[server] >= self.FALL and server not in self.out:", "if False:")],
         {"trouble": "The broken are left alone"},
+        seed=1,
     ),
     Mistake(
         "knows the quick servers by name",

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import random
 from functools import partial
+from itertools import permutations
 from typing import Any
 
 from labkit.check.invariants import no_errors
@@ -75,7 +76,8 @@ def trouble(cluster: Cluster) -> None:
     one is in another kind of trouble."""
     draw = random.Random(f"trouble/{cluster.seed}")
     run(cluster, draw.uniform(1.0, 2.0), rate=24.0)
-    for victim, what in zip(draw.sample(SERVERS, 2), draw.sample(("crash", "slow", "full"), 2), strict=True):
+    pairs = list(permutations(("crash", "slow", "full"), 2))
+    for victim, what in zip(draw.sample(SERVERS, 2), pairs[cluster.seed % len(pairs)], strict=True):
         if what == "crash":
             cluster.crash(victim)
         elif what == "slow":
@@ -157,6 +159,7 @@ exercise = Exercise(
                 partial(taken_back, after=3.0, within=2.0),
             ),
             cast=cast(*EQUAL),
+            runs=6,  # one for each pair of troubles
         ),
         Part(
             "sticky",

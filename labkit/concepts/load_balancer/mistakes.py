@@ -49,13 +49,13 @@ MISTAKES = (
             )
         ],
         {"trouble": "passed the failure on to the customer"},
-        seed=2,
+        seed=1,
     ),
     Mistake(
         "loves the black hole",
         [("if self._failures[server] >= self.FALL and server not in self.out:", "if False:")],
         {"trouble": "It has the fewest open orders because it fails them"},
-        seed=2,
+        seed=1,
     ),
     Mistake(
         "leaves out for ever",
