@@ -153,7 +153,7 @@ exercise = Exercise(
         SearchedPart("uninvited", "Break it: an acceptor that lacks one line", 2, chooses_two("uninvited"), DATA),
         Part("alone", "A group of one decides, and remembers", 1, alone, ALL, cast={"n1": "Paxos"}),
         Part("one", "Several want different things, and all are told the same", 3, competition, ALL, cast=FIVE,
-             latency=SLOW, runs=12),
+             latency=SLOW, runs=20),
         Part("majority", "A majority decides, a minority waits, and some change sides", 2, majorities, ALL, cast=FIVE),
         Part("log", "A long log at few messages, in which what is old is forgotten", 2, log,
              (*SAFE, service.forgets, service.answered), cast=FIVE, measure=COST),

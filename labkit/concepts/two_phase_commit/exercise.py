@@ -18,8 +18,7 @@ from labkit.concepts.two_phase_commit.transfers import COORDINATOR, Changes
 from labkit.course.exercise import Exercise, Part
 from labkit.course.measure import Measure
 from labkit.course.requests import request
-from labkit.course.workload import Program, client_random, drive
-from labkit.engine.faults import Fault
+from labkit.course.workload import Program, client_random, drive, plan
 
 BANKS = ("oslo", "rome", "lima")
 CUSTOMERS = ("ann", "bob", "eve")
@@ -151,7 +150,8 @@ def late_copies(cluster: Cluster, seconds: float) -> Iterator[Planned]:
     """Of what the coordinator has just sent, a copy arrives much later."""
     draw, time = random.Random(f"{cluster.seed}/copies"), 0.1
     while time < seconds - 0.5:
-        yield time, partial(plan, cluster, "duplicate", COORDINATOR, draw.choice(BANKS), seconds=draw.uniform(0.1, 0.5))
+        bank, late = draw.choice(BANKS), draw.uniform(0.1, 0.5)
+        yield time, partial(plan, cluster, 0.0, "duplicate", COORDINATOR, bank, seconds=late)
         time += 0.03
 
 
@@ -166,17 +166,11 @@ def crashes(cluster: Cluster, victims: Sequence[str], moments: Sequence[tuple[st
     for number in range(ROUNDS):
         begin, victim, (kind, place) = 0.05 + ROUND * number, draw.choice(victims), draw.choice(moments)
         when = kind, victim, place
-        steps.append((begin, partial(plan, cluster, "crash", victim, when=when)))
+        steps.append((begin, partial(plan, cluster, 0.0, "crash", victim, when=when)))
         steps.append((begin + draw.uniform(0.15, 0.4), partial(cluster.restart, victim)))
         payer = CUSTOMERS[number % len(CUSTOMERS)]
         programs[f"{payer}{number // len(CUSTOMERS) or ''}"] = small_ones(cluster, money, begin + 0.01, [payer])
     run(cluster, money, programs, ROUND * ROUNDS, steps)
-
-
-def plan(cluster: Cluster, action: str, *args: Any, **options: Any) -> None:
-    """Schedule a fault for now; in a run whose faults are all given, it is among them."""
-    if not cluster.scripted:
-        cluster.inject([Fault(cluster.now, action, *args, **options)])
 
 
 def banks_crash(cluster: Cluster) -> None:
@@ -202,7 +196,8 @@ def coordinator_gone(cluster: Cluster) -> None:
     def steps() -> Iterator[Planned]:
         time = 0.2
         for _ in range(2):
-            yield time, partial(plan, cluster, "crash", COORDINATOR, when=("send", COORDINATOR, draw.randint(1, 8)))
+            when = "send", COORDINATOR, draw.randint(1, 8)
+            yield time, partial(plan, cluster, 0.0, "crash", COORDINATOR, when=when)
             time += 1.6
             yield time, partial(cluster.restart, COORDINATOR)
             time += 0.4
@@ -232,7 +227,7 @@ exercise = Exercise(
         Part("lost", "Messages get lost, come twice, and overtake each other", 2, lost, RULES, cast=CAST,
              measure=TRIES),
         Part("banks", "Banks crash at any point", 3, banks_crash, RULES, cast=CAST, runs=8),
-        Part("coordinator", "The coordinator crashes at any point", 3, coordinator_crashes, RULES, cast=CAST, runs=8),
+        Part("coordinator", "The coordinator crashes at any point", 3, coordinator_crashes, RULES, cast=CAST, runs=14),
         Part("alone", "The coordinator stays away, and the banks help each other", 3, coordinator_gone, RULES,
              cast=CAST, runs=6),
         Part("cost", "Few forced writes, and the coordinator forgets", 2, busy, (*RULES, service.forgets), cast=CAST,
