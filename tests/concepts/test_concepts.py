@@ -5,6 +5,7 @@ import pytest
 
 from labkit.catalogue import FOLDER
 from labkit.course.concepts import exercises
+from labkit.course.escapes import lucky_students
 from labkit.course.exercise import Part
 from labkit.course.result_view import result_text
 from labkit.course.trial import Trial, stub
@@ -64,6 +65,20 @@ def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(trie
                 continue
         (result,) = tried.judge(program, [wrong.seed], [part]).parts
         assert words in result.told and (result.points == 0 if name in tried.cheats else not result.passed)
+
+
+@pytest.mark.parametrize(
+    ("lab", "name"),
+    [
+        ("bully", "answers whether it leads or not"),
+        ("fenced-lock", "keeps the greatest token in memory"),
+        ("mutual-exclusion", "tags without a name"),
+        ("raft-election", "counts a vote that comes twice"),
+        ("shards", "forgets a shard as it sends it"),
+    ],
+)
+def test_a_mistake_that_random_faults_seldom_show_is_caught_under_secret_seeds(lab: str, name: str) -> None:
+    assert not lucky_students(answers(lab), name, range(6))
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -8,13 +8,14 @@ import pytest
 from click.testing import CliRunner
 
 from labkit.cli import main
+from labkit.course import escapes
 from labkit.course.audit import Audit, audit
 from labkit.course.long_search import outcomes
 from labkit.course.measure import Measure
 from labkit.course.mistakes import Mistake
 from labkit.course.trial import OWN, Trial
 from labkit.errors import LabkitError
-from tests.concepts.tried import answers
+from tests.concepts.tried import SOLUTIONS, answers
 
 VOTE = "and self.voted_for in (None, msg.candidate)"
 TWICE = Mistake("votes twice", [(VOTE, "")], {"memory": "voted for both"})
@@ -92,3 +93,34 @@ def test_the_long_search_tries_the_protocols_too() -> None:
     result = CliRunner().invoke(main, ["audit", "--right", "quorum"])
     assert result.exit_code == 3
     assert "there is no exercise and no protocol 'quorum'; there are: bully, " in result.output
+
+
+def test_a_cheat_cannot_take_the_name_of_a_mistake() -> None:
+    with pytest.raises(LabkitError, match="has the same name"):
+        Trial(RAFT.exercise, RAFT.given, RAFT.solution, mistakes=[TWICE], cheats=[replace(TWICE)])
+
+
+def test_a_mistake_that_only_the_notebooks_seeds_catch_is_reported() -> None:
+    luck = Measure("cost", "coins", lambda trace: 9.0 if trace.seed < 4 else 1.0, reference=1.0)
+    exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=luck),))
+    trial = Trial(exercise, RAFT.given, RAFT.solution, mistakes=[Mistake("lucky", [], {"quiet": ""})])
+    assert trial.judge(trial.wrong("lucky")).score == 0
+    assert list(escapes.report(trial, range(2))) == [
+        ("raft-election: “lucky” gets full marks for 2 of 2 students", False),
+        ("raft-election: 2 of 2 wrong submissions get through", False),
+    ]
+
+
+def test_any_part_may_catch_a_mistake_but_a_cheat_must_lose_its_own() -> None:
+    forgets = Mistake("forgets", [('self.disk.get("term", 0)', "0")], {"minority": ""})  # where nobody restarts
+    exercise = RAFT.only(["minority", "memory"])
+    as_mistake = Trial(exercise, RAFT.given, RAFT.solution, mistakes=[forgets])
+    as_cheat = Trial(exercise, RAFT.given, RAFT.solution, cheats=[forgets])
+    assert escapes.lucky_students(as_mistake, "forgets", [7]) == {}
+    assert escapes.lucky_students(as_cheat, "forgets", [7]) == {7: "points in minority"}
+
+
+def test_the_command_grades_wrong_answers_under_secret_seeds() -> None:
+    result = CliRunner().invoke(main, ["audit", "--wrong", "1", "--solutions", str(SOLUTIONS), "vector-clocks"])
+    assert result.exit_code == 0 and "vector-clocks: 0 of " in result.output
+    assert CliRunner().invoke(main, ["audit", "--wrong", "1", "--right"]).exit_code == 3
