@@ -37,11 +37,15 @@ def in_order(cluster: Cluster) -> None:
     cluster.link(latency=(0.005, LONGEST))
 
 
+def flooded(cluster: Cluster) -> bool:
+    """Whether there has been a storm of messages. Time stands still from then on."""
+    return len(cluster.trace) >= 4 * STORM * len(cluster.ids)
+
+
 def until(cluster: Cluster, time: float) -> None:
     """Run on to a moment; not through a storm of messages."""
-    most = 4 * STORM * len(cluster.ids)  # events
-    if len(cluster.trace) < most:
-        cluster.advance(max(time, cluster.now), lambda: len(cluster.trace) >= most)
+    if not flooded(cluster):
+        cluster.advance(max(time, cluster.now), lambda: flooded(cluster))
 
 
 def dead(cluster: Cluster) -> None:
@@ -64,7 +68,7 @@ def slow(cluster: Cluster) -> None:
     cluster.crash(first)
     until(cluster, SLOW)
     gap = draw.choice([4.0, 5.0, 6.0])
-    while cluster.now < LEARNT + 4 * gap + VERY_SLOW:
+    while cluster.now < LEARNT + 4 * gap + VERY_SLOW and not flooded(cluster):
         cluster.link(clog=True)
         until(cluster, cluster.now + gap)
         cluster.link(clog=False)
