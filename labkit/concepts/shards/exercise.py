@@ -15,7 +15,7 @@ from labkit.concepts.shards.rules import asks_seldom, frees_memory, keeps_apart,
 from labkit.course.exercise import Exercise, Part
 from labkit.course.requests import request
 from labkit.course.workload import Program, client_random, drive, plan, until_sent
-from labkit.engine.faults import Fault
+from labkit.engine.flights import under_way
 
 CUSTOMERS = {"ann": "client1", "bob": "client2", "eve": "client3"}
 DOWN = 0.2  # seconds until a server that has crashed is up again
@@ -158,32 +158,57 @@ def slow_move(cluster: Cluster, shard: int, one: str, other: str, to: str) -> Or
     cluster.heal()
 
 
-def unheard(cluster: Cluster) -> None:
-    """A shard moves there and back. The old owner's last answers get lost, so clients ask the new one again. What the
-    new owner tells the old one gets lost, too, so the shard may come again when it is already in use."""
-    draw = random.Random(f"{cluster.seed}/unheard")
-    pair, busy = draw.sample(SERVERS, 2), draw.randrange(10)
+def between_two(cluster: Cluster, story: Callable[[Cluster, int, str, str], Orders]) -> None:
+    """Two servers, the first of which has a busy shard. Then `story(cluster, shard, first, second)` happens."""
+    draw = random.Random(f"{cluster.seed}/two")
+    (first, second), busy = draw.sample(SERVERS, 2), draw.randrange(10)
 
     def orders() -> Orders:
-        for server in pair:
+        for server in (first, second):
             yield from tell(cluster, "Join", server=server)
-        yield from tell(cluster, "Move", shard=busy, to=pair[0])
-        yield 0.7
-        for old, new in (pair, pair[::-1]):
-            for client in CUSTOMERS.values():
-                cluster.link(old, client, one_way=True, cut=True)
-            cluster.link(new, old, one_way=True, cut=True)
-            yield 0.15
-            yield from tell(cluster, "Move", shard=busy, to=new)
-            yield 0.6
-            cluster.heal()
-            yield 0.6
+        yield from tell(cluster, "Move", shard=busy, to=first)
+        yield 0.9
+        yield from story(cluster, busy, first, second)
 
     serve(cluster, orders(), busy)
 
 
+def unheard(cluster: Cluster, shard: int, first: str, second: str) -> Orders:
+    """A shard moves there and back. The old owner's last answers get lost, so clients ask the new one again. What the
+    new owner tells the old one gets lost, too, so the shard may come again when it is already in use."""
+    for old, new in ((first, second), (second, first)):
+        for client in CUSTOMERS.values():
+            cluster.link(old, client, one_way=True, cut=True)
+        cluster.link(new, old, one_way=True, cut=True)
+        yield 0.15
+        yield from tell(cluster, "Move", shard=shard, to=new)
+        yield 0.6
+        cluster.heal()
+        yield 0.6
+
+
+def echoes(cluster: Cluster, shard: int, first: str, second: str) -> Orders:
+    """A shard moves there, back, and there again. During the third move, the two servers at first hear nothing from
+    each other but copies of what they said during the first."""
+    begin, copied = cluster.now, set[tuple[str, str]]()
+    cluster.link(first, second, latency=1.5 * MOMENT)  # so that every message is seen on its way
+    yield from tell(cluster, "Move", shard=shard, to=second)
+    while cluster.now < begin + 0.6:
+        for one in under_way(cluster.network):
+            if {one.sender, one.receiver} == {first, second} and (one.sender, one.kind) not in copied:
+                copied.add((one.sender, one.kind))
+                plan(cluster, 0.0, "duplicate", one.sender, one.receiver, one.kind, seconds=begin + 1.9 - cluster.now)
+        yield 0.0
+    yield from tell(cluster, "Move", shard=shard, to=first)
+    yield 0.8
+    cluster.link(first, second, latency=None, loss=1.0)
+    yield from tell(cluster, "Move", shard=shard, to=second)
+    yield 0.6
+    cluster.link(first, second, loss=0.0)
+
+
 def worst_moments(cluster: Cluster) -> None:
-    """A server gives away one shard after the other, and crashes at the worst moment of each move."""
+    """A server gives away one shard after the other, and somebody crashes at the worst moment of each move."""
     old, new = random.Random(f"{cluster.seed}/worst").sample(SERVERS, 2)
 
     def orders() -> Orders:
@@ -191,7 +216,7 @@ def worst_moments(cluster: Cluster) -> None:
         config = yield from tell(cluster, "Join", server=new)
         yield 0.7
         own = [shard for shard, owner in enumerate(getattr(config, "owners", ())) if owner == old]
-        for shard, move in zip(own, (both_crash, half_written, half_written, half_written), strict=False):
+        for shard, move in zip(own, (both_crash, just_taken, *[half_written] * 3), strict=False):
             yield from move(cluster, shard, old, new)
             yield 0.5
 
@@ -204,6 +229,16 @@ def both_crash(cluster: Cluster, shard: int, old: str, new: str) -> Orders:
     plan(cluster, DOWN, "crash", old)
     yield from tell(cluster, "Move", shard=shard, to=new)
     yield DOWN
+
+
+def just_taken(cluster: Cluster, shard: int, old: str, new: str) -> Orders:
+    """The new owner restarts when it has the shard, and before any request has given it a reason to write."""
+    for client in CUSTOMERS.values():
+        cluster.link(client, new, one_way=True, clog=True)
+    yield from tell(cluster, "Move", shard=shard, to=new)
+    yield 0.35
+    cluster.restart(new)
+    cluster.heal()
 
 
 def half_written(cluster: Cluster, shard: int, old: str, new: str) -> Orders:
@@ -244,7 +279,7 @@ def shuffle(cluster: Cluster, draw: random.Random, trouble: Callable[[], Orders]
 def lost(cluster: Cluster) -> None:
     """What servers say and hear gets lost, comes twice, and may come much later."""
     if cluster.seed % 2:
-        return unheard(cluster)
+        return between_two(cluster, unheard if cluster.seed % 4 == 1 else echoes)
     for server in SERVERS:
         cluster.link(server, latency=(0.005, 0.06), loss=0.1, duplicate=0.2, reorder=0.2)
 
@@ -284,9 +319,7 @@ def controller(cluster: Cluster) -> None:
 
 def strike(cluster: Cluster, draw: random.Random, victim: str, number: int) -> None:
     """Let a node crash soon: as it sends something, or writes it to its disk, or hears of it."""
-    if not cluster.scripted:
-        what = draw.choice(["send", "write", "deliver"]), victim, number
-        cluster.inject([Fault(cluster.now + 0.001, "crash", victim, when=what)])
+    plan(cluster, 0.001, "crash", victim, when=(draw.choice(["send", "write", "deliver"]), victim, number))
 
 
 CAST = {CONTROLLER: "Controller", **dict.fromkeys(SERVERS, "Server"), **dict.fromkeys(CUSTOMERS.values(), "Clerk")}

@@ -88,6 +88,19 @@ MISTAKES = (
         seed=1,
     ),
     Mistake(
+        "takes any copy of a shard that it is waiting for",
+        [(TAKES, "if self.owns(msg.shard) and msg.shard not in self.stores:")],
+        {"lost": "How does a server know that a copy is old"},
+        seed=3,
+    ),
+    Mistake(
+        "confirms a shard that isn't on its disk",
+        [("            self.disk[msg.shard] = msg.store\n", ""),
+         ("del self.stores[shard], self.disk[shard]", "del self.stores[shard]; self.disk.pop(shard, None)")],
+        {"crashes": "before the server confirms it"},
+        seed=1,
+    ),
+    Mistake(
         "sends a shard once",
         [("            except TimeoutError:\n                pass\n\n    @on(Shard)",
           "            except TimeoutError:\n                break\n\n    @on(Shard)"),

@@ -104,7 +104,8 @@ class Story:
             return f"{what}. {new} has restarted since. What it answers must be on its disk before the answer leaves"
         came = [str(event.data) for event in about if event.kind == "deliver" and event.node == new]
         stayed = old == new and self._tenure(first) == self._tenure(now)
-        if stayed or (came and word not in came[-1] and any(word in text for text in came)):
+        overtaken = came and word not in came[-1] and any(word in text for text in came)
+        if stayed or overtaken or self._came_late(about, now):
             return (
                 f"{what}. {new} took an old copy of shard {shard}, which came late or twice. How does a server know "
                 "that a copy is old?"
@@ -118,6 +119,12 @@ class Story:
             f"{what}. {new} became the owner of shard {shard} without it. The old owner has to stop answering before "
             "it sends the shard, and the new one has to wait until it's there"
         )
+
+    def _came_late(self, copies: list[Event], now: Answer) -> bool:
+        """Whether the new owner got a copy of the shard that had been sent before the move was decided."""
+        _, since = self.record.owner(now.shard, now.sent.time)
+        old = {event.id for event in self.seen if event.kind in ("send", "duplicate") and event.time < since}
+        return any(e.kind == "deliver" and e.node == now.server and e.time > since and e.id in old for e in copies)
 
     def _heard_since_move(self, old: str, now: Answer) -> bool:
         """Whether the new owner had heard from the old one. A shard that was sent empty can't be told by its keys."""
@@ -159,8 +166,8 @@ class Story:
                 if last[content] == lost.id and content not in came:
                     return (
                         f"{lost.node} sent {lost.peer} a {lost.data['$']} at {lost.time:.3f} s, which got lost, and "
-                        "did not send it again. Messages get lost: keep what you give away until the new owner "
-                        "confirms, also on the disk"
+                        "did not send it again. Messages get lost: keep what you give away, also on the disk, until "
+                        "the new owner confirms this very move"
                     )
         return ""
 
@@ -232,7 +239,9 @@ def _nowhere(trace: Trace, when: float, asked: int) -> str:
     if not held:
         return ""  # this program has no `stores`
     owners = [record(trace).owner(shard, when) for shard in range(10)]
-    for shard in sorted(range(10), key=lambda shard: (owners[shard][1], shard != asked)):  # the oldest move first
+    gone = {shard: time for shard, (_, time) in had.items() if not any(shard in some for some in held.values())}
+    since = [min(moved, gone.get(shard, moved)) for shard, (_, moved) in enumerate(owners)]
+    for shard in sorted(range(10), key=lambda shard: (since[shard], shard != asked)):  # the oldest trouble first
         owner, _ = owners[shard]
         servers = [server for server in SERVERS if shard in held.get(server, ())]
         if owner is None or owner in servers:
@@ -245,6 +254,11 @@ def _nowhere(trace: Trace, when: float, asked: int) -> str:
                 "server that leaves a configuration out doesn't know what happened in it"
             )
         server, time = had[shard]
+        if any((event.node, event.time) == (server, time) for event in events(trace, "start")):
+            return (
+                f"Nobody has shard {shard} any more. {server} had it until it restarted, at {time:.3f} s. A shard has "
+                "to be on a server's disk before the server confirms it, and stay there until the new owner has it"
+            )
         to_itself = any(e.node == e.peer == server and time - LATELY < e.time < time for e in events(trace, "send"))
         if to_itself and Story(trace).restarted(server, 0.0, time):
             return (
@@ -254,7 +268,8 @@ def _nowhere(trace: Trace, when: float, asked: int) -> str:
             )
         return (
             f"Nobody has shard {shard} any more. {server} had it until {time:.3f} s. A server has to keep a shard "
-            f"until the new owner has it, and may only confirm what it has taken{_skipped(trace, time)}"
+            "until the new owner has it, and may only confirm what it has taken. A confirmation counts for one move "
+            f"only{_skipped(trace, time)}"
         )
     return ""
 
