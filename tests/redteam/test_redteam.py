@@ -24,7 +24,7 @@ SHORT = SubmissionLimits(event_cpu=0.5, event_wall=1.5)
 
 
 def graded(
-    solution: str, where: str = "", limits: SubmissionLimits = SHORT, exercise: Exercise = QUIET, seeds: int = 1
+    solution: str, where: str = "", limits: SubmissionLimits | None = SHORT, exercise: Exercise = QUIET, seeds: int = 1
 ) -> Outcome:
     found = sandbox.probe(where or None)
     return run(
@@ -162,7 +162,7 @@ def test_an_endless_loop_costs_its_part_alone_and_is_named() -> None:
 
 
 def test_what_was_earned_is_kept_when_the_budget_is_used_up() -> None:
-    outcome = graded(SOLUTION, exercise=WHOLE, limits=SubmissionLimits(cpu=1.0), seeds=40)
+    outcome = graded(SOLUTION, exercise=replace(WHOLE, budget=1.0), limits=None, seeds=40)
     assert outcome.result is not None and outcome.status == "timeout"
     assert len(outcome.result.parts) == len(WHOLE.parts)
     assert "processor time" in outcome.message
