@@ -14,7 +14,10 @@ from labkit.engine.values import plain
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 LATELY = 1.0  # seconds before the end of somebody's patience, in which to look for the reason
 ROUND = 0.3  # seconds that a leader may need to answer
-ANOTHERS = "After an election, another command may stand at the index that you were given. Which one did `apply` bring?"
+ANOTHERS = (
+    "It takes both the client and the number to name a request: two clients use the same numbers, and after an "
+    "election, another command may stand at the index that you were given. Which one did `apply` bring?"
+)
 
 Key = tuple[str, int]  # a client, and the number of its request
 
