@@ -86,8 +86,8 @@ def returns(cluster: Cluster) -> None:
     """Nodes crash and come back, the highest above all, also while others are holding an election."""
     draw = links(cluster, "returns")
     cluster.advance(CALM)
-    if cluster.seed % 4 == 1:
-        return overtakes(cluster)
+    if cluster.seed % 5 in (1, 3):
+        return overtakes(cluster, "Coordinator" if cluster.seed % 5 == 1 else "Election")
     for _ in range(draw.randint(2, 5)):
         node = draw.choice([cluster.ids[-1], draw.choice(cluster.ids)])
         (cluster.crash if cluster.up(node) else cluster.restart)(node)
@@ -97,13 +97,15 @@ def returns(cluster: Cluster) -> None:
     cluster.advance(cluster.now + CALM)
 
 
-def overtakes(cluster: Cluster) -> None:
-    """The highest comes back just as its successor announces itself, and the older news arrives last."""
-    highest = cluster.ids[-1]
+def overtakes(cluster: Cluster, kind: str) -> None:
+    """The highest comes back just after its successor has sent this kind of message, so that both announce themselves
+    and the older news arrives last. Which kind it takes depends on whether the highest waits before it wins."""
+    *_, successor, highest = cluster.ids
     cluster.link(latency=0.025)
     cluster.link(highest, latency=0.001)
     cluster.crash(highest)
-    until_sent(cluster, "Coordinator", CALM)
+    until_sent(cluster, kind, CALM, lambda sent: sent.node == successor)
+    cluster.advance(cluster.now + 0.002)
     cluster.restart(highest)
     cluster.advance(cluster.now + CALM)
 

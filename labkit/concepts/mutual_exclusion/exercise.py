@@ -217,7 +217,8 @@ def _customer(cluster: Cluster, name: str, at: Sequence[str], writes: float) -> 
 
 
 def tie(cluster: Cluster) -> None:
-    """Again and again, two clients write at the same moment. Then a third reads at one replica after the other."""
+    """Again and again, two clients write at the same moment, at two replicas or at one. Then a third client reads at
+    one replica after the other."""
     draw = random.Random(f"tie/{cluster.seed}")
 
     def ask(**wishes: tuple[str, Message]) -> bool:
@@ -225,8 +226,9 @@ def tie(cluster: Cluster) -> None:
         cluster.advance(cluster.now + 3.5, lambda: all(one.outcome != "pending" for one in asked))
         return all(one.outcome == "ok" for one in asked)
 
-    for number in range(1, 5):
-        writers = zip(("c1", "c2"), draw.sample(cluster.ids, 2), strict=True)
+    for number in range(1, 9):
+        one, other = draw.sample(cluster.ids, 2)
+        writers = ("c1", one), ("c2", other if number % 2 else one)
         writes = {name: (at, request(cluster, "Write", value=f"{name}.{number}")) for name, at in writers}
         if not (ask(**writes) and all(ask(c3=(at, request(cluster, "Read"))) for at in cluster.ids)):
             return
@@ -234,8 +236,8 @@ def tie(cluster: Cluster) -> None:
 
 def storm(cluster: Cluster) -> None:
     """Clients and a slow network, or one in which one replica's messages to all but one are slow; two replicas of
-    five crash meanwhile. Every sixth run is a `tie` instead."""
-    if cluster.seed % 6 == 4:
+    five crash meanwhile. Every fourth run is a `tie` instead."""
+    if cluster.seed % 4 == 2:
         return tie(cluster)
     draw = random.Random(f"storm/{cluster.seed}")
     lost = [cluster.ids[place % len(cluster.ids)] for place in (cluster.seed, cluster.seed + 2)]  # each in turn

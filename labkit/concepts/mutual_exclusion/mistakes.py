@@ -155,7 +155,7 @@ MISTAKES = (
             ("await self.store((number, self.id), msg.value)", 'await self.store((number, ""), msg.value)'),
         ],
         {"register": "have the same tag"},
-        seed=4,
+        seed=2,
     ),
     Mistake(
         "waits for all",

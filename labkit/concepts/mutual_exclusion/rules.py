@@ -27,15 +27,15 @@ def atomic_register(trace: Trace) -> Violation | None:
     odd = next((said for op in reversed(known) if op.f == "read" and (said := _odd(op, known))), None)
     why, hint = odd or (found.message.rstrip("."), "")
     if tie := _same_tag(trace, why):
-        why, hint = f"{why}. {tie}", "Two writers may choose the same number. What else in a tag can tell them apart?"
+        why, hint = f"{why}. {tie}", "Two writes may begin at once, even at one replica. How do their tags differ?"
     return Violation("Linearizable register", why, found.seq, found.time, found.nodes, hint=hint)
 
 
 def _same_tag(trace: Trace, story: str) -> str:
     """Two values of this story that replicas passed on under one tag; "" if there are none."""
-    first: dict[str, object] = {}
+    first, words = dict[str, object](), {word.strip("',.:") for word in story.split()}
     for event in events(trace, "send"):
-        if event.data.get("$") == "Update" and repr(value := event.data.get("value")) in story:
+        if event.data.get("$") == "Update" and str(value := event.data.get("value")) in words:
             other = first.setdefault(str(event.data.get("tag")), value)
             if other != value:
                 return f"{other!r} and {value!r} have the same tag, so replicas can't tell which is newer"
