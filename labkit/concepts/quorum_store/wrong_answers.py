@@ -72,7 +72,7 @@ WRONG_ANSWERS = (
         [("if msg.version > self.query(msg, sender).version:", "if True:")],
         {"writers": "keep whatever has the higher version"},
     ),
-    Mistake("keeps the data in memory", [('self.disk["copies"] = self.copies', "pass")], {"last": "crash"}, seed=2),
+    Mistake("keeps the data in memory", [('self.disk["copies"] = self.copies', "pass")], {"last": "crash"}, seed=1),
     Mistake("takes the version from its clock", [(VERSION, "(self.now, self.id)")], {"writers": "clocks"}),
     Mistake("counts its own writes", [(NEXT, "self.last += 1")], {"writers": "ask a majority for the newest version"}, seed=4),
     Mistake("has no tie-break", [(VERSION, "(self.last,)")], {"writers": "say who wrote the value"}, seed=2),
@@ -91,7 +91,7 @@ WRONG_ANSWERS = (
     Mistake(
         "writes back, and doesn't wait",
         [("await self.ask(update)", "self._told = asyncio.create_task(self.ask(update))")],
-        {"back": "later reads must find"}, seed=2,
+        {"back": "later reads must find"}, seed=1,
     ),
     Mistake(
         "forgets who answers late",
