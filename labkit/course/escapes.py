@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from labkit.course.exercise import Build, Part, SearchedPart
+from labkit.course.seeds import Seeds
 from labkit.course.trial import Trial
-from labkit.grade.seeds import Seeds
 
 
 def lucky_students(trial: Trial, name: str, students: Sequence[int]) -> dict[int, str]:

@@ -16,12 +16,12 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 from rich.table import Table
 
+from labkit.course.seeds import Seeds, read_key, recorded_seeds
 from labkit.errors import LabkitError
 from labkit.grade import confine, sandbox, submission
 from labkit.grade.gradebook import STATUSES, Grade, Gradebook
 from labkit.grade.grader import Course, Outcome, Submission, fingerprint
 from labkit.grade.grader import grade as grade_one
-from labkit.grade.seeds import Seeds, read_key, recorded_seeds
 
 INTERRUPTED = 130  # the shell's own status for Ctrl-C
 

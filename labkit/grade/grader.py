@@ -12,13 +12,13 @@ import msgspec
 import labkit
 from labkit.course import Exercise, load
 from labkit.course.result import ExerciseResult, PartResult
+from labkit.course.seeds import Seeds
 from labkit.errors import BudgetExceeded, LabkitError
 from labkit.grade import report, submission
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
 from labkit.grade.gradebook import Grade, PartGrade, key
 from labkit.grade.processes import LoadError, Trouble
 from labkit.grade.sandbox import Sandbox, SandboxError
-from labkit.grade.seeds import Seeds
 from labkit.grade.verdict import Referee
 
 GRADER = "4"  # raise it when grades of the same notebook may come out otherwise

@@ -8,11 +8,11 @@ import pytest
 from playwright.sync_api import Page
 
 from labkit.course import load
+from labkit.course.seeds import Seeds
 from labkit.grade import report, submission
 from labkit.grade.gradebook import STATUSES, Grade
 from labkit.grade.grader import Course, Outcome, Submission, grade, run
 from labkit.grade.sandbox import probe
-from labkit.grade.seeds import Seeds
 from labkit.grade.submission import SubmittedProgram
 from tests.grade.course import EXERCISE, GIVEN, SOLUTION, course, hand_in, notebook
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from labkit.course.seeds import Seeds, read_key, recorded_seeds
 from labkit.errors import LabkitError
-from labkit.grade.seeds import Seeds, read_key, recorded_seeds
 
 
 def test_each_student_and_each_exercise_has_runs_of_its_own() -> None:
