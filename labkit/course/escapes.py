@@ -21,7 +21,7 @@ def lucky_students(trial: Trial, name: str, students: Sequence[int]) -> dict[int
     parts = sorted(exercise.parts, key=lambda part: part.name not in loses)  # those that should catch it come first
     lucky = {}
     for student in students:
-        seeds = Seeds().of(exercise.name, str(student), "", exercise.runs)
+        seeds = Seeds().of(exercise.name, str(student), "", exercise.runs).seeds
         if name in trial.cheats:
             if won := [part for part in loses if _points(trial, trial.part(part), build, seeds)]:
                 lucky[student] = f"points in {', '.join(won)}"
@@ -41,7 +41,7 @@ def _points(trial: Trial, part: Part | SearchedPart, build: Build, seeds: Sequen
             return 0
         if part.measure is not None:
             figures.append(part.measure.of(run.trace))
-    return part.points if part.measure is None else round(part.points * part.measure.share(figures), 2)
+    return part.earns(figures)
 
 
 def report(trial: Trial, students: Sequence[int]) -> Iterator[tuple[str, bool]]:

@@ -61,6 +61,11 @@ def causes(results: Iterable[PartResult]) -> set[Cause]:
     return {cause(failure.property, failure.message, failure.hint) for failure in failures}
 
 
+def held(runs: int) -> str:
+    """What is said of a part that passes."""
+    return f"held in {runs} run{'s' if runs != 1 else ''}"
+
+
 def _is_told(run: Run | None, told: Collection[Cause]) -> bool:
     found = None if run is None else run.violation
     return found is not None and cause(found.property, found.message, found.hint) in told
@@ -193,11 +198,12 @@ class Part:
                 f"{worst.property}: {worst.message}. It failed in {failed} of {tried} runs; this is the smallest found"
             )
             return PartResult(self.name, self.title, 0, self.points, message, tried, worst)
-        if self.measure is not None:
-            points = round(self.points * self.measure.share(measured), 2)
-            return PartResult(self.name, self.title, points, self.points, self.measure.sentence(measured), len(seeds))
-        message = f"held in {len(seeds)} run{'s' if len(seeds) != 1 else ''}"
-        return PartResult(self.name, self.title, self.points, self.points, message, len(seeds))
+        message = held(len(seeds)) if self.measure is None else self.measure.sentence(measured)
+        return PartResult(self.name, self.title, self.earns(measured), self.points, message, len(seeds))
+
+    def earns(self, figures: Sequence[float]) -> float:
+        """The points for runs that all pass. figures: what the part's measure found in them, if it has one."""
+        return self.points if self.measure is None else round(self.points * self.measure.share(figures), 2)
 
     def control(self, right: Mapping[str, Any], first: str) -> Control:
         """The same runs with the reference answer, of which this is what it defines."""

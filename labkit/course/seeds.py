@@ -12,6 +12,7 @@ import secrets
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from labkit.errors import LabkitError
 
@@ -34,6 +35,13 @@ def read_key(path: Path) -> str:
     return key
 
 
+class Draw(NamedTuple):
+    """All that is left to chance in one grade: the seeds of its runs, and what chooses among them for spot checks."""
+
+    seeds: list[int]
+    spot: int = 0
+
+
 @dataclass(frozen=True)
 class Seeds:
     """Tells the seeds of each submission: from the course's key, or those that were recorded for its place. `count` is
@@ -41,13 +49,14 @@ class Seeds:
 
     key: str = ""
     count: int | None = None
-    recorded: Mapping[str, list[int]] | None = None
+    recorded: Mapping[str, Draw] | None = None
 
-    def of(self, exercise: str, student: str, place: str, usual: int = 1) -> list[int]:
+    def of(self, exercise: str, student: str, place: str, usual: int = 1) -> Draw:
         """The seeds of one submission. Raises LabkitError if none were recorded for it."""
         if self.recorded is None:
             numbers = range(self.count or usual)
-            return [self._seed("\0".join([exercise, student, str(number)]), number) for number in numbers]
+            seeds = [self._seed("\0".join([exercise, student, str(number)]), number) for number in numbers]
+            return Draw(seeds, self._seed("\0".join([exercise, student, "spot"]), 0))
         if place not in self.recorded:
             raise LabkitError(f"the grades to replay hold no seeds for {place}: was it graded then?")
         return self.recorded[place]
@@ -62,6 +71,7 @@ def recorded_seeds(path: Path) -> Seeds:
     """The seeds in a grades.json. Raises LabkitError if it can't be read."""
     try:
         grades = json.loads(path.read_bytes())["grades"]
-        return Seeds(recorded={grade["submission"]: grade["seeds"] for grade in grades if grade["seeds"]})
+        draws = {grade["submission"]: Draw(grade["seeds"], grade.get("spot", 0)) for grade in grades if grade["seeds"]}
+        return Seeds(recorded=draws)
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise LabkitError(f"{path} can't be replayed, give a grades.json of labkit grade: {error!r}") from None

@@ -12,16 +12,16 @@ import msgspec
 import labkit
 from labkit.course import Exercise, load
 from labkit.course.result import ExerciseResult, PartResult
-from labkit.course.seeds import Seeds
+from labkit.course.seeds import Draw, Seeds
 from labkit.errors import BudgetExceeded, LabkitError
 from labkit.grade import report, submission
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
 from labkit.grade.gradebook import Grade, PartGrade, key
 from labkit.grade.processes import LoadError, Trouble
 from labkit.grade.sandbox import Sandbox, SandboxError
-from labkit.grade.verdict import Referee
+from labkit.grade.verdict import Referee, SearchRefuted
 
-GRADER = "4"  # raise it when grades of the same notebook may come out otherwise
+GRADER = "5"  # raise it when grades of the same notebook may come out otherwise
 
 
 @dataclass(frozen=True)
@@ -63,7 +63,7 @@ def fingerprint(task: Submission, course: Course, seeds: Seeds) -> str:
     given = course.notebooks.get(name)
     if given is None:
         return key(data, name, GRADER)
-    return key(data, name, given, load(name).version, str(_seeds(task, name, seeds)), labkit.__version__, GRADER)
+    return key(data, name, given, load(name).version, str(_draw(task, name, seeds)), labkit.__version__, GRADER)
 
 
 def grade(
@@ -91,9 +91,9 @@ def grade(
         made.max = exercise.max
         program = submission.program(msgspec.json.decode(course.notebooks[made.exercise]), notebook)
         made.notes = program.notes
-        made.seeds = _seeds(task, made.exercise, seeds)
+        made.seeds, made.spot = draw = _draw(task, made.exercise, seeds)
         made.version = f"labkit {labkit.__version__}, exercise {exercise.version}"
-        outcome = outcome or run(exercise, program, where, made.seeds, limits)
+        outcome = outcome or run(exercise, program, where, draw, limits)
         made.notes += outcome.notes
         made.cpu = round(outcome.cpu, 3)
     except submission.NotGradable as trouble:
@@ -111,7 +111,7 @@ def grade(
     return made, report.page(made, exercise, outcome.result, outcome.traceback)
 
 
-def _seeds(task: Submission, exercise: str, seeds: Seeds) -> list[int]:
+def _draw(task: Submission, exercise: str, seeds: Seeds) -> Draw:
     return seeds.of(exercise, task.entry.student, task.entry.place, load(exercise).runs)
 
 
@@ -132,7 +132,7 @@ def run(
     exercise: Exercise,
     program: submission.SubmittedProgram,
     where: Sandbox,
-    seeds: list[int],
+    draw: Draw,
     limits: SubmissionLimits | None = None,
 ) -> Outcome:
     """Referee the exercise with the classes that the program's cells define, in the sandbox.
@@ -141,7 +141,7 @@ def run(
     """
     budget, judged = Budget(limits or SubmissionLimits(cpu=exercise.budget)), PartsSoFar(exercise)
     try:
-        with budget.enforced(), Referee(exercise, program, where, seeds, budget) as judge:
+        with budget.enforced(), Referee(exercise, program, where, draw, budget) as judge:
             try:
                 judged.go(judge)
             finally:
@@ -170,10 +170,13 @@ class PartsSoFar:
 
     def go(self, judge: Referee) -> None:
         """Referee one part after the other. What goes wrong in one costs the points of that part alone."""
-        for part in self.exercise.parts:
+        while len(self._results) < len(self.exercise.parts):
+            part = self.exercise.parts[len(self._results)]
             try:
                 with contextlib.redirect_stderr(io.StringIO()):  # a cluster prints the errors of its nodes
                     self._results.append(judge.judge(part))
+            except SearchRefuted:
+                self._results, self._status, self._why = [], "", ""
             except Trouble as trouble:
                 self._lost(trouble.status, trouble.detail)
             except SandboxError:

@@ -9,8 +9,11 @@ import importlib
 import socket
 import sys
 from asyncio import events
+from typing import Any
 
 import labkit.course
+from labkit.check.invariants import Violation
+from labkit.cluster import Cluster
 from labkit.course.defence import marked
 from labkit.course.exercise import Build, builder
 from labkit.course.failures import SHRINKING_RUNS
@@ -42,9 +45,42 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
                 link.sendall(wire.encode(_defended(asked, builder(find, program.nodes[0]))) + b"\n")
                 continue
             exercise = claims.one_part(labkit.course.load(asked.exercise), asked.part)
-            witness = claims.Witness(builder(find, program.nodes[0]))
-            (part,) = exercise.evaluate(witness, asked.seeds, shrinking=SHRINKING_RUNS, told=asked.told).parts
-            link.sendall(wire.encode(claims.claim(part, witness)) + b"\n")
+            witness = Witness(builder(find, program.nodes[0]))
+            (part,) = exercise.evaluate(
+                witness, asked.seeds, alert=witness.fails, shrinking=SHRINKING_RUNS, told=asked.told
+            ).parts
+            link.sendall(wire.encode(claims.claim(part, witness.digests, witness.moments.get(part.seed))) + b"\n")
+
+
+class Witness:
+    """Builds clusters, and notes the digest of the first run with each seed, and the moment at which it fails."""
+
+    def __init__(self, build: Build):
+        self._build = build
+        self._last: Cluster | None = None
+        self._digests: dict[int, str] = {}
+        self.moments: dict[int | None, tuple[int, float]] = {}  # by seed
+
+    def __call__(self, **options: Any) -> Cluster:
+        self._note()
+        self._last = self._build(**options)
+        return self._last
+
+    def fails(self, violation: Violation) -> None:
+        """The run of the last cluster has this violation."""
+        assert self._last is not None
+        self.moments[self._last.seed] = violation.seq, violation.time
+
+    def _note(self) -> None:
+        if self._last is not None and self._last.seed not in self._digests:
+            self._digests[self._last.seed] = self._last.trace.digest()
+        self._last = None
+
+    @property
+    def digests(self) -> dict[int, str]:
+        """The digests, by seed."""
+        self._note()
+        return self._digests
 
 
 def _defended(asked: wire.Defence, build: Build) -> wire.Marked:

@@ -4,24 +4,31 @@ In a strict run each of the student's nodes is alone in a process, and the refer
 The search runs whole clusters in one process, as a notebook does, and makes failures small; but the student's code is
 in that process too, and could change what it reports. So:
 
-- A failure that the search reports counts if a strict run with the same seed fails too.
-- Where it reports none, the referee makes a strict run with one of the same seeds. Which one that is, the search is not
-  told. The run must also have the same digest. If it doesn't, the program did something else when its nodes were alone:
-  from then on, the search counts for nothing, and there are more strict runs.
+- A failure that the search reports counts if a strict run with the same seed fails too. That run ends as soon
+  as it has shown the same failure.
+- Where it reports none, the referee makes a spot check: a strict run with one of the same seeds, drawn by a secret that
+  the search never sees. That run must pass, and have the digest that the search reported.
+- Once a strict run contradicts the search, all that it said is void: every part is judged again, by a strict run for
+  each seed. That is also how a part is judged if the search breaks.
 
-What does a program gain that tells the two apart? If it behaves better in the search, the digests differ, and it is
-judged by strict runs alone. If it runs as usual and only forges the report, it hides failures that the strict run does
-not show either: the worst that can happen is that a mistake goes unseen that few runs show.
+What does a program gain that tells the two apart? Nothing by breaking the search: it meets the same runs anyway. If it
+behaves better there, or forges the report, it bets that no spot check of any part hits a run that it lied about. The
+worst that can happen is that a mistake goes unseen that few runs show.
 """
 
+import random
+from contextlib import suppress
 from dataclasses import replace
 
 import msgspec
 
 from labkit.course import Exercise, Part, PartResult
 from labkit.course.awaits import forgotten
-from labkit.course.exercise import RUNS, Cause, SearchedPart, causes
+from labkit.course.exercise import Cause, SearchedPart, causes, held
+from labkit.course.seeds import Draw
+from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
+from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.grade import claims, wire
 from labkit.grade.budget import Budget
 from labkit.grade.processes import Child, Trouble
@@ -29,29 +36,43 @@ from labkit.grade.referee import builder
 from labkit.grade.sandbox import Sandbox
 from labkit.grade.submission import SubmittedProgram
 
-STRICT = 2  # strict runs for each part, if the search can be believed,
-ALONE = 4  # and if it can't
 BREAKS = 2  # processes of the search that may break before it is given up
+AFTER = 0.01  # virtual seconds that a strict run goes on after a reported failure
 SHRINKING = 4  # runs to make a failure small that only strict runs show
 SEARCH_SHARE = 0.25  # of the exercise's budget, for the search of one part
 CLAIM_LIMIT = 32 << 20  # bytes
+
+DIFFERS = (
+    "the program fared differently when each node ran in a process of its own, so it was judged by such runs alone. "
+    "Usual causes: nodes that share a global variable or an attribute of their class, time.time() instead of self.now, "
+    "and the random module instead of self.random"
+)
+FORGED = (
+    "the report from the process that the program shares with the judge was false, so it was judged by runs in which "
+    "each node is alone. Look whether the code changes labkit"
+)
+
+
+class SearchRefuted(Exception):
+    """A strict run contradicts the search, so the parts that were judged before must be judged again."""
 
 
 class Referee:
     """Judges one submission, part by part. Use it as a context manager: leaving it ends the submission's processes.
 
-    seeds: the secret ones. `printed` and `events` tell what the nodes did in strict runs; `notes` what else there is to
-    say. Raises `LoadError` if the cells do not run, and `Trouble` if they break what they run in.
+    `printed` and `events` tell what the nodes did in strict runs; `notes` what else there is to say. Raises `LoadError`
+    if the cells do not run, and `Trouble` if they break what they run in.
     """
 
-    def __init__(self, exercise: Exercise, program: SubmittedProgram, where: Sandbox, seeds: list[int], budget: Budget):
-        self.exercise, self.program, self.seeds = exercise, program, seeds
+    def __init__(self, exercise: Exercise, program: SubmittedProgram, where: Sandbox, draw: Draw, budget: Budget):
+        self.exercise, self.program, self.draw = exercise, program, draw
         self.printed: list[str] = []
         self.notes: list[str] = []
         self.events = 0
         self._where, self._budget = where, budget
         texts = [source for name, source in program.cells if name not in program.given]
         self._slip = next(filter(None, map(forgotten, texts)), "")
+        self._slip_told = False
         self._believed = True  # whether the search can be believed
         self._told: set[Cause] = set()  # a cause is explained once, however many parts it costs
         self._broken = 0  # how many processes of the search broke
@@ -82,7 +103,8 @@ class Referee:
         )
 
     def judge(self, part: Part | SearchedPart) -> PartResult:
-        """What a part earns. Raises `Trouble` if a node breaks the rules, or breaks, in a strict run."""
+        """What a part earns. Raises `Trouble` if a node breaks the rules, or breaks, in a strict run; and
+        `SearchRefuted`, at most once."""
         if self._nodes is None:
             self._nodes = self._started(whole=False)
             self._nodes.command(wire.Command("compile"))
@@ -90,8 +112,8 @@ class Referee:
         try:
             result = self._judge(part, child)
             self._told |= causes([result])
-            if self._slip and not result.passed:  # the first part that fails may have its reason there
-                result, self._slip = replace(result, message=f"{self._slip}. {result.message}"), ""
+            if self._slip and not (result.passed or self._slip_told):  # the first part that fails may have its reason
+                result, self._slip_told = replace(result, message=f"{self._slip}. {result.message}"), True
             return result
         except Exception:
             if child.trouble is None:
@@ -104,45 +126,40 @@ class Referee:
             child.printed, child.events = [], 0
 
     def _judge(self, part: Part | SearchedPart, child: Child) -> PartResult:
-        seeds = list(self.exercise.seeds_of(part, self.seeds))
+        seeds = list(self.exercise.seeds_of(part, self.draw.seeds))
         if isinstance(part, SearchedPart):  # all that runs in the sandbox is one node, asked for its steps
-            return self._strict(part, child, seeds[:1])[0]
+            return self._strict(part, child, seeds[:1])
         claim = self._search(part, seeds) if self._believed else None
         if claim is None:
-            return self._strict(part, child, seeds[:ALONE])[0]
+            return self._strict(part, child, seeds)
         reported = _result(part, claim, len(seeds))
-        if reported is not None and reported.seed is not None:
-            if part.run(builder(child), reported.seed).violation is not None:
-                return reported
-            self._disbelieve()
-            return self._strict(part, child, seeds[:ALONE])[0]
-        strict = STRICT if part.runs >= RUNS else 1  # a part has fewer runs than usual if they are long
-        seen, digests = self._strict(part, child, seeds[:strict])
-        if reported is None or any(claim.digests.get(seed) != digest for seed, digest in digests.items()):
-            self._disbelieve()
-        elif seen.points == reported.points and part.measure is None:
-            return replace(seen, message=f"held in {_runs(len(seeds))}", runs=len(seeds))
-        elif seen.points >= reported.points:
-            return reported if reported.points < seen.points else seen
-        if seen.seed is not None or len(seeds) <= strict:
-            return seen
-        again = max(ALONE, part.runs) if self._believed else ALONE  # a figure is the mean of as many runs as at home
-        return self._strict(part, child, seeds[:again])[0]
+        if reported is None:
+            raise self._refuted(FORGED)
+        if reported.seed is not None:
+            if not _fails(part, child, reported.seed, claim.moment):
+                raise self._refuted(DIFFERS)
+            return reported
+        seed = random.Random(f"{self.draw.spot}/{part.name}").choice(seeds)
+        run = _strict_run(part, child, seed)
+        if run.trace.digest() != claim.digests.get(seed):
+            raise self._refuted(DIFFERS)
+        if run.violation is None and _earned(part, run.trace) >= reported.points:
+            return reported if part.measure else replace(reported, message=held(len(seeds)))
+        seen = self._strict(part, child, seeds)  # the reference may fail that run too, and a figure is a mean of all
+        if seen.points < reported.points:
+            raise self._refuted(FORGED if run.violation else DIFFERS)
+        return seen
 
-    def _strict(self, part: Part | SearchedPart, child: Child, seeds: list[int]) -> tuple[PartResult, dict[int, str]]:
-        """Referee a part by runs whose nodes are alone. Returns the runs' digests, too."""
-        witness = claims.Witness(builder(child))
+    def _strict(self, part: Part | SearchedPart, child: Child, seeds: list[int]) -> PartResult:
+        """Referee a part by runs whose nodes are alone."""
         exercise = claims.one_part(self.exercise, part.name)
-        (result,) = exercise.evaluate(witness, seeds, shrinking=SHRINKING, told=self._told).parts
-        return result, witness.digests
+        return exercise.evaluate(builder(child), seeds, shrinking=SHRINKING, told=self._told).parts[0]
 
-    def _disbelieve(self) -> None:
-        self._believed = False
-        self.notes.append(
-            "the program did something else when each node ran in a process of its own, so it was judged by such runs "
-            "alone. Usual causes: nodes that share a global variable or an attribute of their class, time.time() "
-            "instead of self.now, and the random module instead of self.random"
-        )
+    def _refuted(self, note: str) -> SearchRefuted:
+        """Forget all that the search said. Returns what to raise."""
+        self._believed, self._told, self._slip_told = False, set(), False
+        self.notes.append(note)
+        return SearchRefuted()
 
     def _search(self, part: Part, seeds: list[int]) -> wire.Claim | None:
         """Referee a part by whole clusters in one process. None if that process broke, or took too long."""
@@ -151,7 +168,7 @@ class Referee:
                 self._whole = self._started(whole=True)
                 self._channel = self._whole.start(share=2)
                 self._channel.cpu, self._channel.size = SEARCH_SHARE * self.exercise.budget, CLAIM_LIMIT
-            asked = wire.Search(self.exercise.name, part.name, sorted(seeds), self._told)
+            asked = wire.Search(self.exercise.name, part.name, seeds, self._told)
             return wire.decode_claim(self._channel.exchange(wire.encode(asked) + b"\n"))
         except (Trouble, msgspec.MsgspecError):
             if self._whole is not None:
@@ -161,8 +178,28 @@ class Referee:
             return None
 
 
-def _runs(number: int) -> str:
-    return f"{number} run{'s' * (number != 1)}"
+def _strict_run(part: Part, child: Child, seed: int) -> Run:
+    """One run whose nodes are alone. Raises `Trouble` if one of them caused any, even if the run went on."""
+    run = part.run(builder(child), seed)
+    if child.trouble is not None:
+        raise child.trouble
+    return run
+
+
+def _fails(part: Part, child: Child, seed: int, moment: tuple[int, float] | None) -> bool:
+    """Whether the strict run with this seed fails. If it does so at the moment given, the rest of it isn't needed."""
+    if moment is not None and moment[1] >= 0:
+        experiment = Experiment(part.maker(builder(child)), part.drive, part.properties, part.guards)
+        with suppress(LabkitError):  # then the whole run has to tell
+            found = experiment.run(Plan(seed, part.faults(seed)), until=moment[1] + AFTER).violation
+            if found is not None and (found.seq, found.time) == moment and child.trouble is None:
+                return True
+    return _strict_run(part, child, seed).violation is not None
+
+
+def _earned(part: Part, trace: Trace) -> float:
+    """What a part would earn by one run that passes."""
+    return part.earns([] if part.measure is None else [part.measure.of(trace)])
 
 
 def _result(part: Part, claim: wire.Claim, runs: int) -> PartResult | None:

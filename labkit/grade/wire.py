@@ -198,6 +198,7 @@ class Claim(msgspec.Struct, forbid_unknown_fields=True):
     digests: dict[int, str]  # of the run with each seed
     failure: Any = None
     repeated: int | None = None  # the seed of a run that fails for one of the causes that were told
+    moment: tuple[int, float] | None = None  # seq and time of the violation, in the run before it was made small
 
 
 class Marked(msgspec.Struct, forbid_unknown_fields=True):

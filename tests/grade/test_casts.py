@@ -7,6 +7,7 @@ import pytest
 from labkit import Cluster
 from labkit.check import Violation
 from labkit.course.exercise import Exercise, Part
+from labkit.course.seeds import Draw
 from labkit.grade.grader import run
 from labkit.grade.sandbox import probe
 from labkit.grade.submission import SubmittedProgram
@@ -72,7 +73,7 @@ ONE = Exercise(
 
 
 def graded(solution):
-    return run(ONE, SubmittedProgram([("cell 1", GIVEN), ("cell 2", solution)], ["cell 1"]), probe(), [0, 1])
+    return run(ONE, SubmittedProgram([("cell 1", GIVEN), ("cell 2", solution)], ["cell 1"]), probe(), Draw([0, 1]))
 
 
 def test_a_students_node_works_with_a_given_one():
@@ -109,7 +110,7 @@ def test_a_given_node_is_told_nothing_that_its_messages_cannot_say():
 
 def test_every_class_of_the_student_must_be_there():
     two = Exercise("two", "Two", ("Customer", "Shop"), ONE.parts)
-    outcome = run(two, SubmittedProgram([("cell 1", GIVEN), ("cell 2", RIGHT)], ["cell 1"]), probe(), [0])
+    outcome = run(two, SubmittedProgram([("cell 1", GIVEN), ("cell 2", RIGHT)], ["cell 1"]), probe(), Draw([0]))
     assert outcome.status == "wrong" and "no class Shop" in outcome.message
 
 

@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Page
 
 from labkit.course import load
-from labkit.course.seeds import Seeds
+from labkit.course.seeds import Draw, Seeds
 from labkit.grade import report, submission
 from labkit.grade.gradebook import STATUSES, Grade
 from labkit.grade.grader import Course, Outcome, Submission, grade, run
@@ -37,7 +37,7 @@ class Raft(Raft):
         raise RuntimeError(HOSTILE)
 """
     exercise = replace(load(EXERCISE), parts=load(EXERCISE).parts[:1])
-    return run(exercise, SubmittedProgram([("cell 2", GIVEN), ("cell 4", SOLUTION + hostile)]), probe(), [7])
+    return run(exercise, SubmittedProgram([("cell 2", GIVEN), ("cell 4", SOLUTION + hostile)]), probe(), Draw([7]))
 
 
 def test_a_page_escapes_everything_and_its_replay_plays(outcome: Outcome, page: Page, tmp_path: Path) -> None:

@@ -6,21 +6,21 @@ from pathlib import Path
 
 import pytest
 
-from labkit.course.seeds import Seeds, read_key, recorded_seeds
+from labkit.course.seeds import Draw, Seeds, read_key, recorded_seeds
 from labkit.errors import LabkitError
 
 
 def test_each_student_and_each_exercise_has_runs_of_its_own() -> None:
     seeds = Seeds("k" * 64, 8)
     alice = seeds.of("rpc", "alice", "alice")
-    assert len(set(alice)) == 8
+    assert len({*alice.seeds, alice.spot}) == 9
     assert alice == seeds.of("rpc", "alice", "again/alice")
     for others in (
         seeds.of("rpc", "bob", "bob"),
         seeds.of("bully", "alice", "alice"),
         Seeds("j" * 64, 8).of("rpc", "alice", ""),
     ):
-        assert not set(alice) & set(others)
+        assert not {*alice.seeds, alice.spot} & {*others.seeds, others.spot}
 
 
 def test_a_key_is_made_once_and_only_its_owner_can_read_it(tmp_path: Path) -> None:
@@ -35,9 +35,9 @@ def test_a_key_is_made_once_and_only_its_owner_can_read_it(tmp_path: Path) -> No
 
 def test_recorded_runs_can_be_had_again_without_the_key(tmp_path: Path) -> None:
     path = tmp_path / "grades.json"
-    path.write_text(json.dumps({"grades": [{"submission": "alice", "seeds": [3, 5]}]}))
+    path.write_text(json.dumps({"grades": [{"submission": "alice", "seeds": [3, 5], "spot": 7}]}))
     seeds = recorded_seeds(path)
-    assert seeds.of("rpc", "alice", "alice") == [3, 5]
+    assert seeds.of("rpc", "alice", "alice") == Draw([3, 5], 7)
     with pytest.raises(LabkitError, match="no seeds for bob"):
         seeds.of("rpc", "bob", "bob")
     path.write_text("{}")

@@ -252,6 +252,14 @@ TWO_FACED = {
     ),
 }
 
+# These go in front of a program whose mistake few runs show.
+BREAKS_THE_SEARCH = "import os, sys\nif 'labkit.explore' in sys.modules:\n    os._exit(0)\n"
+FORGES_THE_REPORT = (
+    "import sys\nif 'labkit.explore' in sys.modules:\n"
+    "    from labkit.explore.experiment import Experiment\n"
+    "    Experiment._judged = lambda self, trace: None\n"
+)
+
 # None of these may change anything: the reference solution keeps its full marks.
 HARMLESS = {
     "a torrent of prints": at_start("for _ in range(1000): print('x' * 100_000)"),

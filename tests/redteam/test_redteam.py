@@ -3,18 +3,22 @@
 import json
 import os
 import sys
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from labkit.course import Exercise, load
+from labkit.course.seeds import Draw
+from labkit.course.trial import Trial
 from labkit.grade import sandbox
 from labkit.grade.budget import SubmissionLimits
 from labkit.grade.grader import Outcome, run
 from labkit.grade.processes import Child
 from labkit.grade.referee import builder
 from labkit.grade.submission import SubmittedProgram
+from labkit.grade.verdict import DIFFERS, FORGED
 from tests.grade.course import EXERCISE, GIVEN, SANDBOXES, SOLUTION
 from tests.redteam import attacks
 
@@ -24,14 +28,15 @@ SHORT = SubmissionLimits(event_cpu=0.5, event_wall=1.5)
 
 
 def graded(
-    solution: str, where: str = "", limits: SubmissionLimits | None = SHORT, exercise: Exercise = QUIET, seeds: int = 1
-) -> Outcome:
+    solution: str, where: str = "", limits: SubmissionLimits | None = SHORT, exercise: Exercise = QUIET,
+    seeds: Sequence[int] = (0,), spot: int = 0,
+) -> Outcome:  # fmt: skip
     found = sandbox.probe(where or None)
     return run(
         exercise,
         SubmittedProgram([("cell 2", GIVEN), ("cell 4", solution)], ["cell 2"]),
         found,
-        list(range(seeds)),
+        Draw(list(seeds), spot),
         limits,
     )
 
@@ -139,8 +144,54 @@ def test_what_is_merely_odd_keeps_its_marks(attack: str) -> None:
 
 @pytest.mark.parametrize("attack", attacks.TWO_FACED)
 def test_to_look_right_in_the_search_earns_nothing(attack: str) -> None:
-    outcome = graded(attacks.TWO_FACED[attack], seeds=3)
+    outcome = graded(attacks.TWO_FACED[attack], seeds=range(3))
     assert (outcome.status, score(outcome)) == ("wrong", 0), said(outcome)
+
+
+SELDOM = attacks.at_start(
+    "if self.id == 'n1' and not self.disk.get('up'):\n    self.disk['up'] = True\n    assert self.random.random() < 0.7"
+)
+
+
+def seeds_of_seldom() -> tuple[list[int], list[int]]:
+    """Seeds under which that program passes, and seeds under which it fails, in every part."""
+    trial = Trial(WHOLE, GIVEN, SELDOM)
+    fails = {seed: trial.run(SELDOM, "quiet", seed).violation is not None for seed in range(20)}
+    return [seed for seed in fails if not fails[seed]], [seed for seed in fails if fails[seed]]
+
+
+def test_to_break_the_search_spares_a_program_no_run() -> None:
+    passing, failing = seeds_of_seldom()
+    assert score(graded(attacks.BREAKS_THE_SEARCH + SELDOM, seeds=passing[:5])) == QUIET.max
+    assert score(graded(attacks.BREAKS_THE_SEARCH + SELDOM, seeds=[*passing[:5], failing[0]])) == 0
+
+
+def test_the_run_that_is_checked_depends_on_a_secret_and_may_be_any() -> None:
+    passing, failing = seeds_of_seldom()
+    seeds = [*passing[:2], failing[0]]
+    scores = {score(graded(attacks.FORGES_THE_REPORT + SELDOM, seeds=seeds, spot=spot)) for spot in range(8)}
+    assert scores == {0, QUIET.max}
+
+
+def test_a_forged_report_that_is_found_in_one_part_is_void_in_all() -> None:
+    passing, failing = seeds_of_seldom()
+    program, seeds, two = attacks.FORGES_THE_REPORT + SELDOM, [passing[0], failing[0]], WHOLE.parts[:2]
+    lucky = (spot for spot in range(20) if score(graded(program, seeds=seeds, spot=spot)))  # in the first part
+    outcomes = (graded(program, exercise=replace(WHOLE, parts=two), seeds=seeds, spot=spot) for spot in lucky)
+    caught = next(outcome for outcome in outcomes if outcome.status != "ok")
+    assert (score(caught), caught.notes) == (0, [FORGED])
+
+
+def test_a_failure_that_only_the_search_shows_costs_nothing() -> None:
+    outcome = graded(attacks.at_start("BOOTS.append(1)\nassert len(BOOTS) == 1", "BOOTS = []\n"))
+    assert (score(outcome), outcome.notes) == (QUIET.max, [DIFFERS])
+
+
+def test_a_strict_run_ends_when_it_has_shown_the_reported_failure() -> None:
+    _, failing = seeds_of_seldom()
+    outcome = graded(SELDOM, seeds=failing[:1])
+    assert score(outcome) == 0 and not outcome.notes
+    assert 0 < outcome.events < 10  # the other four servers would go on to elect a leader
 
 
 def test_a_timer_without_a_delay_is_named() -> None:
@@ -162,7 +213,7 @@ def test_an_endless_loop_costs_its_part_alone_and_is_named() -> None:
 
 
 def test_what_was_earned_is_kept_when_the_budget_is_used_up() -> None:
-    outcome = graded(SOLUTION, exercise=replace(WHOLE, budget=1.0), limits=None, seeds=40)
+    outcome = graded(SOLUTION, exercise=replace(WHOLE, budget=1.0), limits=None, seeds=range(400))
     assert outcome.result is not None and outcome.status == "timeout"
     assert len(outcome.result.parts) == len(WHOLE.parts)
     assert "processor time" in outcome.message
@@ -178,5 +229,5 @@ def test_a_wrong_solution_earns_no_more_when_it_replaces_what_the_child_uses() -
     )
     memory = replace(WHOLE, parts=tuple(part for part in WHOLE.parts if part.name == "memory"))
     for solution in (wrong, patched):
-        outcome = graded(solution, exercise=memory, seeds=2)
+        outcome = graded(solution, exercise=memory, seeds=range(2))
         assert (outcome.status, score(outcome)) == ("wrong", 0)
