@@ -74,7 +74,8 @@ def serve(
             yield SETTLED / 2
         told = config(cluster)
         first, draw = cluster.seed % len(told.servers), client_random(cluster, "dan")
-        for serial, group in enumerate([*told.servers[first:], *told.servers[:first]][:2], 1):
+        owning = [group for group in (*told.servers[first:], *told.servers[:first]) if group in told.owners]
+        for serial, group in enumerate(owning[:2], 1):
             if stuck:
                 break
             repair(cluster)
