@@ -143,11 +143,18 @@ class Part:
             violation = violation or runaway(cluster, str(spent))
             return Run(plan, cluster.trace, cluster.faults, cluster.now, violation, ENDLESS)
 
-    def all_runs(self, build: Build, seeds: Sequence[int]) -> Iterator[Run]:
-        """The runs with these seeds. Python's collector rests meanwhile: what a run makes lives as long as the run."""
+    def all_runs(self, build: Build, seeds: Sequence[int], control: Control | None = None) -> Iterator[Run]:
+        """The runs with these seeds. Python's collector rests meanwhile: what a run makes lives as long as the run.
+
+        If the scenario or a rule raises an error, and the control doesn't pass that run either, the fault is the
+        exercise's, and the run is left out."""
         with collector_paused():
             for number, seed in enumerate(seeds, 1):
-                yield self.run(build, seed)
+                try:
+                    yield self.run(build, seed)
+                except Exception:
+                    if control is None or control.passes(Plan(seed, self.faults(seed))):
+                        raise
                 if number % COLLECT == 0:
                     gc.collect(1 if number % COLLECT**2 else 2)  # only a full one frees runs that survived another
 
@@ -164,7 +171,7 @@ class Part:
         control = None if right is None else self.control(right, nodes[0])
         shortest: Run | None = None
         tried, failed, excused, measured = 0, 0, 0, []
-        for run in self.all_runs(build, seeds):
+        for run in self.all_runs(build, seeds, control):
             tried += 1
             if run.ended == ENDLESS:  # the next one would be as endless
                 endless = runaway_failure(self, run)
@@ -172,7 +179,7 @@ class Part:
             if run.violation is None:
                 if self.measure is not None:
                     measured.append(self.measure.of(run.trace))
-            elif control is None or control.run(run.plan).violation is None:
+            elif control is None or control.passes(run.plan):
                 failed += 1
                 alert(run.violation)
                 shortest = run if shortest is None else min(shortest, run, key=length)
@@ -180,6 +187,8 @@ class Part:
                 excused += 1
             if failed == FAILURES or (failed and len(run.trace) > LONG) or _is_told(shortest, told):
                 break
+        else:
+            tried, excused = len(seeds), excused + len(seeds) - tried  # with the runs that were left out
         if excused == tried or 1 < excused >= len(seeds) / 10:  # else whoever hands in nothing would pass
             raise LabkitError(
                 f"the part “{self.title}” can't judge anybody: the exercise's own reference answer fails too, in "

@@ -40,6 +40,13 @@ class Control(Experiment):
             plan = plan._replace(script=Script(asked, plan.script.seconds))
         return super().run(plan, until)
 
+    def passes(self, plan: Plan) -> bool:
+        """Whether the reference answer passes this run; it doesn't if the scenario or a rule raises an error."""
+        try:
+            return self.run(plan).violation is None
+        except LabkitError:
+            return False
+
     def only(self, trace: Trace, violation: Violation) -> Experiment:
         narrow = super().only(trace, violation)
         return Control(narrow.make, narrow.scenario, narrow.properties, narrow.guards, self.names)

@@ -140,7 +140,12 @@ class Referee:
                 raise self._refuted(DIFFERS)
             return reported
         seed = random.Random(f"{self.draw.spot}/{part.name}").choice(seeds)
-        run = _strict_run(part, child, seed)
+        try:
+            run = _strict_run(part, child, seed)
+        except Trouble:
+            raise
+        except Exception:
+            return self._strict(part, child, seeds)  # which raises it again, unless the exercise itself is to blame
         if run.trace.digest() != claim.digests.get(seed):
             raise self._refuted(DIFFERS)
         if run.violation is None and _earned(part, run.trace) >= reported.points:
