@@ -40,6 +40,7 @@ FAILURES = 3  # of a part: once there are so many, more of them say nothing new
 COLLECT = 8  # runs between two garbage collections
 Build = Callable[..., Cluster]  # build(size=5, seed=..., faults=...), or nodes={id: name of a class} instead of size
 Alert = Callable[[Violation], None]  # hears of a failure as soon as it is certain, before it is made small
+Skip = Callable[[int, Exception], bool]  # skip(seed, error)
 Cause = tuple[str, str]  # see `labkit.explore.causes.cause`
 Property = Callable[[Trace], Violation | None]
 
@@ -143,17 +144,16 @@ class Part:
             violation = violation or runaway(cluster, str(spent))
             return Run(plan, cluster.trace, cluster.faults, cluster.now, violation, ENDLESS)
 
-    def all_runs(self, build: Build, seeds: Sequence[int], control: Control | None = None) -> Iterator[Run]:
+    def all_runs(self, build: Build, seeds: Sequence[int], skip: Skip = lambda seed, error: False) -> Iterator[Run]:
         """The runs with these seeds. Python's collector rests meanwhile: what a run makes lives as long as the run.
 
-        If the scenario or a rule raises an error, and the control doesn't pass that run either, the fault is the
-        exercise's, and the run is left out."""
+        If the scenario or a rule raises an error, `skip` says whether to go on without that run."""
         with collector_paused():
             for number, seed in enumerate(seeds, 1):
                 try:
                     yield self.run(build, seed)
-                except Exception:
-                    if control is None or control.passes(Plan(seed, self.faults(seed))):
+                except Exception as error:
+                    if not skip(seed, error):
                         raise
                 if number % COLLECT == 0:
                     gc.collect(1 if number % COLLECT**2 else 2)  # only a full one frees runs that survived another
@@ -171,7 +171,11 @@ class Part:
         control = None if right is None else self.control(right, nodes[0])
         shortest: Run | None = None
         tried, failed, excused, measured = 0, 0, 0, []
-        for run in self.all_runs(build, seeds, control):
+
+        def not_its_fault(seed: int, error: Exception) -> bool:
+            return control is not None and not control.passes(Plan(seed, self.faults(seed)))
+
+        for run in self.all_runs(build, seeds, not_its_fault):
             tried += 1
             if run.ended == ENDLESS:  # the next one would be as endless
                 endless = runaway_failure(self, run)

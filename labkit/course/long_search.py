@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from labkit.catalogue import holding
 from labkit.course.concepts import exercises
-from labkit.course.exercise import SearchedPart
+from labkit.course.exercise import Build, Part, SearchedPart
 from labkit.course.measure import Measure
 from labkit.course.trial import Trial, of_exercise, of_protocol
 from labkit.errors import LabkitError
@@ -35,14 +35,23 @@ def outcomes(trial: Trial, seeds: Sequence[int]) -> Iterator[Tried]:
                 result = part.judge(build, seeds[:1], trial.exercise.nodes)
                 yield Tried(name, part.name, 1, {} if result.passed else {seeds[0]: result.message})
                 continue
-            failures, figures = dict[int, str](), dict[int, float]()
-            for run in part.all_runs(build, seeds):
-                if run.violation is not None:
-                    failures[run.plan.seed] = str(run.violation)
-                elif part.measure is not None:
-                    figures[run.plan.seed] = part.measure.of(run.trace)
-            lost, margin = _scored(part.measure, figures, part.runs) if part.measure else ({}, "")
-            yield Tried(name, part.name, len(seeds), failures | lost, margin)
+            yield _tried(name, part, build, seeds)
+
+
+def _tried(name: str, part: Part, build: Build, seeds: Sequence[int]) -> Tried:
+    failures, figures = dict[int, str](), dict[int, float]()
+
+    def noted(seed: int, error: Exception) -> bool:
+        failures[seed] = f"the scenario or a rule raises {type(error).__name__}: {error}"
+        return True
+
+    for run in part.all_runs(build, seeds, noted):
+        if run.violation is not None:
+            failures[run.plan.seed] = str(run.violation)
+        elif part.measure is not None:
+            figures[run.plan.seed] = part.measure.of(run.trace)
+    lost, margin = _scored(part.measure, figures, part.runs) if part.measure else ({}, "")
+    return Tried(name, part.name, len(seeds), failures | lost, margin)
 
 
 def _scored(measure: Measure, figures: dict[int, float], runs: int) -> tuple[dict[int, str], str]:

@@ -86,6 +86,13 @@ def test_the_long_search_finds_the_grades_that_one_unlucky_run_spoils() -> None:
     assert "at worst 2.00 times" in outcome.margin
 
 
+def test_the_long_search_names_the_seed_under_which_a_scenario_raises_an_error_and_goes_on() -> None:
+    broken = replace(RAFT.part("quiet"), drive=lambda cluster: [1, 3].index(cluster.seed), properties=(), guards=())
+    (outcome,) = outcomes(Trial(replace(RAFT.exercise, parts=(broken,)), RAFT.given, RAFT.solution), range(4))
+    assert set(outcome.failures) == {0, 2}
+    assert "the scenario or a rule raises ValueError" in outcome.failures[2]
+
+
 def test_the_long_search_tries_the_protocols_too() -> None:
     result = CliRunner().invoke(main, ["audit", "--protocols", "--seeds", "2", "quorum-store"])
     assert result.exit_code == 0 and "the exercise" not in result.output
