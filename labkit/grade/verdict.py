@@ -6,8 +6,8 @@ in that process too, and could change what it reports. So:
 
 - A failure that the search reports counts if a strict run with the same seed fails too. That run ends as soon
   as it has shown the same failure.
-- Where it reports none, the referee makes a spot check: a strict run with one of the same seeds, drawn by a secret that
-  the search never sees. That run must pass, and have the digest that the search reported.
+- Where it reports none, the referee makes spot checks: strict runs with a quarter of the same seeds, drawn by a secret
+  that the search never sees. They must pass, and have the digests that the search reported.
 - Once a strict run contradicts the search, all that it said is void: every part is judged again, by a strict run for
   each seed. That is also how a part is judged if the search breaks.
 
@@ -26,7 +26,6 @@ from labkit.course import Exercise, Part, PartResult
 from labkit.course.awaits import forgotten
 from labkit.course.exercise import Cause, SearchedPart, causes, held
 from labkit.course.seeds import Draw
-from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.grade import claims, wire
@@ -36,6 +35,7 @@ from labkit.grade.referee import builder
 from labkit.grade.sandbox import Sandbox
 from labkit.grade.submission import SubmittedProgram
 
+ONE_IN = 4  # one in so many of a part's runs is a spot check: a part has more runs where its mistakes are rare
 BREAKS = 2  # processes of the search that may break before it is given up
 AFTER = 0.01  # virtual seconds that a strict run goes on after a reported failure
 SHRINKING = 4  # runs to make a failure small that only strict runs show
@@ -47,9 +47,9 @@ DIFFERS = (
     "Usual causes: nodes that share a global variable or an attribute of their class, time.time() instead of self.now, "
     "and the random module instead of self.random"
 )
-FORGED = (
-    "the report from the process that the program shares with the judge was false, so it was judged by runs in which "
-    "each node is alone. Look whether the code changes labkit"
+CONTRADICTED = (
+    "the process that the program shares with the judge reported a better result than runs in which each node is "
+    "alone, so it was judged by those. Check whether the code changes labkit"
 )
 
 
@@ -130,30 +130,36 @@ class Referee:
         if isinstance(part, SearchedPart):  # all that runs in the sandbox is one node, asked for its steps
             return self._strict(part, child, seeds[:1])
         claim = self._search(part, seeds) if self._believed else None
-        if claim is None:
+        if claim is None or (reported := _result(part, claim, len(seeds))) is None:
             return self._strict(part, child, seeds)
-        reported = _result(part, claim, len(seeds))
-        if reported is None:
-            raise self._refuted(FORGED)
         if reported.seed is not None:
             if not _fails(part, child, reported.seed, claim.moment):
                 raise self._refuted(DIFFERS)
             return reported
-        seed = random.Random(f"{self.draw.spot}/{part.name}").choice(seeds)
-        try:
-            run = _strict_run(part, child, seed)
-        except Trouble:
-            raise
-        except Exception:
-            return self._strict(part, child, seeds)  # which raises it again, unless the exercise itself is to blame
-        if run.trace.digest() != claim.digests.get(seed):
-            raise self._refuted(DIFFERS)
-        if run.violation is None and _earned(part, run.trace) >= reported.points:
+        if self._bears_out(part, child, seeds, claim, reported.points):
             return reported if part.measure else replace(reported, message=held(len(seeds)))
-        seen = self._strict(part, child, seeds)  # the reference may fail that run too, and a figure is a mean of all
+        seen = self._strict(part, child, seeds)  # the reference may fail a run too, and a figure is a mean of all
         if seen.points < reported.points:
-            raise self._refuted(FORGED if run.violation else DIFFERS)
+            raise self._refuted(CONTRADICTED)
         return seen
+
+    def _bears_out(self, part: Part, child: Child, seeds: list[int], claim: wire.Claim, points: float) -> bool:
+        """Whether spot checks alone earn these points. Raises `SearchRefuted` if one isn't the run that was claimed."""
+        figures = []
+        for seed in random.Random(f"{self.draw.spot}/{part.name}").sample(seeds, max(1, len(seeds) // ONE_IN)):
+            try:
+                run = _strict_run(part, child, seed)
+            except Trouble:
+                raise
+            except Exception:  # judging all runs raises it again, unless the exercise itself is to blame
+                return False
+            if run.trace.digest() != claim.digests.get(seed):
+                raise self._refuted(DIFFERS)
+            if run.violation is not None:
+                return False
+            if part.measure is not None:
+                figures.append(part.measure.of(run.trace))
+        return part.earns(figures) >= points
 
     def _strict(self, part: Part | SearchedPart, child: Child, seeds: list[int]) -> PartResult:
         """Referee a part by runs whose nodes are alone."""
@@ -200,11 +206,6 @@ def _fails(part: Part, child: Child, seed: int, moment: tuple[int, float] | None
             if found is not None and (found.seq, found.time) == moment and child.trouble is None:
                 return True
     return _strict_run(part, child, seed).violation is not None
-
-
-def _earned(part: Part, trace: Trace) -> float:
-    """What a part would earn by one run that passes."""
-    return part.earns([] if part.measure is None else [part.measure.of(trace)])
 
 
 def _result(part: Part, claim: wire.Claim, runs: int) -> PartResult | None:

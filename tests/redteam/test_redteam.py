@@ -18,7 +18,7 @@ from labkit.grade.grader import Outcome, run
 from labkit.grade.processes import Child
 from labkit.grade.referee import builder
 from labkit.grade.submission import SubmittedProgram
-from labkit.grade.verdict import DIFFERS, FORGED
+from labkit.grade.verdict import CONTRADICTED, DIFFERS
 from tests.grade.course import EXERCISE, GIVEN, SANDBOXES, SOLUTION
 from tests.redteam import attacks
 
@@ -173,13 +173,18 @@ def test_the_run_that_is_checked_depends_on_a_secret_and_may_be_any() -> None:
     assert scores == {0, QUIET.max}
 
 
+def test_a_quarter_of_the_runs_are_checked() -> None:
+    few, many = (graded(SOLUTION, seeds=range(count)).events for count in (4, 12))
+    assert round(many / few) == 3
+
+
 def test_a_forged_report_that_is_found_in_one_part_is_void_in_all() -> None:
     passing, failing = seeds_of_seldom()
     program, seeds, two = attacks.FORGES_THE_REPORT + SELDOM, [passing[0], failing[0]], WHOLE.parts[:2]
     lucky = (spot for spot in range(20) if score(graded(program, seeds=seeds, spot=spot)))  # in the first part
     outcomes = (graded(program, exercise=replace(WHOLE, parts=two), seeds=seeds, spot=spot) for spot in lucky)
     caught = next(outcome for outcome in outcomes if outcome.status != "ok")
-    assert (score(caught), caught.notes) == (0, [FORGED])
+    assert (score(caught), caught.notes) == (0, [CONTRADICTED])
 
 
 def test_a_failure_that_only_the_search_shows_costs_nothing() -> None:
