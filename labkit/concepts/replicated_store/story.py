@@ -31,7 +31,6 @@ class Heard:
         commands: dict[Key, dict[str, Any]] = {}
         knows: dict[str | None, dict[Key, int]] = {server: {} for server in SERVERS}  # who has heard of it, as bits
         flying: dict[int | None, dict[Key, int]] = {}
-        last: dict[tuple[str | None, str | None], dict[Key, int]] = {}  # what a server heard last from another
         for event in events(trace, "send", "duplicate", "deliver"):
             node, peer, message = event.node, event.peer, event.data
             if event.kind != "deliver":
@@ -47,9 +46,6 @@ class Heard:
                     key = message["client"], message["number"]
                     commands.setdefault(key, plain(message["command"]))
                     news = {key: 0}
-                if last.get((node, peer)) is news:  # as with most heartbeats
-                    continue
-                last[node, peer] = news
                 mine, me = knows[node], 1 << SERVERS.index(str(node))
                 new = {key: mine.get(key, 0) | bits | me for key, bits in news.items() - mine.items()}
                 if any(mine.get(key) != bits for key, bits in new.items()):
