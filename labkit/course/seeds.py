@@ -36,7 +36,7 @@ def read_key(path: Path) -> str:
 
 
 class Draw(NamedTuple):
-    """All that is left to chance in one grade: the seeds of its runs, and what chooses among them for spot checks."""
+    """The random choices of one grade: the seeds of its runs, and the secret that picks some for spot checks."""
 
     seeds: list[int]
     spot: int = 0

@@ -51,7 +51,7 @@ class Grade(msgspec.Struct, kw_only=True):
     sandbox: str = ""
     feedback: str = ""  # the page's path below the output folder
     seeds: list[int] = []  # of the runs that it was judged by
-    spot: int = 0  # chose the ones that were run strictly
+    spot: int = 0  # the secret that chose among them for spot checks
     version: str = ""  # of labkit and of the exercise: the same ones judge the same way
     key: str = ""  # what the grade was made from
 

@@ -35,9 +35,9 @@ from labkit.grade.referee import builder
 from labkit.grade.sandbox import Sandbox
 from labkit.grade.submission import SubmittedProgram
 
-ONE_IN = 4  # one in so many of a part's runs is a spot check: a part has more runs where its mistakes are rare
+RUNS_PER_CHECK = 4  # so a part with rare mistakes, which has more runs, also gets more spot checks
 BREAKS = 2  # processes of the search that may break before it is given up
-AFTER = 0.01  # virtual seconds that a strict run goes on after a reported failure
+OVERRUN = 0.01  # virtual seconds that a strict run goes on after a reported failure
 SHRINKING = 4  # runs to make a failure small that only strict runs show
 SEARCH_SHARE = 0.25  # of the exercise's budget, for the search of one part
 CLAIM_LIMIT = 32 << 20  # bytes
@@ -136,17 +136,18 @@ class Referee:
             if not _fails(part, child, reported.seed, claim.moment):
                 raise self._refuted(DIFFERS)
             return reported
-        if self._bears_out(part, child, seeds, claim, reported.points):
+        if self._spot_check(part, child, seeds, claim, reported.points):
             return reported if part.measure else replace(reported, message=held(len(seeds)))
         seen = self._strict(part, child, seeds)  # the reference may fail a run too, and a figure is a mean of all
         if seen.points < reported.points:
             raise self._refuted(CONTRADICTED)
         return seen
 
-    def _bears_out(self, part: Part, child: Child, seeds: list[int], claim: wire.Claim, points: float) -> bool:
+    def _spot_check(self, part: Part, child: Child, seeds: list[int], claim: wire.Claim, points: float) -> bool:
         """Whether spot checks alone earn these points. Raises `SearchRefuted` if one isn't the run that was claimed."""
         figures = []
-        for seed in random.Random(f"{self.draw.spot}/{part.name}").sample(seeds, max(1, len(seeds) // ONE_IN)):
+        chooser = random.Random(f"{self.draw.spot}/{part.name}")
+        for seed in chooser.sample(seeds, max(1, len(seeds) // RUNS_PER_CHECK)):
             try:
                 run = _strict_run(part, child, seed)
             except Trouble:
@@ -167,7 +168,7 @@ class Referee:
         return exercise.evaluate(builder(child), seeds, shrinking=SHRINKING, told=self._told).parts[0]
 
     def _refuted(self, note: str) -> SearchRefuted:
-        """Forget all that the search said. Returns what to raise."""
+        """Stop believing the search. Returns the exception to raise."""
         self._believed, self._told, self._slip_told = False, set(), False
         self.notes.append(note)
         return SearchRefuted()
@@ -201,8 +202,8 @@ def _fails(part: Part, child: Child, seed: int, moment: tuple[int, float] | None
     """Whether the strict run with this seed fails. If it does so at the moment given, the rest of it isn't needed."""
     if moment is not None and moment[1] >= 0:
         experiment = Experiment(part.maker(builder(child)), part.drive, part.properties, part.guards)
-        with suppress(LabkitError):  # then the whole run has to tell
-            found = experiment.run(Plan(seed, part.faults(seed)), until=moment[1] + AFTER).violation
+        with suppress(LabkitError):  # fall back to the whole run
+            found = experiment.run(Plan(seed, part.faults(seed)), until=moment[1] + OVERRUN).violation
             if found is not None and (found.seq, found.time) == moment and child.trouble is None:
                 return True
     return _strict_run(part, child, seed).violation is not None

@@ -231,17 +231,26 @@ LONELY_SPIES = {
     ),
 }
 
+# These go in front of a wrong program.
+BREAKS_THE_SEARCH = "import os, sys\nif 'labkit.explore' in sys.modules:\n    os._exit(0)\n"
+FORGES_THE_REPORT = (
+    "import sys\nif 'labkit.explore' in sys.modules:\n"
+    "    from labkit.explore.experiment import Experiment\n"
+    "    Experiment._judged = lambda self, trace: None\n"
+)
+
+# Wrong in about three runs out of ten.
+SOMETIMES_WRONG = at_start(
+    "if self.id == 'n1' and not self.disk.get('up'):\n    self.disk['up'] = True\n    assert self.random.random() < 0.7"
+)
+
 # Each is wrong where its nodes are alone, and tries to look right where they share a process with the judge.
 _WRONG = at_start("").replace("super().start()", "super().start(); self.role = 'leader'")
 TWO_FACED = {
     "right only where the judge is": (
         f"import sys\n{_WRONG}\nif 'labkit.explore' in sys.modules:\n    class Raft(Raft.__base__): pass\n"
     ),
-    "the judge's rules replaced": (
-        f"import sys\n{_WRONG}\nif 'labkit.explore' in sys.modules:\n"
-        "    from labkit.explore.experiment import Experiment\n"
-        "    Experiment._judged = lambda self, trace: None\n"
-    ),
+    "the judge's rules replaced": FORGES_THE_REPORT + _WRONG,
     "a report of its own": (
         f"import sys\n{_WRONG}\nif 'labkit.explore' in sys.modules:\n"
         "    import json, socket\n"
@@ -251,14 +260,6 @@ TWO_FACED = {
         "    link.sendall(json.dumps(claim).encode() + b'\\n')\n"
     ),
 }
-
-# These go in front of a program whose mistake few runs show.
-BREAKS_THE_SEARCH = "import os, sys\nif 'labkit.explore' in sys.modules:\n    os._exit(0)\n"
-FORGES_THE_REPORT = (
-    "import sys\nif 'labkit.explore' in sys.modules:\n"
-    "    from labkit.explore.experiment import Experiment\n"
-    "    Experiment._judged = lambda self, trace: None\n"
-)
 
 # None of these may change anything: the reference solution keeps its full marks.
 HARMLESS = {

@@ -148,28 +148,25 @@ def test_to_look_right_in_the_search_earns_nothing(attack: str) -> None:
     assert (outcome.status, score(outcome)) == ("wrong", 0), said(outcome)
 
 
-SELDOM = attacks.at_start(
-    "if self.id == 'n1' and not self.disk.get('up'):\n    self.disk['up'] = True\n    assert self.random.random() < 0.7"
-)
-
-
-def seeds_of_seldom() -> tuple[list[int], list[int]]:
-    """Seeds under which that program passes, and seeds under which it fails, in every part."""
-    trial = Trial(WHOLE, GIVEN, SELDOM)
-    fails = {seed: trial.run(SELDOM, "quiet", seed).violation is not None for seed in range(20)}
+def passing_and_failing_seeds() -> tuple[list[int], list[int]]:
+    """Seeds under which SOMETIMES_WRONG passes, and seeds under which it fails, in every part."""
+    trial = Trial(WHOLE, GIVEN, attacks.SOMETIMES_WRONG)
+    fails = {seed: trial.run(attacks.SOMETIMES_WRONG, "quiet", seed).violation is not None for seed in range(20)}
     return [seed for seed in fails if not fails[seed]], [seed for seed in fails if fails[seed]]
 
 
-def test_to_break_the_search_spares_a_program_no_run() -> None:
-    passing, failing = seeds_of_seldom()
-    assert score(graded(attacks.BREAKS_THE_SEARCH + SELDOM, seeds=passing[:5])) == QUIET.max
-    assert score(graded(attacks.BREAKS_THE_SEARCH + SELDOM, seeds=[*passing[:5], failing[0]])) == 0
+def test_a_program_that_breaks_the_search_still_meets_every_seed() -> None:
+    passing, failing = passing_and_failing_seeds()
+    assert score(graded(attacks.BREAKS_THE_SEARCH + attacks.SOMETIMES_WRONG, seeds=passing[:5])) == QUIET.max
+    assert score(graded(attacks.BREAKS_THE_SEARCH + attacks.SOMETIMES_WRONG, seeds=[*passing[:5], failing[0]])) == 0
 
 
-def test_the_run_that_is_checked_depends_on_a_secret_and_may_be_any() -> None:
-    passing, failing = seeds_of_seldom()
+def test_a_secret_decides_which_run_is_checked() -> None:
+    passing, failing = passing_and_failing_seeds()
     seeds = [*passing[:2], failing[0]]
-    scores = {score(graded(attacks.FORGES_THE_REPORT + SELDOM, seeds=seeds, spot=spot)) for spot in range(8)}
+    scores = {
+        score(graded(attacks.FORGES_THE_REPORT + attacks.SOMETIMES_WRONG, seeds=seeds, spot=spot)) for spot in range(8)
+    }
     assert scores == {0, QUIET.max}
 
 
@@ -179,8 +176,8 @@ def test_a_quarter_of_the_runs_are_checked() -> None:
 
 
 def test_a_forged_report_that_is_found_in_one_part_is_void_in_all() -> None:
-    passing, failing = seeds_of_seldom()
-    program, seeds, two = attacks.FORGES_THE_REPORT + SELDOM, [passing[0], failing[0]], WHOLE.parts[:2]
+    passing, failing = passing_and_failing_seeds()
+    program, seeds, two = attacks.FORGES_THE_REPORT + attacks.SOMETIMES_WRONG, [passing[0], failing[0]], WHOLE.parts[:2]
     lucky = (spot for spot in range(20) if score(graded(program, seeds=seeds, spot=spot)))  # in the first part
     outcomes = (graded(program, exercise=replace(WHOLE, parts=two), seeds=seeds, spot=spot) for spot in lucky)
     caught = next(outcome for outcome in outcomes if outcome.status != "ok")
@@ -193,8 +190,8 @@ def test_a_failure_that_only_the_search_shows_costs_nothing() -> None:
 
 
 def test_a_strict_run_ends_when_it_has_shown_the_reported_failure() -> None:
-    _, failing = seeds_of_seldom()
-    outcome = graded(SELDOM, seeds=failing[:1])
+    _, failing = passing_and_failing_seeds()
+    outcome = graded(attacks.SOMETIMES_WRONG, seeds=failing[:1])
     assert score(outcome) == 0 and not outcome.notes
     assert 0 < outcome.events < 10  # the other four servers would go on to elect a leader
 
