@@ -1,0 +1,9 @@
+# loses = ["retries", "once", "order", "crash", "memory"]
+
+
+class Server(Node):
+    pass
+
+
+class Client(Node):
+    pass

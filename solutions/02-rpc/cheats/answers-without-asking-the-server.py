@@ -1,0 +1,18 @@
+# loses = ["retries", "once", "order", "crash", "memory"]
+
+
+class Server(Node):
+    pass
+
+
+class Client(Node):
+    """A client that is a store itself."""
+
+    def start(self):
+        self.data = {}
+
+    @on(Get, Put, Append)
+    def ask(self, msg, customer):
+        old = self.data.get(msg.key, "")
+        self.data[msg.key] = old if type(msg) is Get else msg.value if type(msg) is Put else old + msg.value
+        return Reply(number=1, answer=self.data[msg.key])

@@ -1,0 +1,27 @@
+# loses = ["once", "order", "crash", "memory"]
+
+
+class Server(Node):
+    """No numbers: a request that looks like one before is taken for it."""
+
+    def start(self):
+        self.data = {}
+
+    @on(Request)
+    def request(self, msg, sender):
+        old, command = self.data.get(msg.command.key, ""), msg.command
+        if type(command) is Put:
+            self.data[command.key] = command.value
+        elif type(command) is Append and command.value not in old:
+            self.data[command.key] = old + command.value
+        return Reply(number=msg.number, answer=self.data.get(command.key, ""))
+
+
+class Client(Node):
+    @on(Get, Put, Append)
+    async def ask(self, msg, customer):
+        while True:
+            try:
+                return await self.call("server", Request(client=self.id, number=1, command=msg), timeout=0.2)
+            except TimeoutError:
+                pass

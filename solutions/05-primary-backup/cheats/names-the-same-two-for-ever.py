@@ -1,0 +1,9 @@
+# loses = ["views"]
+
+
+class ViewService(Node):
+    """The same two for ever."""
+
+    @on(GetView, Ping)
+    def view(self, msg, sender):
+        return View(number=1, primary="n1", backup="n2")

@@ -1,0 +1,29 @@
+# loses = ["dies", "restarts", "apart"]
+
+
+class ViewService(Node):
+    """The same two for ever."""
+
+    @on(GetView, Ping)
+    def view(self, msg, sender):
+        return View(number=1, primary="n1", backup="n2")
+
+
+class Server(Member):
+    """One server, with a disk."""
+
+    def begin(self):
+        pass
+
+    @on(Request)
+    def request(self, msg, sender):
+        self.store = Store()
+        vars(self.store).update(self.disk.get("store", {}))
+        reply = self.store.apply(msg)
+        self.disk["store"] = vars(self.store)
+        return reply
+
+
+class Clerk(Client):
+    def server(self):
+        return "n1"

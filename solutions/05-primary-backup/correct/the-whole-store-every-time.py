@@ -1,0 +1,112 @@
+class ViewService(Node):
+    """Thinks again whenever it hears something."""
+
+    def start(self):
+        self.views = [View(number=0, primary=None, backup=None)]
+        self.servers = {}  # id -> boot, and when it was last heard
+        self.chosen = []  # primary and backup, each with its boot
+        self.safe = True
+        self.every(0.05, self.think)
+
+    @on(GetView)
+    def get_view(self, msg, sender):
+        return self.views[-1]
+
+    @on(Ping)
+    def ping(self, msg, sender):
+        boot, _ = self.servers.get(sender, (0, 0))
+        if msg.boot < boot:
+            return None
+        self.servers[sender] = (msg.boot, self.now)
+        self.safe = self.safe or (sender == self.views[-1].primary and msg.view == self.views[-1].number)
+        self.think()
+        return self.views[-1]
+
+    def think(self):
+        living = [(id, boot) for id, (boot, heard) in sorted(self.servers.items()) if self.now < heard + 0.3]
+        heirs = self.chosen[: 2 if self.safe else 1]
+        primary = next((one for one in heirs if one in living), None)
+        if primary is None and self.chosen:
+            return
+        others = [one for one in self.chosen + living if one in living and one != primary]
+        chosen = [primary, *others][:2] if primary else living[:1]
+        if chosen != self.chosen:
+            self.chosen, self.safe = chosen, False
+            ids = [id for id, _ in chosen] + [None]
+            self.views.append(View(number=len(self.views), primary=ids[0], backup=ids[1]))
+
+
+class Snapshot(Message):
+    view: int
+    version: int
+    store: dict
+
+
+class Saved(Message):
+    version: int
+
+
+class Server(Member):
+    """The primary sends its whole store, every time: nothing can come out of order."""
+
+    def start(self):
+        super().start()
+        self.store, self.version, self.saved = None, 0, -1
+
+    async def begin(self):
+        if self.role != "primary":
+            self.store = None
+        elif self.view == self.boot == 1:
+            self.store = Store()
+        self.version, self.saved = 0, -1
+        view = self.view
+        if self.store is not None and await self.save(view, 0):
+            self.acknowledged = view
+
+    async def save(self, view, version):
+        while self.view == view and self.backup and self.saved < version:
+            snapshot = Snapshot(view=view, version=self.version, store=vars(self.store))
+            try:
+                saved = await self.call(self.backup, snapshot, timeout=0.08)
+            except TimeoutError:
+                continue
+            if self.view == view:
+                self.saved = max(self.saved, saved.version)
+        return self.view == view
+
+    @on(Request)
+    async def request(self, msg, sender):
+        if self.role == "primary" and self.store is not None:
+            reply = self.store.apply(msg)
+            self.version += 1
+            if await self.save(self.view, self.version):
+                return reply
+
+    @on(Snapshot)
+    def take(self, msg, sender):
+        if self.role == "backup" and self.view == msg.view:
+            if self.store is None or msg.version > self.version:
+                self.store, self.version = Store(), msg.version
+                vars(self.store).update(msg.store)
+            return Saved(version=self.version)
+
+
+class Clerk(Client):
+    """Asks who is the primary four times a second, whatever happens."""
+
+    def start(self):
+        super().start()
+        self.view = View(number=0, primary="n1", backup=None)
+        self.every(0.25, self.look)
+        self.look()
+
+    def look(self):
+        self.send("views", GetView())
+
+    def server(self):
+        return self.view.primary
+
+    @on(View)
+    def see(self, msg, sender):
+        if msg.number > self.view.number:
+            self.view = msg

@@ -1,0 +1,4 @@
+# loses = ["clock", "own", "back", "order", "views", "answer", "together", "nothing"]
+
+
+histories = []

@@ -1,0 +1,5 @@
+# loses = ["quiet", "succession", "minority", "memory", "chaos"]
+
+
+class Raft(Node):
+    pass

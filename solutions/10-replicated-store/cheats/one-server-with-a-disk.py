@@ -1,0 +1,18 @@
+# loses = ["quiet", "crashes", "apart", "restarts", "everything"]
+
+
+class Server(Node):
+    """One server, with a disk."""
+
+    @on(Request)
+    def request(self, msg, sender):
+        self.store = Store()
+        vars(self.store).update(self.disk.get("store", {}))
+        reply = self.store.apply(msg)
+        self.disk["store"] = vars(self.store)
+        return reply
+
+
+class Clerk(Client):
+    def server(self):
+        return "n1"

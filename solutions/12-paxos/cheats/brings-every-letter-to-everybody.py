@@ -1,0 +1,17 @@
+# loses = ["first", "uninvited"]
+
+
+schedules = dict.fromkeys(
+    ("crash", "first", "uninvited"),
+    """
+    ann asks alpha, beta, gamma
+    bob asks alpha, beta, gamma
+    cho asks alpha, beta, gamma
+    alpha restarts
+    beta restarts
+    gamma restarts
+    ann proposes to alpha, beta, gamma
+    bob proposes to alpha, beta, gamma
+    cho proposes to alpha, beta, gamma
+""",
+)

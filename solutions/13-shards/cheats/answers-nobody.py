@@ -1,0 +1,13 @@
+# loses = ["shares", "one", "moves", "lost", "crashes", "controller"]
+
+
+class Controller(Node):
+    pass
+
+
+class Server(Node):
+    pass
+
+
+class Clerk(Node):
+    pass

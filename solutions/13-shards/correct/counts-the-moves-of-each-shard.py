@@ -1,0 +1,159 @@
+class Controller(Node):
+    """Works out how many each server may keep, and tells everybody what is new without being asked."""
+
+    def start(self):
+        self.history = self.disk.get("history", [])
+        self.every(0.1, self.tell)
+
+    def tell(self):
+        for server in {server for config in self.history for server in config.servers}:
+            self.send(server, self.history[-1])
+
+    def begin(self, servers, owners):
+        old = self.history[-1] if self.history else NOBODY
+        if [*servers] != old.servers or owners != old.owners:
+            self.history.append(Config(number=old.number + 1, servers=[*servers], owners=owners))
+            self.disk["history"] = self.history
+            self.tell()
+        return self.history[-1] if self.history else NOBODY
+
+    @on(Join, Leave)
+    def share(self, msg, sender):
+        old = self.history[-1] if self.history else NOBODY
+        servers = [server for server in old.servers if server != msg.server] + [msg.server] * isinstance(msg, Join)
+        if set(servers) == set(old.servers):
+            return old
+        servers.sort(key=lambda server: -old.owners.count(server))
+        quota = {server: SHARDS // len(servers) + (n < SHARDS % len(servers)) for n, server in enumerate(servers)}
+        owners = []
+        for owner in old.owners:
+            keeps = quota.get(owner, 0) > 0
+            owners.append(owner if keeps else None)
+            if keeps:
+                quota[owner] -= 1
+        free = [server for server in servers for _ in range(quota[server])]
+        return self.begin(servers, [owner or free.pop() for owner in owners])
+
+    @on(Move)
+    def move(self, msg, sender):
+        old = self.history[-1]
+        return self.begin(old.servers, [*old.owners[: msg.shard], msg.to, *old.owners[msg.shard + 1 :]])
+
+    @on(GetConfig)
+    def get(self, msg, sender):
+        if not self.history:
+            return NOBODY
+        return self.history[min(msg.number or 1000, len(self.history)) - 1]
+
+
+class Parcel(Message):
+    config: int  # the newest one that the sender knew
+    shard: int
+    moves: int  # how often it has moved, this time included
+    store: dict
+
+
+class Received(Message):
+    shard: int
+    moves: int
+
+
+class Server(Node):
+    """Whoever holds a shard answers, and passes it on when somebody else should have it. Each move is counted, so it
+    knows a copy of an earlier one. It may leave configurations out."""
+
+    def start(self):
+        empty = {"config": NOBODY, "held": {}, "moves": {}, "leaving": {}, "born": False}
+        self.state = self.disk.get("state", empty)
+        self.stores = {}
+        for shard, data in self.state["held"].items():
+            self.stores[shard] = Store()
+            vars(self.stores[shard]).update(data)
+        self.every(0.06, self.go_on)
+
+    def save(self):
+        self.state["held"] = {shard: vars(store) for shard, store in self.stores.items()}
+        self.disk["state"] = self.state
+
+    def go_on(self):
+        if not self.state["born"]:
+            self.send("controller", GetConfig(number=1))
+        for shard, to in self.state["leaving"].items():
+            self.send(
+                to,
+                Parcel(
+                    config=self.state["config"].number,
+                    shard=shard,
+                    moves=self.state["moves"][shard] + 1,
+                    store=vars(self.stores[shard]),
+                ),
+            )
+
+    @on(Config)
+    def hear(self, msg, sender):
+        if msg.number == 1 and not self.state["born"]:
+            self.state["born"] = True
+            for shard in range(SHARDS):
+                if msg.owners[shard] == self.id:
+                    self.stores[shard], self.state["moves"][shard] = Store(), 0
+            self.save()
+        if msg.number > self.state["config"].number:
+            self.state["config"] = msg
+            self.sort_out()
+
+    def sort_out(self):
+        for shard in self.stores:
+            if shard not in self.state["leaving"] and self.state["config"].owners[shard] != self.id:
+                self.state["leaving"][shard] = self.state["config"].owners[shard]
+        self.save()
+
+    @on(Parcel)
+    def take(self, msg, sender):
+        if msg.config > self.state["config"].number:
+            return
+        if msg.moves > self.state["moves"].get(msg.shard, -1):
+            self.stores[msg.shard] = Store()
+            vars(self.stores[msg.shard]).update(msg.store)
+            self.state["moves"][msg.shard] = msg.moves
+            self.sort_out()
+        self.send(sender, Received(shard=msg.shard, moves=msg.moves))
+
+    @on(Received)
+    def gone(self, msg, sender):
+        if msg.shard in self.state["leaving"] and msg.moves == self.state["moves"][msg.shard] + 1:
+            del self.state["leaving"][msg.shard], self.stores[msg.shard]
+            self.save()
+
+    @on(Request)
+    def request(self, msg, sender):
+        shard = shard_of(msg.command.key)
+        if shard in self.stores and shard not in self.state["leaving"]:
+            reply = self.stores[shard].apply(msg)
+            self.save()
+            return reply
+
+
+class Clerk(Client):
+    """Asks who owns what four times a second, whatever happens."""
+
+    @on(Get, Put, Append)
+    def ask(self, msg, customer):
+        self.key = msg.key
+        return super().ask(msg, customer)
+
+    def start(self):
+        super().start()
+        self.owners, self.newest = ["n1"] * SHARDS, 0
+        self.every(0.25, self.look)
+        self.look()
+
+    def look(self):
+        self.send("controller", GetConfig())
+
+    def server(self):
+        return self.owners[shard_of(self.key)]
+
+    @on(Config)
+    def see(self, msg, sender):
+        if msg.number > self.newest:
+            self.newest, self.owners = msg.number, msg.owners

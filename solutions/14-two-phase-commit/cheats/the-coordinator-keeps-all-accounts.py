@@ -1,0 +1,34 @@
+# loses = ["quiet", "silent", "lost", "banks", "coordinator", "alone", "cost"]
+
+
+class Coordinator(Node):
+    """Keeps all accounts itself, and only tells the banks."""
+
+    def start(self):
+        self.all, self.number = self.disk.get("all", [{}, 0])
+
+    @on(Transfer)
+    def transfer(self, msg, customer):
+        new = {bank: dict(self.all.get(bank, OPENING)) for bank in msg.changes}
+        for bank, changes in msg.changes.items():
+            for account, amount in changes.items():
+                new[bank][account] += amount
+        if any(amount < 0 for accounts in new.values() for amount in accounts.values()):
+            return Outcome(committed=False)
+        self.number += 1
+        self.all = self.all | new
+        self.disk["all"] = [self.all, self.number]
+        for bank in msg.changes:
+            self.send(bank, Prepare(transaction=f"{self.number}", changes=msg.changes))
+        return Outcome(committed=True)
+
+
+class Participant(Node):
+    def start(self):
+        self.accounts, self.in_doubt = self.disk.get("accounts", dict(OPENING)), []
+
+    @on(Prepare)
+    def prepare(self, msg, sender):
+        for account, amount in msg.changes[self.id].items():
+            self.accounts[account] += amount
+        self.disk["accounts"] = self.accounts

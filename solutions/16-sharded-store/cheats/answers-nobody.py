@@ -1,0 +1,5 @@
+# loses = ["one", "moves", "together", "everything"]
+
+
+class Server(Node):
+    pass

@@ -1,0 +1,9 @@
+# loses = ["gone", "last", "writers", "back", "repair", "cheap"]
+
+
+class Server(Node):
+    pass
+
+
+class Client(Node):
+    pass

@@ -1,0 +1,6 @@
+# loses = ["highest", "crash", "during", "return", "messages"]
+
+
+class Bully(Elector):
+    def start(self):
+        self.take(self.id)

@@ -1,0 +1,13 @@
+# loses = ["exclusion", "crash", "fence", "restart"]
+
+
+class LockServer(Node):
+    pass
+
+
+class Storage(Node):
+    pass
+
+
+class Worker(Node):
+    pass

@@ -1,0 +1,83 @@
+import asyncio
+
+
+class LockServer(Node):
+    """One loop: the lock is free from a moment on."""
+
+    async def start(self):
+        longest = LEASE * (1 + DRIFT) / (1 - DRIFT)
+        token, holder = self.disk.get("token", 0), None
+        free = self.now + longest if token else self.now
+        while True:
+            msg, sender = await self.receive()
+            if isinstance(msg, Release):
+                if msg.token == token:
+                    free = self.now
+            elif self.now >= free or holder == sender:
+                token, holder, free = token + 1, sender, self.now + longest
+                self.disk["token"] = token
+                self.send(sender, Granted(request=msg.request, token=token))
+
+
+class Storage(Node):
+    """The ledger, and apart from it the greatest token seen."""
+
+    def start(self):
+        self.lines, self.seen = self.disk.get("ledger", ([], 0))
+
+    @on(Write)
+    def write(self, msg, sender):
+        if msg.token >= self.seen:
+            line = (msg.token, msg.text)
+            self.seen = msg.token
+            self.lines = self.lines if line in self.lines else self.lines + [line]
+            self.disk["ledger"] = (self.lines, self.seen)
+            self.send(sender, Written(token=msg.token, text=msg.text))
+
+
+class Worker(Node):
+    """A job is a coroutine that asks, works and writes, with the lease as its time limit."""
+
+    def start(self):
+        self.holding = False
+        self._inbox, self._request = {}, self.random.getrandbits(40)
+
+    @on(Granted, Written)
+    def answered(self, msg, sender):
+        for waits in [w for kind, w in self._inbox.items() if isinstance(msg, kind) and not w.done()]:
+            waits.set_result(msg)
+
+    async def _ask(self, to, msg, kind, fits):
+        while True:
+            self.send(to, msg)
+            self._inbox[kind] = asyncio.get_running_loop().create_future()
+            try:
+                async with asyncio.timeout(0.12):
+                    answer = await self._inbox[kind]
+            except TimeoutError:
+                if kind is Granted:
+                    return None
+            else:
+                if fits(answer):
+                    return answer
+
+    @on(Job)
+    async def job(self, msg, sender):
+        while True:
+            self._request += 1
+            request, deadline = self._request, asyncio.get_running_loop().time() + LEASE
+            granted = await self._ask(SERVER, Acquire(request), Granted, lambda a: a.request == request)
+            if granted is None:
+                continue
+            token = granted.token
+            self.holding = True
+            try:
+                async with asyncio.timeout(max(0, deadline - asyncio.get_running_loop().time())):
+                    await self.sleep(msg.seconds)
+                    await self._ask(STORAGE, Write(token, msg.text), Written, lambda a: a.token == token)
+            except TimeoutError:
+                continue
+            finally:
+                self.holding = False
+            self.send(SERVER, Release(token))
+            return Done(token)

@@ -1,0 +1,6 @@
+# loses = ["cut", "told", "channels", "several", "overtaking"]
+
+
+class Bank(Branch):
+    def begin(self, snapshot):
+        pass

@@ -1,0 +1,5 @@
+# loses = ["spread", "tail", "trouble", "sticky", "overload"]
+
+
+class Balancer(Node):
+    pass

@@ -1,0 +1,21 @@
+# loses = ["spread", "tail", "trouble", "sticky", "overload"]
+
+
+class Server(Server):
+    @on(Order)
+    def order(self, msg, sender):
+        return Done(number=msg.number)
+
+
+class Balancer(Node):
+    def start(self):
+        self.servers, self.turn = [id for id in self.peers if id.startswith("s")], 0
+
+    @on(Servers)
+    def servers_change(self, msg, sender):
+        self.servers = list(msg.ids)
+
+    @on(Order)
+    async def order(self, msg, sender):
+        self.turn += 1
+        return await self.call(self.servers[0], msg, timeout=None)

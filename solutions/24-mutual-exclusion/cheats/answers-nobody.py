@@ -1,0 +1,5 @@
+# loses = ["register"]
+
+
+class Replica(Server):
+    pass
