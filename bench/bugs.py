@@ -11,11 +11,11 @@ from rich.console import Console
 from rich.table import Table
 
 from bench.peers import bare
-from labkit.course.exercise import Part
-from labkit.course.trial import Trial
+from labkit.authoring.exercise import Part
+from labkit.authoring.mutation import Trial
 from labkit.engine.faults import Faults
 from labkit.explore.experiment import Experiment, Plan
-from tests.concepts.tried import search, tried_exercises, tried_protocols
+from tests.protocols.tried import search, tried_exercises, tried_protocols
 
 TARGET_SECONDS, TARGET_STEPS = 20.0, 30
 
@@ -119,11 +119,11 @@ def table(rows: list[dict[str, Any]]) -> Table:
 def speed() -> str:
     """How many runs of an undisturbed election of three nodes a core makes in a second, and what an event costs."""
     from labkit.cluster import Cluster
-    from labkit.concepts.raft_election.protocol import Raft
-    from labkit.concepts.raft_election.rules import election_safety
+    from labkit.protocols.raft import RaftElection
+    from labkit.protocols.raft.invariants import election_safety
 
     experiment = Experiment(
-        lambda **given: Cluster(Raft, 3, **given), lambda cluster: cluster.run(1.0), [election_safety]
+        lambda **given: Cluster(RaftElection, 3, **given), lambda cluster: cluster.run(1.0), [election_safety]
     )
     begin, runs, events = time.perf_counter(), 0, 0
     while time.perf_counter() - begin < 2.0:

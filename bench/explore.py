@@ -14,10 +14,10 @@ from rich.table import Table
 from bench.measure import time_once
 from bench.peers import BARE
 from labkit import Cluster
-from labkit.concepts.raft_election.protocol import Raft
 from labkit.explore.exhaustive import StateSearch, exhaustive
 from labkit.explore.experiment import Experiment
 from labkit.explore.script import Script
+from labkit.protocols.raft import RaftElection
 from tests.explore.models import paxos_register
 from tests.explore.models.elections import Election, Waiting, one_leader
 
@@ -45,7 +45,7 @@ def jobs() -> Iterator[tuple[str, Callable[[], int]]]:
     yield "Paxos with registers, 2 clients (Stateright: 16,668)", partial(paxos, 2)
     yield "Paxos with registers, 3 clients (Stateright: 1,194,428)", partial(paxos, 3)
     yield "election of 3 nodes, 4 timers, all states", partial(election, Election, 4)
-    yield "labkit's Raft election, 3 nodes, 4 timers, first 300,000", partial(election, Raft, 4, 300_000)
+    yield "labkit's Raft election, 3 nodes, 4 timers, first 300,000", partial(election, RaftElection, 4, 300_000)
     yield "election with coroutines, 4 timers", partial(election, Waiting, 4)
 
 

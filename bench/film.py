@@ -12,9 +12,9 @@ from PIL import Image
 from playwright.sync_api import Browser, sync_playwright
 
 from labkit import Cluster
-from labkit.concepts.raft_log import protocol as raft_log
-from labkit.concepts.rpc.sessions import Put
-from labkit.doctor import find_chromium
+from labkit.cli.doctor import find_chromium
+from labkit.protocols.raft.nodes import log as raft_log
+from labkit.protocols.sessions import Put
 from labkit.view import Replay
 from tests.harness.browser import CHROMIUM_FLAGS
 
@@ -28,7 +28,7 @@ REST = 1200  # milliseconds for which the last frame stays
 
 def run() -> Cluster:
     """n3 is elected, x = 7 is committed, and n3 crashes."""
-    cluster = Cluster(raft_log.Raft, size=5, seed=6, title="Raft")
+    cluster = Cluster(raft_log.RaftLog, size=5, seed=6, title="Raft")
     cluster.run(0.35)
     leader = next(id for id, node in cluster.nodes.items() if node.role == "leader")
     cluster.client("c1").call(leader, Put(key="x", value=7, serial=1))

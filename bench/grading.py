@@ -25,9 +25,9 @@ from typing import Any
 import nbformat
 
 from bench.peers import bare
-from labkit.course import cells
-from labkit.course.concepts import exercises
-from labkit.course.trial import of_exercise, stub
+from labkit.authoring.labs import exercises
+from labkit.authoring.mutation import of_exercise, stub
+from labkit.catalog import cells
 
 ROOT = Path(__file__).parents[1]
 KINDS = ["right"] * 10 + ["mistake"] * 8 + ["cheat", "untouched"]

@@ -18,7 +18,7 @@ from rich.console import Console
 from rich.table import Table
 
 from labkit import Cluster, Message, Node, on
-from labkit.doctor import find_chromium
+from labkit.cli.doctor import find_chromium
 from labkit.view import Replay
 from tests.browser.conftest import open_widget
 from tests.harness.browser import CHROMIUM_FLAGS

@@ -3,6 +3,7 @@ it back."""
 
 from labkit.client import Client, Operation
 from labkit.cluster import Cluster
+from labkit.cluster.system import DistributedSystem
 from labkit.engine import latency
 from labkit.engine.faults import Fault, Faults
 from labkit.engine.nemesis import nemesis
@@ -19,7 +20,6 @@ from labkit.errors import (
 )
 from labkit.message import Error, Message
 from labkit.node import Node, on
-from labkit.system import DistributedSystem
 
 __version__ = "0.1.0"
 

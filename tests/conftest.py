@@ -11,7 +11,7 @@ import pytest
 from hypothesis import settings
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
-from labkit.doctor import CHROMIUM_ADVICE, find_chromium
+from labkit.cli.doctor import CHROMIUM_ADVICE, find_chromium
 from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
 from tests.harness.lab import LAB_NOISE, Lab, LabServer
 from tests.harness.loops import no_running_loop

@@ -7,30 +7,52 @@ nothing else.
 
 from typing import TYPE_CHECKING, Any
 
+from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.check.consistency import ConsistencyTable, consistency, consistent
 from labkit.check.history import History
 from labkit.check.invariants import Moment, Violation, always, moments, no_errors
 from labkit.check.linearizability import linearizable
-from labkit.check.operation import Op
-from labkit.check.verdict import Verdict
+from labkit.check.litmus import MODELS, judged
+from labkit.check.liveness import DISTURBANCES, Weather, clients_served
+from labkit.check.models import RegisterModel, Specification
+from labkit.check.operation import Op, show
+from labkit.check.semantics import by_name
+from labkit.check.trace_reader import events, moments_of, read_once, steered
+from labkit.check.verdict import VIOLATED, Verdict
 
 if TYPE_CHECKING:
     from labkit.check.transactions import serializable
 
 __all__ = [
+    "DISTURBANCES",
+    "MODELS",
+    "VIOLATED",
     "ConsistencyTable",
     "History",
     "Moment",
     "Op",
+    "RegisterModel",
+    "Specification",
     "Verdict",
     "Violation",
+    "Weather",
     "always",
+    "answers_linearizable",
+    "by_name",
+    "clients_served",
     "consistency",
     "consistent",
+    "events",
+    "judged",
     "linearizable",
     "moments",
+    "moments_of",
     "no_errors",
+    "read_once",
     "serializable",
+    "session_history",
+    "show",
+    "steered",
 ]  # fmt: skip
 
 

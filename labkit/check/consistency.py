@@ -31,14 +31,14 @@ from typing import Any
 from labkit.check import models
 from labkit.check.convergence import Answer, eventual, strong_eventual, unwritten
 from labkit.check.history import History
-from labkit.check.judging import judging
 from labkit.check.linearizability import linearizable
 from labkit.check.operation import Op
+from labkit.check.runner import judging
 from labkit.check.sessions import GUARANTEES, broken
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, describe
 from labkit.check.views import Views
+from labkit.display import Shown
 from labkit.errors import LabkitError
-from labkit.look import Shown
 
 SHOWN = 20  # operations that are told in words; the data has all
 READS_AND_WRITES = frozenset({"read", "get", "write", "put"})
@@ -81,7 +81,7 @@ class Consistent(Verdict):
         return super().document() | {"process": self.process, "core": [describe(op) for op in self.core]}
 
     def _as_html(self) -> str:
-        from labkit.check.picture import figure, picture
+        from labkit.check.diagram import figure, picture
 
         return figure(picture(self.core), super().text(), self.outcome)
 
@@ -186,7 +186,7 @@ class ConsistencyTable(Shown):
         return "\n".join(lines)
 
     def _as_html(self) -> str:
-        from labkit.check.picture import table
+        from labkit.check.diagram import table
 
         return table(self.verdicts)
 

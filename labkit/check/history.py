@@ -18,7 +18,7 @@ the shape that Jepsen uses (Kingsbury, jepsen-io/jepsen)::
 
 A transaction has "f": "txn", and its value is a list of ["r", key, value read], ["w", key, value] and ["append", key,
 value]. The events of Jepsen's nemesis are left out. A small history of reads and writes can be drawn as text instead
-(`labkit.check.timelines`).
+(`labkit.check.notation`).
 """
 
 from __future__ import annotations
@@ -30,15 +30,15 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
-from labkit.check.judging import collector_paused
-from labkit.check.meaning import Meaning, by_name
+from labkit.check.notation import events_of, text_of
 from labkit.check.operation import READS, Op
 from labkit.check.pairing import pair
-from labkit.check.timelines import events_of, text_of
+from labkit.check.runner import collector_paused
+from labkit.check.semantics import Meaning, by_name
+from labkit.display import Shown
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.look import Shown
 
 if TYPE_CHECKING:
     from labkit.cluster import Cluster
@@ -93,8 +93,8 @@ class History(Shown):
         """The history of a cluster's clients (`cluster.client`), or of those in a trace.
 
         meaning: what a request and its reply say in a history's terms; the default reads it off their names and
-        fields (`labkit.check.meaning.by_name`). Raises LabkitError for a request that `meaning` cannot tell, and for a
-        cluster that keeps no trace.
+        fields (`labkit.check.semantics.by_name`). Raises LabkitError for a request that `meaning` cannot tell, and for
+        a cluster that keeps no trace.
         """
         trace = run if isinstance(run, Trace) else run.trace
         if not isinstance(run, Trace) and run.history and not len(trace):
@@ -139,7 +139,7 @@ class History(Shown):
         return f"<History of {len(self)} operations by {processes} processes>"
 
     def _as_html(self) -> str:
-        from labkit.check.picture import MOST, figure, picture
+        from labkit.check.diagram import MOST, figure, picture
 
         words = f"{len(self)} operations by {len({op.process for op in self.operations})} processes"
         return figure(picture(self.operations), words + (f": the first {MOST}" if len(self) > MOST else ""))

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import wraps
 from typing import TYPE_CHECKING, Any
 
-from labkit.engine.moment import Event, Moment
+from labkit.engine.state import Event, Moment
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 

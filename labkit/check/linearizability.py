@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit.check import models
-from labkit.check.foresight import clusters, reads_ahead
 from labkit.check.history import History
-from labkit.check.judging import judging
 from labkit.check.operation import Op, show
+from labkit.check.pruning import clusters, reads_ahead
+from labkit.check.runner import judging
 from labkit.check.search import Linearization, SearchPlan, follow, prepare, search
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, describe
 
@@ -63,7 +63,7 @@ class Linearizability(Verdict):
         }  # fmt: skip
 
     def _as_html(self) -> str:
-        from labkit.check.picture import figure, violation_picture
+        from labkit.check.diagram import figure, violation_picture
 
         return figure(violation_picture(self), self.text().splitlines()[0], self.outcome)
 

@@ -13,7 +13,7 @@ These rules spare most of the work, and lose no linearization:
 - Open operations are tried by earliest return.
 - Of open operations that ask the same and were answered the same, the one that returns first goes first.
 - An operation whose outcome is unknown never takes effect where it would change nothing.
-- What later answers say of the order is heeded (`labkit.check.foresight`).
+- What later answers say of the order is heeded (`labkit.check.pruning`).
 """
 
 from __future__ import annotations

@@ -14,8 +14,8 @@ import networkx as nx
 from labkit.check.dependencies import cycles, dependencies, part
 from labkit.check.executions import serial_order, snapshot_order, versions_known
 from labkit.check.history import History
-from labkit.check.judging import collector_paused
 from labkit.check.operation import Op
+from labkit.check.runner import collector_paused
 from labkit.check.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED, Verdict
 from labkit.check.versions import Anomaly, Dependency, Facts, gather
 from labkit.errors import LabkitError
@@ -77,8 +77,8 @@ class Isolation(Verdict):
         }
 
     def _as_html(self) -> str:
-        from labkit.check.picture import cycle_picture, image
-        from labkit.look import STYLE
+        from labkit.check.diagram import cycle_picture, image
+        from labkit.display import STYLE
 
         rows = "".join(f"<tr><td>{SIGNS[o]} {o}</td><td>{escape(level)}</td></tr>" for level, o in self.levels.items())
         parts = [f'<p class="said {self.outcome}">{SIGNS[self.outcome]} {escape(super().text())}</p>']

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from html import escape
 from typing import Any
 
-from labkit.look import STYLE, Shown
+from labkit.display import STYLE, Shown
 
 HOLDS, VIOLATED, UNKNOWN = "holds", "violated", "unknown"
 

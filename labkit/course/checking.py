@@ -1,5 +1,4 @@
-"""`check("raft-election")`: judge the classes of this notebook, here and now, with the checks that everybody can
-see."""
+"""`check`: judges the classes of a notebook with a lab's checks, which everyone can read."""
 
 from __future__ import annotations
 
@@ -7,43 +6,44 @@ import sys
 from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cache
 from html import escape
 from typing import Any
 
+from labkit.authoring.exercise import Exercise, builder
+from labkit.authoring.failures import THOROUGH_SHRINKING
+from labkit.authoring.labs import load, reference
+from labkit.authoring.missing_await import sources
+from labkit.authoring.result import ExerciseResult
+from labkit.catalog import CourseError, Lab, cells, current_course
 from labkit.check import Violation
-from labkit.course.awaits import sources
-from labkit.course.concepts import load
-from labkit.course.exercise import Exercise, builder
 from labkit.course.given import check_given
-from labkit.course.passed import keep
-from labkit.course.result import ExerciseResult
+from labkit.course.imports import refuse_imported_answer
+from labkit.course.prerequisites import keep, not_passed
 from labkit.errors import LabkitError
 from labkit.node import Node, as_node
 
-SHRINKING_RUNS = 400  # that may be made for each failing part: a notebook has the time
-
 
 def check(name: str, *, part: str | None = None, seeds: int | None = None, seed: int | None = None) -> ExerciseResult:
-    """Judge the exercise `name` with the class that this notebook defines; the result shows points, and why, part by
-    part.
+    """Judge the classes that this notebook defines for the lab `name`. The result shows each part's points and why.
 
-    part: only this one, such as "memory". seeds: how many runs for each part, if not as many as usual (the more, the
-    rarer the bugs that are found). seed: only this one run, to look at it again.
+    part: judge only the part with this name. seeds: the number of runs for each part; more runs find rarer bugs.
+    seed: make only the run with this seed.
 
-    Raises LabkitError if there is no such exercise or part, or the notebook does not define its class, or has changed
-    what the exercise gives.
+    Raises `LabkitError` if there is no such lab or part, an earlier lab must be passed first, or the notebook lacks a
+    class, has changed the given code, or imports a reference protocol.
     """
-    exercise = load(name)
+    exercise, lab = load(name), current_course().lab(name)
     if part is not None:
         parts = tuple(one for one in exercise.parts if one.name == part)
         if not parts:
             names = ", ".join(one.name for one in exercise.parts)
-            raise LabkitError(f"{name} has no part {part!r}; its parts are {names}")
+            raise CourseError(f"{name} has no part {part!r}; its parts are {names}")
         exercise = replace(exercise, parts=parts)
     namespace = sys._getframe(1).f_globals
-    find = classes(namespace, exercise.earlier)
+    check_given(lab, namespace)
+    find = classes(namespace, lab)
     texts = sources(map(find, _needed(exercise, namespace)))
-    check_given(exercise, namespace)
     if seeds is not None and (not isinstance(seeds, int) or seeds < 1):
         raise LabkitError(f"seeds={seeds!r}: give the number of runs, one or more")
 
@@ -54,10 +54,11 @@ def check(name: str, *, part: str | None = None, seeds: int | None = None, seed:
     progress = _Progress(len(exercise.parts))
     try:
         result = exercise.evaluate(
-            build, chosen, progress=progress.begin, alert=progress.alert, shrinking=SHRINKING_RUNS, texts=texts
-        )
+            build, chosen, progress=progress.begin, alert=progress.alert, shrinking=THOROUGH_SHRINKING, texts=texts,
+            reference=reference(name),
+        )  # fmt: skip
         if part is None and seed is None and result.score == result.max:
-            result = replace(result, kept=keep(name, namespace))
+            result = replace(result, kept=keep(lab, exercise.nodes, namespace))
         return result
     finally:
         progress.show("")
@@ -72,34 +73,28 @@ def _needed(exercise: Exercise, notebook: Container[str]) -> Sequence[str]:
     return [node for node in exercise.nodes if node in needed]
 
 
-class NotWritten(LabkitError):
-    """The notebook doesn't define a class yet. In a notebook, this is said without a traceback."""
+def classes(notebook: Mapping[str, Any], lab: Lab) -> Callable[[str], type[Node]]:
+    """A function that finds the learner's classes by name. It raises `CourseError` for one that is missing, or is built
+    from code that the grader does not provide."""
+    allowed = [f"{earlier.package}.reference" for earlier in current_course().prerequisites(lab)]
 
-    def _render_traceback_(self) -> list[str]:
-        return [str(self)]
-
-
-def classes(notebook: Mapping[str, Any], earlier: Sequence[str] = ()) -> Callable[[str], type[Node]]:
-    """What finds the learner's classes, by name. It raises LabkitError for one that isn't there, or isn't theirs.
-
-    earlier: the labs of which they may use our version.
-    """
-    allowed = [lab.replace("-", "_") for lab in earlier]
-
+    @cache
     def find(name: str) -> type[Node]:
         program = as_node(name, notebook[name]) if name in notebook else None
         if not (isinstance(program, type) and issubclass(program, Node)):
             what = name if name[0].islower() else f"class {name}"
-            raise NotWritten(f"This notebook has no {what} yet: run the cell that defines it, then this one again.")
-        ours = [one for one in program.__mro__ if one.__module__.startswith("labkit.concepts.")]
-        if taken := next((one for one in ours if one.__module__.split(".")[2] not in allowed), None):
-            raise LabkitError(
-                f"{name} is made from {taken.__module__}.{taken.__name__}, the reference protocol, which is not there "
-                "when your notebook is graded: write the handlers yourself"
-            )
+            advice = _earlier_lab_first(lab) or "Run the cell that defines it, then this one again."
+            raise CourseError(f"This notebook has no {what} yet. {advice}")
+        refuse_imported_answer(name, notebook, allowed)
         return program
 
     return find
+
+
+def _earlier_lab_first(lab: Lab) -> str:
+    """What to do if the lab continues an earlier one that the learner has not passed."""
+    earlier = cells.continued_lab(cells.read(lab.notebook)) if lab.builds_on and lab.notebook.is_file() else None
+    return not_passed(current_course().lab(earlier)) if earlier else ""
 
 
 class _Progress:

@@ -10,7 +10,7 @@ import symtable
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from labkit.course.cells import python_only
+from labkit.catalog.cells import python_only
 
 Defining = (
     ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef | ast.Import | ast.ImportFrom | ast.Assign | ast.AnnAssign

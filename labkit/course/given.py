@@ -10,20 +10,25 @@ from collections.abc import Mapping
 from types import FunctionType
 from typing import Any
 
-from labkit.course.exercise import Exercise
-from labkit.course.reference import solution
-from labkit.errors import LabkitError
+from labkit.catalog import CourseError, Lab, import_file
 
 
-def check_given(exercise: Exercise, notebook: Mapping[str, Any]) -> None:
-    """Raises LabkitError if the notebook has changed what the exercise gives: a class, a function or a number."""
-    right = solution(exercise.name) or {}
-    for name in sorted(right.get("GIVEN", ())):
-        ours = right[name]
-        written = isinstance(ours, type | FunctionType) and ours.__module__ == right["__name__"]
+def given_names(lab: Lab) -> dict[str, Any]:
+    """The names that the lab's given cells define. Raises `CourseError`, for instance if they need an earlier lab that
+    the learner has not passed."""
+    if not (lab.folder / "given.py").is_file():
+        raise CourseError(f"{lab.folder / 'given.py'} is missing. Run `labkit release`, or get the handout again.")
+    return vars(import_file(lab, "given"))
+
+
+def check_given(lab: Lab, notebook: Mapping[str, Any]) -> None:
+    """Raises `CourseError` if the notebook has changed a class, a function or a number that the lab gives."""
+    given = given_names(lab)
+    for name, ours in sorted(given.items()):
+        written = isinstance(ours, type | FunctionType) and ours.__module__ == given["__name__"]
         is_given = written or isinstance(ours, int | float)
         if is_given and name in notebook and not _same(notebook[name], ours):
-            raise LabkitError(
+            raise CourseError(
                 f"{name} is not as the exercise gives it, and your program is graded with the given one: run the cell "
                 f"that defines {name} again as it was, then this one"
             )

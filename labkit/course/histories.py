@@ -6,7 +6,7 @@ from typing import Any
 
 from labkit.check import History
 from labkit.course import sealed
-from labkit.course.predictions import Card
+from labkit.display import Card
 from labkit.view.history_editor import START, HistoryEditor, still
 from labkit.view.kernel import main_loop
 

@@ -9,11 +9,11 @@ from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.course import sealed
+from labkit.display import STYLE, Card
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
-from labkit.look import STYLE
 from labkit.view import Replay
-from labkit.view.asking import ask
+from labkit.view.question import ask
 
 DARK = b"<style>@media (prefers-color-scheme:dark){svg{filter:invert(1) hue-rotate(180deg)}}</style>"  # of a figure
 CLOSE = 0.1  # a free guess this close to a number, as a share of it, counts as right
@@ -102,13 +102,3 @@ def _shown(thing: Any) -> str:
         image = drawn.getvalue().replace(b"<defs>", DARK + b"<defs>", 1)
         return f'<img class="figure" alt="" src="data:image/svg+xml;base64,{b64encode(image).decode()}">'
     return str(thing._repr_mimebundle_()["text/html"])
-
-
-class Card:
-    """HTML for a cell, with its text for a terminal."""
-
-    def __init__(self, html: str, text: str):
-        self.html, self.text = html, text
-
-    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
-        return {"text/html": self.html, "text/plain": self.text}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Mapping
 
-from labkit.course.passed import as_module
+from labkit.course.prerequisites import as_module
 from labkit.node import Node
 from labkit.transport.processes import NodeProcesses
 

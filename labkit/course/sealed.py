@@ -1,7 +1,7 @@
 """What a learner's notebook holds back: explanations of predictions, hints, and the code of the course's own steps.
 
-It is written in the solved notebooks, and `labkit release` moves it into the folder `sealed`, a file for each notebook:
-so nothing in the learner's copy gives an answer away.
+It is written in the solved notebooks, and `labkit release` moves it into the unit's `sealed.json`, so
+nothing in the learner's copy gives an answer away.
 """
 
 from __future__ import annotations
@@ -10,10 +10,11 @@ import json
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import cache
-from importlib.resources import files
+from typing import Any
 
 import mistune
+
+from labkit.catalog import CourseError, find_course
 
 
 @dataclass(frozen=True)
@@ -24,26 +25,26 @@ class SealedStep:
     code: str
 
 
-@cache
-def _all() -> tuple[Mapping[str, str], Mapping[str, SealedStep]]:
-    answers: dict[str, str] = {}
-    steps: dict[str, SealedStep] = {}
-    for file in sorted(files("labkit.course").joinpath("sealed").iterdir(), key=lambda file: file.name):
-        if file.name.endswith(".json"):
-            held = json.loads(file.read_text(encoding="utf-8"))
-            answers |= held["answers"]
-            steps |= {name: SealedStep(tuple(one["hints"]), one["code"]) for name, one in held["steps"].items()}
-    return answers, steps
+def _sealed(section: str) -> Mapping[str, Any]:
+    """The "answers" or the "steps" of all units in the current course; nothing outside a course."""
+    course, found = find_course(), dict[str, Any]()
+    for file in (unit.folder / "sealed.json" for unit in (course.units if course else ())):
+        try:
+            found |= json.loads(file.read_bytes())[section] if file.exists() else {}
+        except (ValueError, LookupError, TypeError):
+            raise CourseError(f"{file} is damaged. Delete it and run `labkit release`, or get it again.") from None
+    return found
 
 
 def explanation(question: str) -> str:
     """What a learner reads after answering this question, as Markdown; "" if there is nothing."""
-    return _all()[0].get(question, "")
+    return str(_sealed("answers").get(question, ""))
 
 
 def step(name: str) -> SealedStep:
     """The hints and the code of a step; empty if no notebook has it."""
-    return _all()[1].get(name, SealedStep((), ""))
+    held = _sealed("steps").get(name, {"hints": (), "code": ""})
+    return SealedStep(tuple(held["hints"]), held["code"])
 
 
 def solved() -> bool:

@@ -1,60 +1,43 @@
 """`step("retry")`: a few lines that a learner writes in a walk-through, checked within a second.
 
-What a step asks is data in a concept's folder (`steps.py`, a tuple STEPS), judged as a part of a lab is. Its hints and
+What a step asks is data in its unit's `steps.py` (a tuple `STEPS`), judged as a part of a lab is. Its hints and
 the course's own code come from the solved notebook. The cells below a step work whatever the learner did: until their
-code passes, they use the course's.
-"""
+code passes, they use the course's."""
 
 from __future__ import annotations
 
 import ast
 import re
 import sys
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, replace
 from html import escape
 from typing import Any
 
-from labkit.catalogue import holding, module
+from labkit.authoring.exercise import Part, builder
+from labkit.authoring.missing_await import forgotten, sources
+from labkit.authoring.result_view import stopped
+from labkit.authoring.step_check import CourseStep
+from labkit.catalog import CourseError, current_course, import_file
+from labkit.catalog.cells import python_only, unwritten
 from labkit.course import sealed
-from labkit.course.awaits import forgotten, sources
-from labkit.course.cells import python_only, unwritten
-from labkit.course.exercise import Part, builder
-from labkit.course.predictions import Card
-from labkit.course.result_view import stopped
+from labkit.display import STYLE, Card
 from labkit.engine.trace import Trace
-from labkit.errors import LabkitError
-from labkit.look import STYLE
 from labkit.view import Replay
-
-SHRINKING = 60  # runs that it may cost to make a failure small: the answer comes within a second or two
-
-
-@dataclass(frozen=True)
-class CourseStep:
-    """A few lines for the learner to write.
-
-    writes: the classes or functions that the learner defines, the first one first. judged: a `Part`, whose cast may
-    name any class of the notebook; or a function `judged(find)` for code that is not a node: it calls `find("name")`,
-    raises AssertionError with the cause in words, or returns what to say, maybe with the trace of a run to watch.
-    tells: what happened in the run that passed, in a sentence or two. A moment that is marked in the trace can be
-    watched.
-    """
-
-    name: str
-    writes: tuple[str, ...]
-    judged: Part | Callable[[Callable[[str], Any]], str | tuple[str, Trace]]
-    tells: Callable[[Trace], str] = lambda trace: "It works."
-    seeds: Sequence[int] = (1, 2, 3)
-    shrinking: int = SHRINKING  # 0 where the schedule has nothing to do with a mistake
 
 
 def find_step(name: str) -> CourseStep:
-    """The step of this name. Raises LabkitError naming those that there are."""
-    steps = {step.name: step for concept in holding("steps") for step in module(concept, "steps").STEPS}
-    if name not in steps:
-        raise LabkitError(f"there is no step {name!r}; there are: {', '.join(sorted(steps))}")
-    return steps[name]  # type: ignore[no-any-return]
+    """The step with this name in the current course. Raises `CourseError`, listing the steps that exist."""
+    course, known = current_course(), list[str]()
+    files = {unit: unit.folder / "steps.py" for unit in course.units}
+    units = [unit for unit, file in files.items() if file.is_file()]
+    # The likely unit comes first, so that the others need not be imported.
+    for unit in sorted(units, key=lambda unit: f'"{name}"' not in files[unit].read_text("utf-8")):
+        for found in getattr(import_file(unit, "steps"), "STEPS", ()):
+            if found.name == name:
+                return found  # type: ignore[no-any-return]
+            known.append(found.name)
+    raise CourseError(f"the course in {course.root} has no step {name!r}. Its steps are: {', '.join(sorted(known))}")
 
 
 def step(name: str) -> Card:

@@ -10,7 +10,7 @@ import ast
 import json
 from typing import Any
 
-from labkit.course import cells
+from labkit.catalog import cells
 
 ANSWER, HINT = "<!-- answer -->", "<!-- hint -->"
 
@@ -38,7 +38,7 @@ def for_learners(notebook: Any) -> str:
                 continue
         elif cell.cell_type == "code":
             if cells.has_solution(cell.source):
-                code = _solved(cell.source)
+                code = cells.without_markers(cell.source)
                 cell.source = cells.without_solution(cell.source, errors=False)
             question = _first_word(cell.source, "predict") or question
             if name := _first_word(cell.source, "step"):
@@ -53,11 +53,6 @@ def for_learners(notebook: Any) -> str:
     if not answers and not steps:
         return ""
     return json.dumps({"answers": answers, "steps": steps}, ensure_ascii=False, indent=1) + "\n"
-
-
-def _solved(source: str) -> str:
-    """A solution cell's code, without the marks."""
-    return "\n".join(line for line in source.splitlines() if line.strip() not in (cells.BEGIN, cells.END))
 
 
 def _first_word(source: str, function: str) -> str:

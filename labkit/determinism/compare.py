@@ -81,7 +81,7 @@ def _start(
     folder.mkdir()
     environment = {**os.environ, "PYTHONHASHSEED": hash_seed, "MPLBACKEND": "agg"}
     process = subprocess.Popen(
-        [sys.executable, "-m", "labkit.determinism.examined"],
+        [sys.executable, "-m", "labkit.determinism.probe"],
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,

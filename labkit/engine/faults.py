@@ -7,9 +7,9 @@ import json
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, SupportsIndex, overload
 
+from labkit.display import Shown
 from labkit.engine import faulty_disk, latency, links
 from labkit.errors import LabkitError
-from labkit.look import Shown
 
 When = int | tuple[str, str | None, int]  # a seq, or a kind of event, its node (None: any), and how many of them
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine import latency
-from labkit.engine.damage import alter, mix
+from labkit.engine.corruption import alter, mix
 from labkit.engine.disk import Store, Write
 from labkit.engine.values import plain
 from labkit.errors import LabkitError

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from labkit.engine import latency
-from labkit.engine.damage import alter
+from labkit.engine.corruption import alter
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:

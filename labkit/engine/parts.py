@@ -16,8 +16,8 @@ from msgspec.structs import asdict
 
 from labkit.engine import handlers
 from labkit.engine.disk import Disk
+from labkit.engine.futures import Later
 from labkit.engine.values import changes
-from labkit.engine.waiting import Later
 from labkit.errors import HandlerError, RemoteError
 from labkit.message import Error, Message
 

@@ -48,10 +48,10 @@ from typing import IO, Any, cast, overload
 
 import msgspec
 
-from labkit.engine.moment import CHANGING, Event, Moment
+from labkit.display import Shown, pictures
+from labkit.engine.state import CHANGING, Event, Moment
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.look import Shown, pictures
 
 COLUMNS = ("time", "kind", "node", "peer", "id", "due", "data")
 WIDTH = len(COLUMNS)

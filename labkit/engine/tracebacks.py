@@ -13,7 +13,7 @@ def student_frames(error: BaseException) -> list[traceback.FrameSummary]:
     """The traceback's frames that are not labkit's or asyncio's."""
     frames = traceback.extract_tb(error.__traceback__)
     inside = (str(_PACKAGE), str(_ASYNCIO))
-    own = [frame for frame in frames if not frame.filename.startswith(inside) or frame.filename.startswith(_CONCEPTS)]
+    own = [frame for frame in frames if not frame.filename.startswith(inside) or frame.filename.startswith(_PROTOCOLS)]
     return own if own or isinstance(error, LabkitError) else list(frames)
 
 
@@ -36,5 +36,5 @@ def drop_frames_without_a_line(trace: TracebackType | None) -> None:
 
 
 _PACKAGE = __file__.rsplit("/engine/", 1)[0] + "/"
-_CONCEPTS = _PACKAGE + "concepts/"  # written as a student writes nodes
+_PROTOCOLS = _PACKAGE + "protocols/"  # written as a student writes nodes
 _ASYNCIO = asyncio.__file__.rsplit("/", 1)[0] + "/"

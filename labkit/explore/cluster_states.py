@@ -12,8 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from labkit.engine.moment import Moment
 from labkit.engine.process import CALLS
+from labkit.engine.state import Moment
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
 from labkit.explore.harness import Member, Sent

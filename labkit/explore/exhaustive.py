@@ -25,16 +25,16 @@ from typing import Any
 from labkit.check.invariants import Violation, always
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED
 from labkit.engine.faults import Faults
-from labkit.engine.moment import Moment
+from labkit.engine.state import Moment
 from labkit.engine.trace import Event, Trace
 from labkit.errors import LabkitError
 from labkit.explore.causes import BEGINS, steps
 from labkit.explore.cluster_states import ClusterStates, Limits, State
 from labkit.explore.coverage import Coverage
-from labkit.explore.draws import Unsearchable
 from labkit.explore.experiment import Experiment, Make, Plan, Property, Scenario, is_of_clients, judge, name_of
 from labkit.explore.observer import Judged, Observer
 from labkit.explore.progress import Progress
+from labkit.explore.random_choices import Unsearchable
 from labkit.explore.report import Finding, Report
 from labkit.explore.schedule import Choice, Schedule, members
 from labkit.explore.script import Script

@@ -16,7 +16,7 @@ from labkit.engine.process import CALLS, Clock, Process, Stopped
 from labkit.engine.timers import Timer
 from labkit.engine.values import plain
 from labkit.errors import HandlerError, LabkitError, UnknownNode
-from labkit.explore.draws import Unsearchable
+from labkit.explore.random_choices import Unsearchable
 from labkit.message import by_value
 from labkit.node import Node
 

@@ -18,8 +18,8 @@ from labkit.engine.loop import VirtualLoop
 from labkit.engine.timers import Timer
 from labkit.engine.values import is_shown, plain
 from labkit.errors import LabkitError
-from labkit.explore.draws import Draws, high, low, value
 from labkit.explore.harness import Harness, Member, Sent
+from labkit.explore.random_choices import Draws, high, low, value
 
 COLLECT = 500  # steps between two garbage collections, which do not run otherwise
 Value = TypeVar("Value")

@@ -11,10 +11,10 @@ from typing import Any
 from labkit.check.invariants import Violation
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED
 from labkit.determinism import first_difference
+from labkit.engine.descriptions import describe
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Priorities, Timetable
 from labkit.engine.trace import Event, Trace
-from labkit.engine.words import describe
 from labkit.errors import LabkitError
 from labkit.explore.causes import loop, picture, steps
 from labkit.explore.coverage import Coverage
@@ -118,7 +118,7 @@ class Finding:
 
     def as_test(self) -> str:
         """The small run as a Python test, for pytest."""
-        from labkit.explore.as_test import as_test
+        from labkit.explore.pytest_export import as_test
 
         return as_test(self)
 

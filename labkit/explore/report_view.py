@@ -7,10 +7,10 @@ from html import escape
 from typing import TYPE_CHECKING
 
 from labkit.check.verdict import SIGNS
+from labkit.display import STYLE
+from labkit.engine.descriptions import describe
 from labkit.engine.trace import Event, Trace
-from labkit.engine.words import describe
 from labkit.explore.causes import first_round, picture
-from labkit.look import STYLE
 
 if TYPE_CHECKING:
     from labkit.explore.experiment import Run

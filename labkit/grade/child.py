@@ -26,7 +26,7 @@ from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Network
 from labkit.engine.parts import PartProcess, kind_for
 from labkit.engine.process import Clock, Process
-from labkit.engine.refused import guarded
+from labkit.engine.restrictions import guarded
 from labkit.engine.timers import Timer
 from labkit.engine.values import SCALARS
 from labkit.engine.world import Send
@@ -36,7 +36,10 @@ from labkit.grade.program import Code, Printed, compiled, load, stop_endless_loo
 from labkit.message import Message, by_value
 from labkit.node import Node
 
-ABSENT = ("labkit.concepts", "labkit.course", "labkit.grade", "labkit.view", "labkit.check", "labkit.explore")
+ABSENT = tuple(
+    f"labkit.{name}"
+    for name in ("authoring", "catalog", "check", "course", "explore", "grade", "labs", "protocols", "units", "view")
+)
 COLLECT_EVERY = 5_000  # events
 
 
@@ -54,7 +57,7 @@ class _Absent:
 
 def prepare() -> None:
     """Take away what a submission has no use for; leave what exercises import, which does nothing here."""
-    importlib.import_module("labkit.shared")  # once for all nodes
+    importlib.import_module("labkit.shared_memory")  # once for all nodes
     for name in [name for name in sys.modules if name.startswith(ABSENT)]:
         del sys.modules[name]
     for absent in ABSENT:

@@ -5,8 +5,8 @@ from typing import Any
 
 import msgspec
 
-from labkit.course import Exercise
-from labkit.course.result import Failure, PartResult
+from labkit.authoring.exercise import Exercise
+from labkit.authoring.result import Failure, PartResult
 from labkit.engine.faults import Fault, Faults
 from labkit.grade import wire
 

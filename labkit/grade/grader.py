@@ -10,25 +10,20 @@ from typing import Any
 import msgspec
 
 import labkit
-from labkit.course import Exercise, load
-from labkit.course.result import ExerciseResult, PartResult
-from labkit.course.seeds import Draw, Seeds
+from labkit.authoring.exercise import Exercise
+from labkit.authoring.labs import load, version
+from labkit.authoring.result import ExerciseResult, PartResult
+from labkit.authoring.seeds import Draw, Seeds
+from labkit.catalog import CourseError, current_course
 from labkit.errors import BudgetExceeded, LabkitError
-from labkit.grade import report, submission
+from labkit.grade import feedback, submission
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
 from labkit.grade.gradebook import Grade, PartGrade, key
 from labkit.grade.processes import LoadError, Trouble
+from labkit.grade.referee import Referee, SearchRefuted
 from labkit.grade.sandbox import Sandbox, SandboxError
-from labkit.grade.verdict import Referee, SearchRefuted
 
-GRADER = "5"  # raise it when grades of the same notebook may come out otherwise
-
-
-@dataclass(frozen=True)
-class Course:
-    """What submissions are graded against: each exercise's own notebook, as bytes, by name."""
-
-    notebooks: dict[str, bytes]
+GRADER = "6"  # raise it when grades of the same notebook may come out otherwise
 
 
 @dataclass(frozen=True)
@@ -53,22 +48,20 @@ class Outcome:
     cpu: float = 0.0  # seconds of processor time
 
 
-def fingerprint(task: Submission, course: Course, seeds: Seeds) -> str:
+def fingerprint(task: Submission, seeds: Seeds) -> str:
     """A digest of all that the grade of this task depends on."""
     try:
         data, notebook = submission.read(task.entry)
     except submission.NotGradable as trouble:
         return key(str(trouble), GRADER)
     name = task.exercise or submission.exercise_of(notebook) or ""
-    given = course.notebooks.get(name)
-    if given is None:
+    if not _is_lab(name):
         return key(data, name, GRADER)
-    return key(data, name, given, load(name).version, str(_draw(task, name, seeds)), labkit.__version__, GRADER)
+    return key(data, name, handed_out(name), version(name), str(_draw(task, name, seeds)), labkit.__version__, GRADER)
 
 
 def grade(
     task: Submission,
-    course: Course,
     where: Sandbox,
     seeds: Seeds,
     *,
@@ -82,17 +75,17 @@ def grade(
     began = time.monotonic()
     entry = task.entry
     made = Grade(student=entry.student, submission=entry.place, exercise=task.exercise or "", sandbox=where.name)
-    made.key = fingerprint(task, course, seeds)
+    made.key = fingerprint(task, seeds)
     exercise: Exercise | None = None
     try:
         _, notebook = submission.read(entry)
-        made.exercise = _exercise_name(task, notebook, course)
+        made.exercise = _exercise_name(task, notebook)
         exercise = load(made.exercise)
         made.max = exercise.max
-        program = submission.program(msgspec.json.decode(course.notebooks[made.exercise]), notebook)
+        program = submission.program(msgspec.json.decode(handed_out(made.exercise)), notebook)
         made.notes = program.notes
         made.seeds, made.spot = draw = _draw(task, made.exercise, seeds)
-        made.version = f"labkit {labkit.__version__}, exercise {exercise.version}"
+        made.version = f"labkit {labkit.__version__}, exercise {version(exercise.name)}"
         outcome = outcome or run(exercise, program, where, draw, limits)
         made.notes += outcome.notes
         made.cpu = round(outcome.cpu, 3)
@@ -108,14 +101,36 @@ def grade(
     elif exercise is not None:
         made.parts = [PartGrade(part.name, part.title, 0, part.points, False, "not reached") for part in exercise.parts]
     made.seconds = round(time.monotonic() - began, 3)
-    return made, report.page(made, exercise, outcome.result, outcome.traceback)
+    return made, feedback.page(made, exercise, outcome.result, outcome.traceback)
+
+
+def handed_out(name: str) -> bytes:
+    """A lab's notebook as students get it, which supplies the given cells.
+
+    Raises `CourseError` if that is missing, or the answer to an earlier lab that grading needs.
+    """
+    course = current_course()
+    lab = course.lab(name)
+    if not lab.notebook.is_file():
+        raise CourseError(f"{lab.notebook} is missing. Run `labkit release` to generate it.")
+    for earlier in course.prerequisites(lab):
+        if not earlier.solved.is_file():
+            raise CourseError(
+                f"{earlier.solved} is missing, and {name} is graded on the course's answer to {earlier.name}. Grade "
+                "in the instructor's copy of the course, or name it with --course."
+            )
+    return lab.notebook.read_bytes()
+
+
+def _is_lab(name: str) -> bool:
+    return any(lab.name == name for lab in current_course().labs)
 
 
 def _draw(task: Submission, exercise: str, seeds: Seeds) -> Draw:
     return seeds.of(exercise, task.entry.student, task.entry.place, load(exercise).runs)
 
 
-def _exercise_name(task: Submission, notebook: dict[str, Any], course: Course) -> str:
+def _exercise_name(task: Submission, notebook: dict[str, Any]) -> str:
     named = submission.exercise_of(notebook)
     if task.exercise is not None:
         if named not in (None, task.exercise):
@@ -123,7 +138,7 @@ def _exercise_name(task: Submission, notebook: dict[str, Any], course: Course) -
         return task.exercise
     if named is None:
         raise submission.NotGradable("it does not say which exercise it is for; grade it with --exercise")
-    if named not in course.notebooks:
+    if not _is_lab(named):
         raise submission.NotGradable(f"it is for the exercise {named!r:.60}, which this course does not have")
     return named
 

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from labkit.catalog import Course, current_course
 from labkit.errors import LabkitError
 from labkit.grade import sandbox, wire
 from labkit.grade.budget import Budget, SubmissionLimits
@@ -41,15 +42,16 @@ class LoadError(LabkitError):
 
 
 class Base:
-    """A confined Python that has imported what it needs, and forks a zygote for each submission."""
+    """A confined Python that has imported what it needs, and forks a zygote for each submission. With a course, its
+    processes judge whole clusters; without, each runs one node."""
 
-    def __init__(self, where: sandbox.Sandbox, whole: bool):
+    def __init__(self, where: sandbox.Sandbox, course: Course | None):
         self.link, inner = socket.socketpair()
-        kind = "search" if whole else "child"
+        kind = "child" if course is None else "search"
         start = (
             f"from labkit.grade import {kind}, zygote\n{kind}.prepare()\nzygote.main({inner.fileno()}, {kind}.serve)"
         )
-        self._process: subprocess.Popen[bytes] = sandbox.launch(where, start, fds=(inner.fileno(),), whole=whole)
+        self._process: subprocess.Popen[bytes] = sandbox.launch(where, start, fds=(inner.fileno(),), course=course)
         inner.close()
         self.link.settimeout(60.0)
         if _answer(self.link) != b"ready\n":
@@ -67,16 +69,16 @@ class Base:
 
 
 @functools.cache
-def _bases() -> dict[tuple[sandbox.Sandbox, bool], Base]:
+def _bases() -> dict[tuple[sandbox.Sandbox, Course | None], Base]:
     """Those of this process. They end when it ends."""
     return {}
 
 
-def _zygote(where: sandbox.Sandbox, whole: bool, program: bytes) -> socket.socket:
+def _zygote(where: sandbox.Sandbox, course: Course | None, program: bytes) -> socket.socket:
     """The line to a new zygote that holds the program."""
     bases = _bases()
     for _ in range(2):
-        base = bases.get((where, whole)) or bases.setdefault((where, whole), Base(where, whole))
+        base = bases.get((where, course)) or bases.setdefault((where, course), Base(where, course))
         link, inner = socket.socketpair()
         link.settimeout(30.0)
         with contextlib.suppress(OSError), inner:
@@ -85,7 +87,7 @@ def _zygote(where: sandbox.Sandbox, whole: bool, program: bytes) -> socket.socke
         if _answer(link) == b"ready\n":
             return link
         link.close()
-        bases.pop((where, whole)).end()  # the system ended it for want of memory, perhaps
+        bases.pop((where, course)).end()  # the system ended it for want of memory, perhaps
     raise sandbox.SandboxError("the sandbox ended twice when a submission was to start in it")
 
 
@@ -128,7 +130,7 @@ class Child:
         self._spent = 0.0  # processor time, as last heard
         self._numbers = itertools.count(1)
         program = wire.Program(list(cells), list(given), list(nodes), int(self.limits.cpu) + 1)
-        self._link = _zygote(where, whole, wire.encode(program) + b"\n")
+        self._link = _zygote(where, current_course() if whole else None, wire.encode(program) + b"\n")
 
     def load(self) -> None:
         """Try the cells. Raises `LoadError` if they do not run, and `Trouble` if they break what they run in."""

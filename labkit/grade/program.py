@@ -10,7 +10,7 @@ import types
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from labkit.engine.budget import EndlessLoop
+from labkit.engine.watchdog import EndlessLoop
 from labkit.grade import wire
 from labkit.node import Node, as_node
 
@@ -76,7 +76,7 @@ def why(error: BaseException, program: wire.Program) -> wire.Loaded:
 def stop_endless_loops(step: Callable[[], object], hurry: bool = False) -> None:
     """Raise `EndlessLoop` in code that computes on and on while `step()` stays the same (None: nothing to stop).
 
-    A notebook has a thread for this (`labkit.engine.budget`), but a confined process can start none.
+    A notebook has a thread for this (`labkit.engine.watchdog`), but a confined process can start none.
     """
     seen: object = None
 

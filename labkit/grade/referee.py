@@ -1,288 +1,219 @@
-"""The referee: labkit's own cluster, whose nodes run elsewhere.
+"""What each part of an exercise earns: a strict run grants points, and a wide search can only take them away.
 
-The referee owns the clock, the network, the randomness, the disks, the clients and the checks. Each node of its
-clusters is a `RemoteProcess`: it hands every event to a process in the sandbox (`labkit.grade.child`) and carries out
-the effects that come back, through the same calls of the engine that a node in this process would have made. So the
-trace, and its digest, are those of the same code run in a notebook with the same seed; and whatever a submission does
-to its own process, it can only send messages, set timers, write its own disk and show its own state.
+In a strict run each of the student's nodes is alone in a process, and the referee carries every message; that is slow.
+The search runs whole clusters in one process, as a notebook does, and makes failures small; but the student's code is
+in that process too, and could change what it reports. So:
+
+- A failure that the search reports counts if a strict run with the same seed fails too. That run ends as soon
+  as it has shown the same failure.
+- Where it reports none, the referee makes spot checks: strict runs with a quarter of the same seeds, drawn by a secret
+  that the search never sees. They must pass, and have the digests that the search reported.
+- Once a strict run contradicts the search, all that it said is void: every part is judged again, by a strict run for
+  each seed. That is also how a part is judged if the search breaks.
+
+What does a program gain that tells the two apart? Nothing by breaking the search: it meets the same runs anyway. If it
+behaves better there, or forges the report, it bets that no spot check of any part hits a run that it lied about. The
+worst that can happen is that a mistake goes unseen that few runs show.
 """
 
-import enum
-import keyword
-import types
-from collections.abc import Mapping
-from functools import partial
-from typing import Any
+import random
+from contextlib import suppress
+from dataclasses import replace
 
 import msgspec
 
-from labkit.cluster import Cluster
-from labkit.engine.budget import EndlessLoop
-from labkit.engine.gate import Gate
-from labkit.engine.network import Machine, Network
-from labkit.engine.parts import kind_for
-from labkit.engine.process import Stopped
-from labkit.engine.world import Runs
-from labkit.grade import given, wire
-from labkit.grade.processes import Child
-from labkit.message import Message
-from labkit.node import Node
+from labkit.authoring.exercise import Cause, Exercise, Part, SearchedPart, causes, held
+from labkit.authoring.missing_await import forgotten
+from labkit.authoring.result import PartResult
+from labkit.authoring.seeds import Draw
+from labkit.errors import LabkitError
+from labkit.explore.experiment import Experiment, Plan, Run
+from labkit.grade import claims, wire
+from labkit.grade.budget import Budget
+from labkit.grade.processes import Child, Trouble
+from labkit.grade.remote_cluster import builder
+from labkit.grade.sandbox import Sandbox
+from labkit.grade.submission import SubmittedProgram
 
-CLASS_LIMIT = 500  # kinds of message and of enum in one submission
+RUNS_PER_CHECK = 4  # so a part with rare mistakes, which has more runs, also gets more spot checks
+BREAKS = 2  # processes of the search that may break before it is given up
+OVERRUN = 0.01  # virtual seconds that a strict run goes on after a reported failure
+SHRINKING = 4  # runs to make a failure small that only strict runs show
+SEARCH_SHARE = 0.25  # of the exercise's budget, for the search of one part
+CLAIM_LIMIT = 32 << 20  # bytes
 
-
-def builder(child: Child) -> "Builder":
-    """What an exercise builds its clusters with: `build(size=5, seed=1, ...)` of the student's first class, or
-    `build(nodes={"n1": "Server", ...}, seed=1, ...)`."""
-    return Builder(child)
-
-
-class Builder:
-    """Makes clusters whose nodes run in the sandboxed processes of `child`; those that the exercise gives run here."""
-
-    def __init__(self, child: Child):
-        self._child, self._mirrors = child, Mirrors()
-        self._processes: list[RemoteProcess] = []  # of the last cluster: when a new one is built, they end
-
-    def __call__(self, *, nodes: Mapping[str, str] | None = None, **options: Any) -> Cluster:
-        self._child.new_run()
-        for process in self._processes:
-            process.end()
-        self._processes = processes = []
-        child, names = self._child, set((nodes or {}).values())
-        here = given.programs(child.given, sorted(names - set(child.nodes)))
-
-        def launch(cluster: Cluster, machine: Machine, seed: str) -> Runs:
-            name = cluster.programs[machine.id].__name__
-            if name in here:
-                return given.GivenProcess(child.given, partial(child.fail, "tampered"), cluster, machine, seed)
-            process = RemoteProcess(self._child, name, cluster.network, machine, seed, self._mirrors)
-            processes.append(process)
-            return process
-
-        if nodes is None:
-            return Cluster(_named(self._child.nodes[0]), launch=launch, **options)
-        programs = {id: here.get(name) or _named(name) for id, name in nodes.items()}
-        return Cluster(nodes=programs, launch=launch, **options)
+DIFFERS = (
+    "the program fared differently when each node ran in a process of its own, so it was judged by such runs alone. "
+    "Usual causes: nodes that share a global variable or an attribute of their class, time.time() instead of self.now, "
+    "and the random module instead of self.random"
+)
+CONTRADICTED = (
+    "the process that the program shares with the judge reported a better result than runs in which each node is "
+    "alone, so it was judged by those. Check whether the code changes labkit"
+)
 
 
-def _named(name: str) -> type[Node]:
-    """A class that stands for one of the submission's: it lends the cluster its name."""
-    return type(name, (Node,), {})
+class SearchRefuted(Exception):
+    """A strict run contradicts the search, so the parts that were judged before must be judged again."""
 
 
-class RemoteProcess:
-    """One boot of one node, run in a process of the sandbox. `node` shows its public attributes, as last recorded."""
+class Referee:
+    """Judges one submission, part by part. Use it as a context manager: leaving it ends the submission's processes.
 
-    def __init__(
-        self,
-        child: Child,
-        program: str,
-        network: Network,
-        machine: Machine,
-        seed: str,
-        mirrors: "Mirrors",
-    ):
-        self.id, self.alive, self.traceback = machine.id, True, ""
-        self.node = types.SimpleNamespace(id=machine.id)
-        self._child, self._network, self._machine, self._mirrors = child, network, machine, mirrors
-        nodes = [id for id, other in network.machines.items() if not other.is_client]
-        self._known = set(nodes)  # the machines that it was told of
-        self.gate: Gate | None = None
-        self._clock = (0.0, 1.0)
-        self._full = False
-        self._seq = 0
-        self._timers: dict[int, float] = {}  # pending timer -> when it is due
-        self._answered: set[int] = set()  # calls that were answered
-        self._lists: dict[str, list[Any]] = {}  # as it wrote them last
-        network.copies = False  # a node gets what is written down of a message, and that was copied on its way here
-        self._send = network.sender(self, copies=False)
-        self._channel = child.start(len(nodes))
-        reach = None if machine.reach is None else sorted(machine.reach)
-        stored = wire.pack(machine.store.durable)
-        boot = wire.Boot(machine.id, program, list(machine.peers), nodes, reach, seed, stored, network.traced)
-        boot.hurry = child.looped
-        boot.broken = wire.pack(machine.store.broken) if machine.store.broken else None
-        self._first: bytes = wire.encode(boot) + b"\n"
+    `printed` and `events` tell what the nodes did in strict runs; `notes` what else there is to say. Raises `LoadError`
+    if the cells do not run, and `Trouble` if they break what they run in.
+    """
 
-    # -- what happens to it
-
-    def boot(self) -> None:
-        self._tell(wire.Event(self._seq, self._network.now))
-
-    def deliver(self, message: Any, sender: str, call: int | None = None, reply: int | None = None) -> None:
-        if reply is not None:
-            self._answered.add(reply)
-        packed = wire.pack(message)
-        self._tell(wire.Event(self._seq, self._network.now, None, packed, sender, call, reply))
-
-    def _woken(self, wake: wire.Wake) -> None:
-        """What it asked to be woken for is due, unless that no longer matters: then it would do nothing."""
-        if not self.alive or self.awaits(self._woken, wake, wake.due) is False:
-            return
-        if self.gate is not None and self.gate.holds(self._woken, wake):
-            return
-        if wake.call is not None and wake.call in self._answered:
-            return
-        self._tell(wire.Event(self._seq, self._network.now, wake.number))
-
-    def awaits(self, callback: Any, argument: Any, due: float) -> bool | None:
-        return None if argument.timer is None else self._timers.get(argument.timer) == due
-
-    def late(self, callback: Any, argument: Any, due: float) -> None:
-        callback(argument)
-
-    def stop(self) -> None:
-        self.alive = False
-        self._channel.kill()
-
-    def end(self) -> None:
-        """Nobody will ask it anything more: its run is over."""
-        self._channel.close()
-
-    def _tell(self, event: wire.Event) -> None:
-        """Let the node live through an event, and carry out what came of it."""
-        machine, network = self._machine, self._network
-        clock = (machine.clock.offset, machine.clock.rate)
-        if clock != self._clock:
-            self._clock = event.clock = clock
-        if machine.store.full != self._full:
-            self._full = event.full = machine.store.full
-        if len(network.machines) != len(self._known):
-            new = [other for id, other in network.machines.items() if id not in self._known]
-            event.machines = [(other.id, other.is_client) for other in new]
-            self._known.update(network.machines)
-        line = self._first + wire.encode(event) + b"\n"
-        self._first = b""
-        said = self._channel.exchange(line, self.id)
+    def __init__(self, exercise: Exercise, program: SubmittedProgram, where: Sandbox, draw: Draw, budget: Budget):
+        self.exercise, self.program, self.draw = exercise, program, draw
+        self.printed: list[str] = []
+        self.notes: list[str] = []
+        self.events = 0
+        self._where, self._budget = where, budget
+        texts = [source for name, source in program.cells if name not in program.given]
+        self._slip = next(filter(None, map(forgotten, texts)), "")
+        self._slip_told = False
+        self._believed = True  # whether the search can be believed
+        self._told: set[Cause] = set()  # a cause is explained once, however many parts it costs
+        self._broken = 0  # how many processes of the search broke
+        self._nodes: Child | None = None
+        self._whole: Child | None = None
+        child = self._nodes = self._started(whole=False)
         try:
-            answer = wire.decode_answer(said)
-            if answer.seq != self._seq:
-                raise wire.WireError(f"it answered event {answer.seq} when asked about {self._seq}")
-            if len(answer.effects) > wire.EFFECT_LIMIT:
-                raise wire.WireError(f"{len(answer.effects):,} effects of one event")
-            self._seq += 1
-            for effect in answer.effects:
-                self._apply(effect)
-        except Stopped:
-            pass  # a crash in the middle of the step: the rest of it never was
-        except (wire.WireError, msgspec.MsgspecError, RecursionError) as error:
-            raise self._child.fail("tampered", f"{self.id} broke the protocol: {error}") from None
-        if answer.printed:
-            self._child.keep_printed(f"{self.id} at {network.now:.3f} s: {answer.printed}")
+            child.load()
+        except BaseException:
+            self.close()
+            raise
 
-    # -- what came of it
+    def __enter__(self) -> "Referee":
+        return self
 
-    def _apply(self, effect: wire.Effect) -> None:
-        if not self.alive:
-            raise wire.WireError("an effect after its end")
-        _CARRY_OUT[type(effect)](self, effect)
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
-    def _record(self, kind: str, id: int | None, due: float | None, data: Any) -> None:
-        self._network.record((self._network.now, kind, self.id, None, id, due, data))
+    def close(self) -> None:
+        """End every process of the submission."""
+        for child in (self._nodes, self._whole):
+            if child is not None:
+                child.close()
 
-    def _sent(self, effect: wire.Send) -> None:
-        to = effect.to
-        target, reach = self._network.machines.get(to), self._machine.reach
-        if target is None or (reach is not None and to not in reach and not target.is_client):
-            raise wire.WireError(f"a message to {to!r}")
-        message = wire.unpack(effect.message, self._mirrors)
-        if not isinstance(message, Message):
-            raise wire.WireError("a message that is none")
-        self._send(to, message, effect.call, effect.reply)
+    def _started(self, whole: bool) -> Child:
+        return Child(
+            self.program.cells, self.exercise.nodes, self._where, self._budget, self.program.given, whole=whole
+        )
 
-    def _wakes(self, effect: wire.Wake) -> None:
-        if not effect.due >= self._network.now:
-            raise wire.WireError(f"a timer for {effect.due}, which is past")
-        self._network.wake(effect.due, self._woken, effect)
+    def judge(self, part: Part | SearchedPart) -> PartResult:
+        """What a part earns. Raises `Trouble` if a node breaks the rules, or breaks, in a strict run; and
+        `SearchRefuted`, at most once."""
+        if self._nodes is None:
+            self._nodes = self._started(whole=False)
+            self._nodes.command(wire.Command("compile"))
+        child = self._nodes
+        try:
+            result = self._judge(part, child)
+            self._told |= causes([result])
+            if self._slip and not (result.passed or self._slip_told):  # the first part that fails may have its reason
+                result, self._slip_told = replace(result, message=f"{self._slip}. {result.message}"), True
+            return result
+        except Exception:
+            if child.trouble is None:
+                raise
+            child.close()  # the next part begins with processes that know nothing of this
+            self._nodes = None
+            raise child.trouble from None
+        finally:
+            self.printed, self.events = self.printed + child.printed, self.events + child.events
+            child.printed, child.events = [], 0
 
-    def _shows(self, effect: wire.State) -> None:
-        record = self._network.record if self.gate is None else self.gate.show
-        record((self._network.now, "state", self.id, None, None, None, effect.data))
-        vars(self.node).update(effect.data)
+    def _judge(self, part: Part | SearchedPart, child: Child) -> PartResult:
+        seeds = list(self.exercise.seeds_of(part, self.draw.seeds))
+        if isinstance(part, SearchedPart):  # all that runs in the sandbox is one node, asked for its steps
+            return self._strict(part, child, seeds[:1])
+        claim = self._search(part, seeds) if self._believed else None
+        if claim is None or (reported := _result(part, claim, len(seeds))) is None:
+            return self._strict(part, child, seeds)
+        if reported.seed is not None:
+            if not _fails(part, child, reported.seed, claim.moment):
+                raise self._refuted(DIFFERS)
+            return reported
+        if self._spot_check(part, child, seeds, claim, reported.points):
+            return reported if part.measure else replace(reported, message=held(len(seeds)))
+        seen = self._strict(part, child, seeds)  # the reference may fail a run too, and a figure is a mean of all
+        if seen.points < reported.points:
+            raise self._refuted(CONTRADICTED)
+        return seen
 
-    def _sets(self, effect: wire.Set) -> None:
-        self._timers[effect.id] = effect.due
-        self._record("set", effect.id, effect.due, effect.name)
+    def _spot_check(self, part: Part, child: Child, seeds: list[int], claim: wire.Claim, points: float) -> bool:
+        """Whether spot checks alone earn these points. Raises `SearchRefuted` if one isn't the run that was claimed."""
+        figures = []
+        chooser = random.Random(f"{self.draw.spot}/{part.name}")
+        for seed in chooser.sample(seeds, max(1, len(seeds) // RUNS_PER_CHECK)):
+            try:
+                run = _strict_run(part, child, seed)
+            except Trouble:
+                raise
+            except Exception:  # judging all runs raises it again, unless the exercise itself is to blame
+                return False
+            if run.trace.digest() != claim.digests.get(seed):
+                raise self._refuted(DIFFERS)
+            if run.violation is not None:
+                return False
+            if part.measure is not None:
+                figures.append(part.measure.of(run.trace))
+        return part.earns(figures) >= points
 
-    def _cancels(self, effect: wire.Cancel) -> None:
-        self._timers.pop(effect.id, None)
-        self._record("cancel", effect.id, None, None)
+    def _strict(self, part: Part | SearchedPart, child: Child, seeds: list[int]) -> PartResult:
+        """Referee a part by runs whose nodes are alone."""
+        exercise = claims.one_part(self.exercise, part.name)
+        return exercise.evaluate(builder(child), seeds, shrinking=SHRINKING, told=self._told).parts[0]
 
-    def _fires(self, effect: wire.Fired) -> None:
-        self._timers.pop(effect.id, None)
-        self._record("timer", effect.id, None, effect.name)
+    def _refuted(self, note: str) -> SearchRefuted:
+        """Stop believing the search. Returns the exception to raise."""
+        self._believed, self._told, self._slip_told = False, set(), False
+        self.notes.append(note)
+        return SearchRefuted()
 
-    def _notes(self, effect: wire.Note) -> None:
-        self._record("note", None, None, effect.text)
-
-    def _errs(self, effect: wire.Error) -> None:
-        self._child.looped |= effect.error.startswith(EndlessLoop.__name__)
-        self._record("error", None, None, {"error": effect.error, "where": effect.where})
-
-    def _stores(self, effect: wire.Store) -> None:
-        key, value = wire.unpack(effect.key, self._mirrors), wire.unpack(effect.value, self._mirrors)
-        if type(key) is str and type(value) is list:
-            value = self._lists[key] = self._lists.get(key, [])[: effect.kept] + value
-        self._network.store(self, key, value, effect.deleted)  # type: ignore[arg-type]
-
-    def _syncs(self, effect: wire.Sync) -> None:
-        self._network.sync(self)  # type: ignore[arg-type]
-
-    def _fails(self, effect: wire.Failed) -> None:
-        self.alive, self.traceback = False, effect.traceback
-        self._channel.kill()
-        self._network.failed(self, RuntimeError("an error in a node, elsewhere"))  # type: ignore[arg-type]
-
-
-_CARRY_OUT: dict[type, Any] = {
-    wire.Send: RemoteProcess._sent,
-    wire.Wake: RemoteProcess._wakes,
-    wire.State: RemoteProcess._shows,
-    wire.Set: RemoteProcess._sets,
-    wire.Cancel: RemoteProcess._cancels,
-    wire.Fired: RemoteProcess._fires,
-    wire.Note: RemoteProcess._notes,
-    wire.Error: RemoteProcess._errs,
-    wire.Store: RemoteProcess._stores,
-    wire.Sync: RemoteProcess._syncs,
-    wire.Failed: RemoteProcess._fails,
-}
+    def _search(self, part: Part, seeds: list[int]) -> wire.Claim | None:
+        """Referee a part by whole clusters in one process. None if that process broke, or took too long."""
+        try:
+            if self._whole is None:
+                self._whole = self._started(whole=True)
+                self._channel = self._whole.start(share=2)
+                self._channel.cpu, self._channel.size = SEARCH_SHARE * self.exercise.budget, CLAIM_LIMIT
+            asked = wire.Search(self.exercise.name, part.name, seeds, self._told)
+            return wire.decode_claim(self._channel.exchange(wire.encode(asked) + b"\n"))
+        except (Trouble, msgspec.MsgspecError):
+            if self._whole is not None:
+                self._whole.close()
+            self._whole, self._broken = None, self._broken + 1
+            self._believed = self._broken < BREAKS
+            return None
 
 
-class Mirrors(wire.Makers):
-    """Makes values like a submission's own without its classes: a message has the same name and the same fields, in the
-    same order, so that it is recorded, shown and read as the original would be."""
+def _strict_run(part: Part, child: Child, seed: int) -> Run:
+    """One run whose nodes are alone. Raises `Trouble` if one of them caused any, even if the run went on."""
+    run = part.run(builder(child), seed)
+    if child.trouble is not None:
+        raise child.trouble
+    return run
 
-    def __init__(self) -> None:
-        self._made: dict[Any, Any] = {}
 
-    def _once(self, key: Any, make: Any) -> Any:
-        if key not in self._made:
-            if len(self._made) >= CLASS_LIMIT:
-                raise wire.WireError(f"more than {CLASS_LIMIT} kinds of value")
-            self._made[key] = make()
-        return self._made[key]
+def _fails(part: Part, child: Child, seed: int, moment: tuple[int, float] | None) -> bool:
+    """Whether the strict run with this seed fails. If it does so at the moment given, the rest of it isn't needed."""
+    if moment is not None and moment[1] >= 0:
+        experiment = Experiment(part.maker(builder(child)), part.drive, part.properties, part.guards)
+        with suppress(LabkitError):  # fall back to the whole run
+            found = experiment.run(Plan(seed, part.faults(seed)), until=moment[1] + OVERRUN).violation
+            if found is not None and (found.seq, found.time) == moment and child.trouble is None:
+                return True
+    return _strict_run(part, child, seed).violation is not None
 
-    def message(self, name: str, fields: dict[str, Any]) -> Any:
-        part, _, plain = name.rpartition(".")
-        kind = self._struct(plain, fields, (Message,))
-        return (kind_for(kind, part) if part else kind)(**fields)
 
-    def data(self, name: str, fields: dict[str, Any]) -> Any:
-        return self._struct(name, fields, ())(**fields)
-
-    def _struct(self, name: str, fields: dict[str, Any], bases: tuple[type, ...]) -> Any:
-        def make() -> type:
-            for field in fields:
-                if keyword.iskeyword(field) or field.startswith("__"):
-                    raise wire.WireError(f"a field named {field!r}")
-            return msgspec.defstruct(name, [(field, Any) for field in fields], bases=bases or None, frozen=True)
-
-        return self._once((name, bases, *fields), make)
-
-    def enum(self, name: str, member: str, value: Any) -> Any:
-        if type(value) not in (int, str, float):
-            raise wire.WireError(f"an enum of a {type(value).__name__}")
-        made = self._once((name, member, value), lambda: enum.Enum(name, {member: value}))
-        return made[member]
+def _result(part: Part, claim: wire.Claim, runs: int) -> PartResult | None:
+    """The result that the search reports. None if it makes no sense."""
+    try:
+        failure = None if claim.failure is None else claims.failure(claim.failure)
+    except (msgspec.ValidationError, LabkitError, TypeError, ValueError):
+        return None
+    points = min(max(claim.points, 0.0), part.points) if failure is None and claim.repeated is None else 0
+    return PartResult(part.name, part.title, points, part.points, claim.message[:2_000], runs, failure, claim.repeated)

@@ -15,6 +15,7 @@ share a folder could share their memory, and a node may only talk through messag
 """
 
 import functools
+import importlib.util
 import json
 import os
 import shutil
@@ -25,14 +26,17 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import labkit
+from labkit.catalog import Course
+from labkit.catalog.course import public_files
+from labkit.catalog.importer import VARIABLE
 from labkit.errors import LabkitError
 from labkit.grade import confine
 
 LABKIT = Path(labkit.__file__).resolve().parent
 # The parts of labkit that a node runs on. What is not named here does not exist for a submission.
 VISIBLE = (
-    "__init__.py", "__pycache__", "errors.py", "look.py", "message.py", "node.py", "client.py", "cluster.py",
-    "faulty.py", "members.py", "system.py", "engine", "shared",
+    "__init__.py", "__pycache__", "errors.py", "display.py", "message.py", "node.py", "client.py", "cluster", "engine",
+    "shared_memory",
     "grade/__init__.py", "grade/child.py", "grade/confine.py", "grade/program.py", "grade/wire.py", "grade/zygote.py",
     "grade/__pycache__",
 )  # fmt: skip
@@ -77,13 +81,23 @@ def _system_paths() -> list[str]:
     return [path for path in dict.fromkeys(wanted) if path.startswith("/") and os.path.exists(path)]
 
 
-def _labkit_paths(whole: bool) -> list[str]:
-    """What there is of labkit: what a node runs on; or with `whole`, also what judges a cluster."""
+def _labkit_paths(course: Course | None) -> list[str]:
+    """What there is of labkit: what a node runs on; or, with a course, also what judges a cluster."""
     names = set(VISIBLE)
-    if whole:
-        names |= {path.name for path in LABKIT.iterdir() if path.name not in ("grade", "cli.py")}
+    if course is not None:
+        names |= {path.name for path in LABKIT.iterdir() if path.name not in ("grade", "cli")}
         names |= {"grade/claims.py", "grade/search.py"}
     return [str(LABKIT / name) for name in sorted(names) if (LABKIT / name).exists()]
+
+
+def _course_paths(course: Course | None) -> list[str]:
+    """What judging needs of a course: `course.toml` and the labs' checks. No notebook, and so no answer, is among
+    it."""
+    if course is None:
+        return []
+    files = [str(file) for lab in course.labs for file in public_files(lab)]
+    compiled = [importlib.util.cache_from_source(file) for file in files if file.endswith(".py")]
+    return [str(course.file), *files, *filter(os.path.exists, compiled)]
 
 
 # -- starting
@@ -115,33 +129,33 @@ labkit.grade = module
 
 
 def launch(
-    sandbox: Sandbox, statement: str, *, fds: tuple[int, ...] = (), whole: bool = False
+    sandbox: Sandbox, statement: str, *, fds: tuple[int, ...] = (), course: Course | None = None
 ) -> subprocess.Popen[bytes]:
     """Start a Python in `sandbox` that confines itself and then runs `statement`, holding `fds` and nothing else of us.
 
     Its environment is empty but for three settings of Python, its standard output goes nowhere, its standard error to a
-    pipe. It ends when the process that called this ends. With `whole`, it also sees the exercises and what judges them.
+    pipe. It ends when the process that called this ends. With a course, it also sees the judge and the labs' checks.
     """
-    confinement = _confinement(sandbox, whole)
+    confinement = _confinement(sandbox, course)
     code = _BOOT.format(
         site=_site_packages(), labkit=str(LABKIT), confinement=json.dumps(confinement), statement=statement
     )
     command = [_python(), "-s", "-P", "-S", "-c", code]
     if sandbox.name == BUBBLEWRAP:
-        command = [sandbox.program, *_bubblewrap_options(whole), "--", *command]
+        command = [sandbox.program, *_bubblewrap_options(course), "--", *command]
     return subprocess.Popen(
         command,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.PIPE,
-        env=_ENVIRONMENT,
+        env=_ENVIRONMENT | ({} if course is None else {VARIABLE: str(course.root)}),
         cwd="/",
         pass_fds=fds,
         start_new_session=True,
     )
 
 
-def _confinement(sandbox: Sandbox, whole: bool) -> dict[str, object]:
+def _confinement(sandbox: Sandbox, course: Course | None) -> dict[str, object]:
     if sandbox.name == BUBBLEWRAP:
         return {"readable": None, "listable": [], "keep_reading": False}
     packages, listable = [], [str(LABKIT)]
@@ -151,7 +165,8 @@ def _confinement(sandbox: Sandbox, whole: bool) -> dict[str, object]:
             packages += [entry.path for entry in os.scandir(folder) if entry.name != "labkit"]
         else:
             packages.append(folder)
-    readable = [*_system_paths(), *packages, *_labkit_paths(whole), "/dev/null"]
+    readable = [*_system_paths(), *packages, *_labkit_paths(course), *_course_paths(course), "/dev/null"]
+    listable += [str(lab.folder) for lab in (course.labs if course else ()) if lab.folder.is_dir()]
     closed = not all(map(_open_to_others, readable))
     return {"readable": readable if sandbox.confined else None, "listable": listable, "keep_reading": closed}
 
@@ -161,14 +176,14 @@ def _open_to_others(path: str) -> bool:
     return all(os.stat(folder).st_mode & 0o001 for folder in Path(os.path.realpath(path)).parents)
 
 
-def _bubblewrap_options(whole: bool) -> list[str]:
+def _bubblewrap_options(course: Course | None) -> list[str]:
     options = ["--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts", "--unshare-cgroup-try"]
     options += ["--hostname", "grader", "--die-with-parent", "--new-session", "--chdir", "/"]
     if os.getuid() == 0:  # root needs no user namespace; the child itself becomes a user that owns nothing
         options += ["--cap-drop", "ALL", "--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID"]
     else:
         options += ["--unshare-user", "--uid", str(confine.NOBODY), "--gid", str(confine.NOBODY)]
-    shown = [*_system_paths(), *_site_packages(), str(LABKIT / "x")]
+    shown = [*_system_paths(), *_site_packages(), *_course_paths(course), str(LABKIT / "x")]
     for folder in sorted({str(parent) for path in shown for parent in Path(path).parents} - {"/"}, key=len):
         options += ["--perms", "0755", "--dir", folder]  # else only root could pass through them
     for path in _system_paths():
@@ -180,7 +195,7 @@ def _bubblewrap_options(whole: bool) -> list[str]:
         options += ["--ro-bind", path, path]
     options += ["--tmpfs", str(LABKIT)]  # hides the rest of labkit where it lies among the site packages
     options += ["--perms", "0755", "--dir", str(LABKIT / "grade")]
-    for path in _labkit_paths(whole):
+    for path in (*_labkit_paths(course), *_course_paths(course)):
         options += ["--ro-bind", path, path]
     options += ["--perms", "0755", "--dir", "/dev", "--dev-bind", "/dev/null", "/dev/null"]
     return [*options, "--remount-ro", str(LABKIT), "--remount-ro", "/"]

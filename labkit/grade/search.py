@@ -2,21 +2,23 @@
 
 This is many times quicker than to let each node run alone, so it makes many runs and makes failures small. But the
 student's code shares the process with the judge and could change what it says. So nothing that comes from here earns a
-point (`labkit.grade.verdict`).
+point (`labkit.grade.referee`).
 """
 
 import importlib
 import socket
 import sys
 from asyncio import events
+from contextlib import suppress
 from typing import Any
 
 import labkit.course
+from labkit.authoring.exercise import Build, builder
+from labkit.authoring.failures import SHRINKING_RUNS
+from labkit.catalog import current_course
 from labkit.check.invariants import Violation
 from labkit.cluster import Cluster
-from labkit.course.defence import marked
-from labkit.course.exercise import Build, builder
-from labkit.course.failures import SHRINKING_RUNS
+from labkit.course.defence.session import marked
 from labkit.engine.loop import VirtualLoop
 from labkit.errors import LabkitError
 from labkit.grade import claims, wire
@@ -25,9 +27,10 @@ from labkit.grade.program import Code, Printed, compiled, load, stop_endless_loo
 
 def prepare() -> None:
     """Import what judging needs, once for all submissions."""
-    for name in labkit.course.concepts.exercises():
-        labkit.course.load(name)
-    for module in ("labkit.check.transactions", "labkit.explore.as_test", "labkit.view.evidence"):
+    for lab in current_course().labs:
+        with suppress(LabkitError):  # a lab that cannot be loaded here is judged by strict runs alone
+            labkit.course.load(lab.name)
+    for module in ("labkit.check.transactions", "labkit.explore.pytest_export", "labkit.view.evidence"):
         importlib.import_module(module)
     labkit.course.check = lambda *_, **__: None  # type: ignore[assignment]  # a cell may call it; this is the check
 

@@ -7,15 +7,14 @@ never run; the grade says so in a note. Where two cells claim to be the same sol
 handed out, the submission is set aside as tampered: there is no telling which one is meant.
 """
 
-import inspect
 import json
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from labkit import catalogue
-from labkit.course import cells, load
+from labkit.authoring.labs import reference_source
+from labkit.catalog import Lab, cells, current_course
 from labkit.course.definitions import needed
 from labkit.errors import LabkitError
 from labkit.grade.program import EARLIER
@@ -123,10 +122,10 @@ class SubmittedProgram:
     given: list[str] = field(default_factory=list)  # names of the cells that are the exercise's own
     notes: list[str] = field(default_factory=list)
 
-    def build_on(self, lab: str) -> None:
+    def build_on(self, lab: Lab) -> None:
         """Run the course's own version of an earlier lab first."""
-        name = f"{EARLIER}{lab}"
-        self.cells.insert(0, (name, inspect.getsource(catalogue.module(lab.replace("-", "_"), "solution"))))
+        name = f"{EARLIER}{lab.name}"
+        self.cells.insert(0, (name, reference_source(lab)))
         self.given.append(name)
 
 
@@ -174,7 +173,8 @@ def program(exercise: dict[str, Any], handed_in: dict[str, Any]) -> SubmittedPro
     elif own:
         what = "a cell of your own was" if len(own) == 1 else f"{len(own)} cells of your own were"
         made.notes.append(f"{what} not run: the solution needs nothing that is defined there")
-    for lab in load(exercise_of(exercise) or "").earlier:
+    course = current_course()
+    for lab in reversed(course.prerequisites(course.lab(exercise_of(exercise) or ""))):
         made.build_on(lab)
     return made
 

@@ -6,8 +6,8 @@ does not import it.
 - `wait(coroutine)`: for sockets of your own, in a function that cannot `await`.
 """
 
+from labkit.transport.blocking import wait
 from labkit.transport.client import Remote, connect
 from labkit.transport.cluster import TcpCluster
-from labkit.transport.waiting import wait
 
 __all__ = ["Remote", "TcpCluster", "connect", "wait"]

@@ -10,9 +10,9 @@ from typing import Any
 
 from labkit.errors import LabkitError, NodeDown
 from labkit.message import Message, by_value
-from labkit.transport.aside import aside
 from labkit.transport.connection import Refused
 from labkit.transport.frames import Codec, Unreadable
+from labkit.transport.nested_loop import aside
 from labkit.transport.tcp import Address, Endpoint, plainly
 from labkit.transport.tls import Tls
 

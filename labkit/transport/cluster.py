@@ -15,9 +15,9 @@ from labkit.engine.handlers import handled
 from labkit.engine.network import Flight, Latency, Machine, Network
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
-from labkit.transport.aside import aside
 from labkit.transport.frames import Codec, Unreadable
 from labkit.transport.host import RealTime
+from labkit.transport.nested_loop import aside
 from labkit.transport.tcp import Endpoint
 
 SLICE = 0.01  # seconds that an async cell lends to the cluster at a time

@@ -28,7 +28,7 @@ import msgspec
 
 from labkit.engine.disk import Store
 from labkit.errors import LabkitError
-from labkit.transport.stored import pack, unpack
+from labkit.transport.storage_codec import pack, unpack
 
 try:
     import fcntl

@@ -20,7 +20,7 @@ from typing import Any, NoReturn
 from labkit.errors import LabkitError
 from labkit.node import Node
 from labkit.transport.loading import load
-from labkit.transport.running import run
+from labkit.transport.runner import run
 
 
 def serve(modules: list[str]) -> None:

@@ -18,11 +18,11 @@ from collections.abc import Callable, Iterator
 from itertools import count
 from typing import Any
 
-from labkit.engine.budget import watchdog
 from labkit.engine.disk import Store
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import Clock, Process
 from labkit.engine.values import plain
+from labkit.engine.watchdog import watchdog
 from labkit.engine.world import Event, Runs, Send
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.message import by_value

@@ -1,4 +1,5 @@
-"""A node on stdin and stdout, in Maelstrom's protocol: one JSON message a line (see `labkit.transport.bodies`).
+"""A node on stdin and stdout, in Maelstrom's protocol: one JSON message a line (see
+`labkit.transport.maelstrom_codec`).
 
 The node's class is the one that runs in a simulated cluster. The first message, `init`, tells it its id and its peers;
 then it starts. A handler that returns a Message answers the request, with `in_reply_to`; `self.call` makes requests of
@@ -25,10 +26,10 @@ from labkit.engine.handlers import by_base, handled
 from labkit.errors import LabkitError, MessageError
 from labkit.message import Error, Message
 from labkit.node import Node
-from labkit.transport.bodies import Bodies, Body
 from labkit.transport.files import FileStore
 from labkit.transport.host import Host, RealTime
 from labkit.transport.loading import load
+from labkit.transport.maelstrom_codec import Bodies, Body
 
 NOT_SUPPORTED, MALFORMED = 10, 12
 CALLS = 1 << 32  # a process numbers its calls from a multiple of this

@@ -8,7 +8,7 @@ import zlib
 from functools import cache
 from importlib.resources import files
 
-from labkit.catalogue import holding, module
+from labkit.catalog.plugins import caption_modules
 
 _IMPORT = re.compile(r'^import \{([^}]*)\} from "(\.\.?/[\w/-]+\.js)";\n', re.MULTILINE)
 _EXPORT = re.compile(r"^export (?:async )?(?:function|class|const) (\w+)", re.MULTILINE)
@@ -93,8 +93,8 @@ def script(entry: str, *, translated: bool = True) -> str:
 
 
 def _story_words() -> dict[str, str]:
-    """What the stories of all concepts are in Chinese: each concept has its own, in `words.py`."""
-    return {text: said for concept in holding("words") for text, said in module(concept, "words").ZH.items()}
+    """The Chinese for the templates of all captions: each `captions.py` may have a dictionary `ZH`."""
+    return {text: said for module in caption_modules() for text, said in getattr(module, "ZH", {}).items()}
 
 
 def pack(text: str) -> str:

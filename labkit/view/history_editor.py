@@ -9,8 +9,8 @@ import anywidget
 import traitlets
 
 from labkit.check import History
-from labkit.check.picture import figure, picture
-from labkit.check.small import judged
+from labkit.check.diagram import figure, picture
+from labkit.check.litmus import judged
 from labkit.check.verdict import SIGNS, UNKNOWN
 from labkit.errors import LabkitError
 from labkit.view import assets

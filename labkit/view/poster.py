@@ -10,10 +10,10 @@ import math
 from html import escape
 from typing import Any
 
-from labkit.engine.words import brief
-from labkit.look import SVG_STYLE, ink
+from labkit.display import SVG_STYLE, ink
+from labkit.engine.descriptions import brief
 from labkit.view.layout import positions
-from labkit.view.moment import DrawnFlight, Scene, SceneNode
+from labkit.view.scene import DrawnFlight, Scene, SceneNode
 
 WIDTH, HEIGHT = 560, 350
 CROWN = "M-13 0L-15 -11L-6.5 -5L0 -14L6.5 -5L15 -11L13 0Z"

@@ -8,15 +8,15 @@ from html import escape
 from pathlib import Path
 from typing import Any
 
-from labkit.look import STYLE
+from labkit.display import STYLE
 from labkit.view import assets
 from labkit.view.director import story
 from labkit.view.evidence import evidence as verdict_evidence
 from labkit.view.evidence import violation
 from labkit.view.languages import chosen_language
 from labkit.view.layout import positions
-from labkit.view.moment import Scene, moment
 from labkit.view.poster import poster, poster_svg
+from labkit.view.scene import Scene, moment
 from labkit.view.views import chosen, height
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last digit of the height

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit.engine.faults import ACTIONS, MESSAGE_ACTIONS, Fault
-from labkit.engine.flights import under_way
+from labkit.engine.message_faults import under_way
 from labkit.errors import LabkitError
 
 

@@ -11,17 +11,17 @@ from html import escape
 from typing import Any
 
 from labkit.cluster import Cluster
+from labkit.cluster.membership import Nodes
+from labkit.display import STYLE
+from labkit.engine.descriptions import brief, describe, several, sides
 from labkit.engine.faults import Fault, Faults
-from labkit.engine.moment import Event, Moment
+from labkit.engine.state import Event, Moment
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
-from labkit.engine.words import brief, describe, several, sides
-from labkit.look import STYLE
-from labkit.members import Nodes
 from labkit.node import Node
-from labkit.view.moment import Scene as Still
-from labkit.view.moment import SceneNode, moment
 from labkit.view.poster import poster, state_table
+from labkit.view.scene import Scene as Still
+from labkit.view.scene import SceneNode, moment
 from labkit.view.strips import strips, tally
 
 RECENT = 4_000  # events that a picture of a moment is made of

@@ -7,10 +7,10 @@ import base64
 from collections import Counter
 from html import escape
 
+from labkit.display import SVG_STYLE, ink
+from labkit.engine.descriptions import brief
 from labkit.engine.trace import WIDTH as COLUMNS
 from labkit.engine.trace import Trace
-from labkit.engine.words import brief
-from labkit.look import SVG_STYLE, ink
 
 WIDTH, ROW, RIGHT, TOP = 620, 18, 16, 26
 LETTER, NAME = 6.3, 20  # pixels of a letter, letters of a name at most

@@ -7,7 +7,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster
-from labkit.concepts.raft_log.protocol import Raft
+from labkit.protocols.raft import RaftLog
 from labkit.view import Replay, assets
 from labkit.view.layout import positions
 from labkit.view.views import names
@@ -312,7 +312,7 @@ def test_the_scene_is_a_pure_function_of_trace_and_time(seen: Page):
 
 def changing_run() -> Cluster:
     """Three nodes; at 0.5 s, n4 joins, and at 1 s, n2 is removed."""
-    cluster = Cluster(Raft, size=3, seed=1)
+    cluster = Cluster(RaftLog, size=3, seed=1)
     cluster.run(0.5)
     cluster.add("n4", peers=["n1"])
     cluster.run(0.5)

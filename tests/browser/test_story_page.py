@@ -4,15 +4,15 @@ import re
 from typing import Any
 
 import pytest
+from labkit.concepts.two_phase_commit import solution as banks
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster
-from labkit.concepts.load_balancer.balancing import shop
-from labkit.concepts.mutual_exclusion.peterson import Peterson
-from labkit.concepts.raft_log import protocol as raft_log
-from labkit.concepts.rpc.sessions import Put
-from labkit.concepts.two_phase_commit import solution as banks
-from labkit.shared import run_together
+from labkit.protocols.load_balancing import shop
+from labkit.protocols.mutual_exclusion import Peterson
+from labkit.protocols.raft.nodes import log as raft_log
+from labkit.protocols.sessions import Put
+from labkit.shared_memory import run_together
 from labkit.view import Replay
 from labkit.view.director import story
 from tests.browser.conftest import open_widget
@@ -25,7 +25,7 @@ def leader(cluster: Cluster) -> str:
 
 def raft_run() -> Cluster:
     """Two elections, a write and a crash."""
-    cluster = Cluster(raft_log.Raft, size=5, seed=4, title="Raft")
+    cluster = Cluster(raft_log.RaftLog, size=5, seed=4, title="Raft")
     cluster.run(0.6)
     first = leader(cluster)
     cluster.client("c1").call(first, Put(key="x", value=7, serial=1))

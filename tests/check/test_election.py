@@ -4,7 +4,7 @@ import pytest
 
 from labkit import Trace
 from labkit.check import moments, no_errors
-from labkit.concepts.raft_election.rules import (
+from labkit.protocols.raft.invariants import (
     elected_by_majority,
     election_safety,
     leader_within,

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from labkit import LabkitError
 from labkit.check import History, consistent, linearizable
-from labkit.check.complaint import complaint
+from labkit.check.explain import complaint
 from tests.check.oracle import ASKED, events_of, linearizable_by_trying, spoilt
 
 

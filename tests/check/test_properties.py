@@ -1,30 +1,30 @@
 """The ready properties on small runs made for them, and what happens when a property itself is wrong."""
 
 import pytest
+from labkit.concepts.causal_broadcast.rules import causal_delivery, no_duplication
 
 from labkit import Cluster, LabkitError, Message, Node, on
 from labkit.check import History, always
-from labkit.check.answers import answers_linearizable, session_history
+from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.check.invariants import Violation, judge, never
-from labkit.check.progress import eventually_always, leads_to
-from labkit.concepts.causal_broadcast.rules import causal_delivery, no_duplication
-from labkit.concepts.failure_detector.rules import completeness, eventual_accuracy, strong_accuracy
-from labkit.concepts.fenced_lock.rules import mutual_exclusion, tokens_are_unique, tokens_only_grow
-from labkit.concepts.paxos.rules import agreement, validity
-from labkit.concepts.raft_log.rules import (
+from labkit.check.liveness import eventually_always, leads_to
+from labkit.engine.trace import Trace
+from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy, strong_accuracy
+from labkit.protocols.lease_lock.invariants import mutual_exclusion, tokens_are_unique, tokens_only_grow
+from labkit.protocols.paxos.invariants import agreement, validity
+from labkit.protocols.raft.invariants import (
     at_most_once,
     committed_entries_stay,
     leader_completeness,
     log_matching,
     state_machine_safety,
 )
-from labkit.concepts.two_phase_commit.rules import (
+from labkit.protocols.two_phase_commit.invariants import (
     commit_needs_all_votes,
     decisions_stand,
     no_trivial_abort,
     same_decision,
 )
-from labkit.engine.trace import Trace
 
 
 def trace_of(*events, nodes=("n1", "n2", "n3"), now=10.0) -> Trace:

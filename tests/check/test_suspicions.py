@@ -3,10 +3,7 @@
 import math
 
 import pytest
-
-from labkit import Cluster, Message, Node, on
-from labkit.concepts.failure_detector.rules import (
-    Suspicions,
+from labkit.labs.failure_detector.rules import (
     accurate,
     detected,
     detection_time,
@@ -17,6 +14,9 @@ from labkit.concepts.failure_detector.rules import (
     tells,
     withdrawn,
 )
+
+from labkit import Cluster, Message, Node, on
+from labkit.protocols.failure_detector.invariants import Suspicions
 
 
 def told(violation):

@@ -7,15 +7,14 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from labkit.authoring import false_negatives
+from labkit.authoring.audit import Audit, audit
+from labkit.authoring.measure import Measure
+from labkit.authoring.mutation import OWN, Mistake, Trial
+from labkit.authoring.soak import outcomes
 from labkit.cli import main
-from labkit.course import escapes
-from labkit.course.audit import Audit, audit
-from labkit.course.long_search import outcomes
-from labkit.course.measure import Measure
-from labkit.course.mistakes import Mistake
-from labkit.course.trial import OWN, Trial
 from labkit.errors import LabkitError
-from tests.concepts.tried import SOLUTIONS, answers
+from tests.protocols.tried import SOLUTIONS, answers
 
 VOTE = "and self.voted_for in (None, msg.candidate)"
 TWICE = Mistake("votes twice", [(VOTE, "")], {"memory": "voted for both"})
@@ -112,7 +111,7 @@ def test_a_mistake_that_only_the_notebooks_seeds_catch_is_reported() -> None:
     exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=luck),))
     trial = Trial(exercise, RAFT.given, RAFT.solution, mistakes=[Mistake("lucky", [], {"quiet": ""})])
     assert trial.judge(trial.wrong("lucky")).score == 0
-    assert list(escapes.report(trial, range(2))) == [
+    assert list(false_negatives.report(trial, range(2))) == [
         ("raft-election: “lucky” gets full marks for 2 of 2 students", False),
         ("raft-election: 2 of 2 wrong submissions get through", False),
     ]
@@ -123,8 +122,8 @@ def test_any_part_may_catch_a_mistake_but_a_cheat_must_lose_its_own() -> None:
     exercise = RAFT.only(["minority", "memory"])
     as_mistake = Trial(exercise, RAFT.given, RAFT.solution, mistakes=[forgets])
     as_cheat = Trial(exercise, RAFT.given, RAFT.solution, cheats=[forgets])
-    assert escapes.lucky_students(as_mistake, "forgets", [7]) == {}
-    assert escapes.lucky_students(as_cheat, "forgets", [7]) == {7: "points in minority"}
+    assert false_negatives.lucky_students(as_mistake, "forgets", [7]) == {}
+    assert false_negatives.lucky_students(as_cheat, "forgets", [7]) == {7: "points in minority"}
 
 
 def test_the_command_grades_wrong_answers_under_secret_seeds() -> None:

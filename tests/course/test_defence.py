@@ -9,13 +9,13 @@ from itertools import islice
 import pytest
 
 from labkit import Cluster, Message, Node, on
+from labkit.authoring.exercise import builder
 from labkit.course import Exercise, Part
-from labkit.course.defence import coded, marked
-from labkit.course.exercise import builder
-from labkit.course.questions import questions
-from labkit.course.state_shown import state_shown, timer_arguments
+from labkit.course.defence.questions import questions
+from labkit.course.defence.session import coded, marked
+from labkit.course.defence.visible_state import state_shown, timer_arguments
 from labkit.errors import LabkitError
-from tests.concepts.tried import answers
+from tests.protocols.tried import answers
 
 
 class Ask(Message):

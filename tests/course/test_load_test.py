@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
+from labkit.concepts.rpc import solution
 
+from labkit.authoring.key_value import AnswersShowTheValue
 from labkit.check import History, linearizable
 from labkit.cli import main
-from labkit.concepts.rpc import solution
-from labkit.concepts.rpc.customers import AnswersShowTheValue
-from labkit.course.under_load.result import LoadResult
+from labkit.course.load_testing.result import LoadResult
 
 
 def told(requests, *kills, model=None):

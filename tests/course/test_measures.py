@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import Cluster, Node
-from labkit.course.exercise import Exercise, Part
-from labkit.course.measure import Measure
+from labkit.authoring.exercise import Exercise, Part
+from labkit.authoring.measure import Measure
 
 
 class Chatty(Node):

@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
-
-from labkit.cli import main
-from labkit.course.new_concept import SAMPLE, lay_out
 from labkit.course.sample import mistakes, protocol, scenarios
-from labkit.course.trial import Trial
+
+from labkit.authoring.mutation import Trial
+from labkit.cli import main
+from labkit.course.scaffold import SAMPLE, lay_out
 from labkit.errors import LabkitError
 
 

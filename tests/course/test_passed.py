@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
-
-from labkit import Node
 from labkit.concepts.raft_election import solution as raft_election
 from labkit.concepts.rpc import solution
-from labkit.course.passed import keep
+
+from labkit import Node
+from labkit.course.prerequisites import keep
 from labkit.errors import LabkitError
 
 ASKS = "from labkit.course import earlier\nStore, Client = earlier('rpc', 'Store', 'Client')"

@@ -5,7 +5,7 @@ import json
 import nbformat
 import pytest
 
-from labkit.course import cells
+from labkit.catalog import cells
 from labkit.course.predictions import Prediction, predict
 from labkit.course.walkthrough import for_learners
 from labkit.errors import LabkitError

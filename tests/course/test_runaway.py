@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.concepts.tried import answers
+from tests.protocols.tried import answers
 
 RAFT = answers("raft-election")
 ASKS = "self.broadcast(RequestVote(term=self.term, candidate=self.id))"

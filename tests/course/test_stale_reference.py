@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from labkit import Cluster, Node
-from labkit.course.exercise import Part
-from labkit.course.reference import solution
+from labkit.authoring.control import solution
+from labkit.authoring.exercise import Part
 from labkit.errors import LabkitError
-from tests.concepts.tried import answers
+from tests.protocols.tried import answers
 
 
 class Silent(Node):

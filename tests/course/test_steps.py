@@ -1,13 +1,14 @@
 """Steps of a walk-through: judged at once, explained, and never in the way of the next cell."""
 
 import pytest
-
+from labkit.authoring.task import CourseStep
 from labkit.catalogue import holding, module
+
+from labkit.authoring.exercise import Part
 from labkit.check.invariants import Violation
 from labkit.cluster import Cluster
 from labkit.course import sealed
-from labkit.course.exercise import Part
-from labkit.course.steps import CourseStep, find_step, take
+from labkit.course.steps import find_step, take
 from labkit.errors import LabkitError
 from labkit.message import Message
 from labkit.node import Node, on

@@ -1,8 +1,8 @@
 """What a learner reads under "Step by step"."""
 
 from labkit import Cluster, Message, Node, on
+from labkit.authoring.exercise import Part
 from labkit.check import Violation
-from labkit.course.exercise import Part
 
 
 class Tick(Message):

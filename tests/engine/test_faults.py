@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, Message, Node, on
-from labkit.concepts.raft_election.protocol import Raft
+from labkit.protocols.raft import RaftElection
 
 
 class Tick(Message):
@@ -151,10 +151,10 @@ def test_faults_replay_to_the_same_digest(seed, steps, latency):
     """What was done by hand, at odd moments and between simultaneous events, replays exactly; also as JSON and as
     pasted Python."""
     options = {"size": 4, "seed": seed, "latency": latency}
-    first = Cluster(Raft, **options)
+    first = Cluster(RaftElection, **options)
     storm(first, seed, steps)
     for faults in (first.faults, Faults.from_json(first.faults.to_json()), eval(str(first.faults))):
-        again = Cluster(Raft, **options, faults=faults)
+        again = Cluster(RaftElection, **options, faults=faults)
         again.run(first.now)
         assert again.trace.digest() == first.trace.digest()
 
@@ -162,7 +162,7 @@ def test_faults_replay_to_the_same_digest(seed, steps, latency):
 @settings(deadline=None, max_examples=30)
 @given(seed=st.integers(0, 10**6), frames=st.lists(st.floats(0.0001, 0.3), min_size=1, max_size=60))
 def test_playing_in_frames_gives_the_same_trace_as_running_at_once(seed, frames):
-    live, whole = Cluster(Raft, size=3, seed=seed), Cluster(Raft, size=3, seed=seed)
+    live, whole = Cluster(RaftElection, size=3, seed=seed), Cluster(RaftElection, size=3, seed=seed)
     for frame in frames:
         live.advance(live.now + frame)
     whole.run(live.now)

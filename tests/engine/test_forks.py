@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, Message, Node, on
-from labkit.concepts.raft_election.protocol import Raft
+from labkit.protocols.raft import RaftElection
 from tests.engine.faults.broken_nodes import Keeper, Letter
 
 
@@ -82,7 +82,7 @@ def test_a_fork_that_changes_nothing_may_go_on_to_the_same_end(share):
 
 
 def test_what_was_timetabled_by_then_still_strikes_and_what_was_done_later_does_not():
-    cluster = Cluster(Raft, size=3, seed=1, faults=[Fault(1.0, "crash", "n1")])
+    cluster = Cluster(RaftElection, size=3, seed=1, faults=[Fault(1.0, "crash", "n1")])
     cluster.run(0.5)
     cluster.crash("n2")
     cluster.run(1.0)
@@ -93,14 +93,14 @@ def test_what_was_timetabled_by_then_still_strikes_and_what_was_done_later_does_
 
 
 def test_another_future_is_a_run_like_any_other():
-    cluster = Cluster(Raft, size=3, seed=1, title="Raft")
+    cluster = Cluster(RaftElection, size=3, seed=1, title="Raft")
     cluster.run(2.0)
     before = cluster.trace.digest()
     fork = cluster.fork(at=1.0, title="without n1")
     fork.crash("n1")
     fork.run(1.0)
     assert cluster.trace.digest() == before and cluster.up("n1") and fork.title == "without n1"
-    again = Cluster(Raft, size=3, seed=1, faults=fork.faults)
+    again = Cluster(RaftElection, size=3, seed=1, faults=fork.faults)
     again.run(2.0)
     assert again.trace.digest() == fork.trace.digest()
     deeper = fork.fork(at=1.5)
@@ -149,14 +149,14 @@ def test_a_node_that_was_changed_from_outside_is_noticed():
 
 @pytest.mark.parametrize("at", [-1, 10**6, -0.5, 99.0, "now", True])
 def test_a_moment_that_is_not_in_the_run_is_refused(at):
-    cluster = Cluster(Raft, size=3)
+    cluster = Cluster(RaftElection, size=3)
     cluster.run(0.5)
     with pytest.raises(LabkitError):
         cluster.fork(at=at)
 
 
 def test_a_fault_before_the_fork_is_refused():
-    cluster = Cluster(Raft, size=3)
+    cluster = Cluster(RaftElection, size=3)
     cluster.run(0.5)
     with pytest.raises(LabkitError, match="before the fork"):
         cluster.fork(at=0.4, faults=[Fault(0.3, "crash", "n1")])

@@ -7,6 +7,7 @@ from collections import deque
 import pytest
 
 from labkit import BudgetExceeded, Cluster, HandlerError, LabkitError, Message, Node, NodeDown, UnknownNode, on
+from labkit.engine import watchdog
 from tests.engine.doubler import Answer, Ask, Caller, Doubler, kinds, pair
 
 
@@ -241,9 +242,8 @@ def test_a_loop_that_yields_but_never_waits_is_stopped(capsys):
 
 
 def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
-    from labkit.engine import budget
 
-    monkeypatch.setattr(budget, "SECONDS", 0.3)
+    monkeypatch.setattr(watchdog, "SECONDS", 0.3)
 
     class Stuck(Node):
         def start(self):
@@ -328,9 +328,8 @@ def test_timers_without_end_are_stopped(monkeypatch):
 
 
 def test_a_step_that_sets_timers_without_end_is_stopped(capsys, monkeypatch):
-    from labkit.engine import budget
 
-    monkeypatch.setattr(budget, "PENDING_LIMIT", 10_000)
+    monkeypatch.setattr(watchdog, "PENDING_LIMIT", 10_000)
 
     class Hoarder(Node):
         def start(self):

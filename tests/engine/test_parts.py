@@ -6,15 +6,21 @@ from pathlib import Path
 import pytest
 
 from labkit import Cluster, Error, Fault, LabkitError, Message, Node, NodeDown, RemoteError, Trace, on
-from labkit.concepts.raft_election.protocol import Raft as Election
-from labkit.concepts.raft_election.rules import elected_by_majority, election_safety, leader_within, one_vote_per_term
-from labkit.concepts.raft_log.protocol import Raft
-from labkit.concepts.raft_log.rules import log_matching, state_machine_safety
-from labkit.concepts.rpc.sessions import Get, Put
 from labkit.explore import explore
 from labkit.grade.processes import Child
-from labkit.grade.referee import builder
+from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
+from labkit.protocols.raft import RaftElection as Election
+from labkit.protocols.raft import RaftLog
+from labkit.protocols.raft.invariants import (
+    elected_by_majority,
+    election_safety,
+    leader_within,
+    log_matching,
+    one_vote_per_term,
+    state_machine_safety,
+)
+from labkit.protocols.sessions import Get, Put
 from labkit.transport import TcpCluster
 
 PAGE = (Path(__file__).parents[2] / "docs" / "parts.md").read_text(encoding="utf-8")
@@ -280,9 +286,9 @@ class Server(Node):
     drawn = {"role": "all.role", "term": "all.term"}
 
     def start(self):
-        self.all = self.part("all", Raft)
+        self.all = self.part("all", RaftLog)
         if self.id != "n4":
-            self.some = self.part("some", Raft, peers=["n1", "n2", "n3"])
+            self.some = self.part("some", RaftLog, peers=["n1", "n2", "n3"])
 
     @on(Get, Put)
     def command(self, msg, sender):

@@ -5,12 +5,12 @@ import json
 import pytest
 
 from labkit import Cluster, LabkitError, Message, Node, Trace, on
-from labkit.concepts.raft_election.protocol import Raft
+from labkit.protocols.raft import RaftElection
 
 
 @pytest.fixture
 def cluster():
-    cluster = Cluster(Raft, size=3, seed=5)
+    cluster = Cluster(RaftElection, size=3, seed=5)
     cluster.run(1.0)
     cluster.crash("n1")
     cluster.run(0.5)

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from labkit import Cluster, LabkitError, Trace
-from labkit.concepts.raft_log.protocol import Raft
 from labkit.engine.faults import KINDS
+from labkit.protocols.raft import RaftLog
 
 DOCS = Path(__file__).parents[2] / "docs" / "trace.md"
 
@@ -16,7 +16,7 @@ DOCS = Path(__file__).parents[2] / "docs" / "trace.md"
 @pytest.fixture
 def lines(tmp_path):
     """A saved trace, line by line, and a function that opens such lines."""
-    cluster = Cluster(Raft, size=3, seed=5)
+    cluster = Cluster(RaftLog, size=3, seed=5)
     cluster.run(0.5)
     path = tmp_path / "run.json"
     cluster.trace.save(path)

@@ -2,10 +2,10 @@
 
 from labkit import Cluster, Message, Node, on
 from labkit.check import Violation
-from labkit.concepts.raft_election.protocol import Raft
+from labkit.protocols.raft import RaftElection
 
 
-class Forgetful(Raft):
+class Forgetful(RaftElection):
     """Raft that forgets its vote in a crash."""
 
     def start(self):

@@ -6,9 +6,9 @@ import pytest
 
 from labkit import LabkitError, Message, Node, on
 from labkit.check import linearizable
-from labkit.check.answers import answers_linearizable
-from labkit.concepts.quorum_store.protocol import Read, Register, Write
+from labkit.check.client_properties import answers_linearizable
 from labkit.explore import Script, explore
+from labkit.protocols.abd import Read, Register, Write
 
 all_orders = partial(explore, strategy="exhaustive", progress=False)
 

@@ -6,10 +6,10 @@ import pytest
 
 from labkit import Cluster, LabkitError, Message, Node, on
 from labkit.check.invariants import always
-from labkit.concepts.raft_election.rules import election_safety
 from labkit.explore import Choice, Schedule, explore, rerun
 from labkit.explore.exhaustive import StateSearch
 from labkit.explore.experiment import Experiment
+from labkit.protocols.raft.invariants import election_safety
 from tests.explore.models import paxos_register as paxos
 from tests.explore.models.elections import Election, Forgetful, RequestVote, Vote, Waiting, led, one_leader
 from tests.explore.models.random_protocol import protocol

@@ -8,9 +8,9 @@ import pytest
 
 from labkit import Cluster, LabkitError
 from labkit.check import Violation, linearizable
-from labkit.concepts.raft_election.protocol import Raft
-from labkit.concepts.raft_election.rules import election_safety, terms_only_grow
 from labkit.explore import explore, rerun
+from labkit.protocols.raft import RaftElection
+from labkit.protocols.raft.invariants import election_safety, terms_only_grow
 from tests.explore.samples import Door, Forgetful, elect, nobody_passes, play
 
 FAULTS = ["crash", "partition"]
@@ -36,7 +36,7 @@ def test_a_search_finds_shrinks_and_tells():
 
 
 def test_a_correct_program_holds_and_the_search_says_how_far_it_went():
-    report = search(Raft, [election_safety, terms_only_grow], runs=40)
+    report = search(RaftElection, [election_safety, terms_only_grow], runs=40)
     assert report and report.runs == 40 and report.finding is None
     assert "Held in 40 runs: election_safety, terms_only_grow" in str(report)
     assert "not a proof" in str(report)
@@ -73,14 +73,14 @@ def test_a_property_may_be_about_the_history_and_an_assertion_counts():
         cluster.run(1.0)
         assert all(node.role != "leader" for node in cluster.nodes.values()), "somebody leads"
 
-    assert search(Raft, [linear], runs=3)
-    report = search(Raft, [linear], scenario=never_led, runs=3)
+    assert search(RaftElection, [linear], runs=3)
+    report = search(RaftElection, [linear], scenario=never_led, runs=3)
     assert report.finding.violation.property == "Assertion"
     assert "somebody leads" in report.finding.violation.message
 
 
 def test_an_error_of_a_node_is_a_violation_always():
-    class Broken(Raft):
+    class Broken(RaftElection):
         def count_votes(self):
             raise ValueError("no votes")
 
@@ -116,7 +116,7 @@ def test_progress_that_fails_is_not_shrunk_by_holding_messages():
         leaders = [event for event in trace.select("state") if event.data.get("role") == "leader"]
         return None if leaders else Violation("Somebody leads", "nobody ever led", len(trace) - 1, trace.now)
 
-    class Shy(Raft):
+    class Shy(RaftElection):
         def count_votes(self):
             if len(self.votes) == 3:
                 super().count_votes()
@@ -186,7 +186,7 @@ def test_a_scenario_may_run_into_a_timeout():
         cluster.run(0.1)
         raise TimeoutError("n1 did not answer")
 
-    report = search(Raft, scenario=asks, runs=5)
+    report = search(RaftElection, scenario=asks, runs=5)
     assert report and report.ended == {"TimeoutError": 5}
     assert "In 5 runs the scenario ended early" in str(report)
 
@@ -221,7 +221,7 @@ def test_an_interrupt_gives_the_report_so_far():
             raise KeyboardInterrupt
         cluster.run(0.2)
 
-    report = search(Raft, scenario=patient)
+    report = search(RaftElection, scenario=patient)
     assert report.interrupted and 0 < report.runs <= 10
     assert "interrupted" in str(report)
 

@@ -6,21 +6,21 @@ import pytest
 from click.testing import CliRunner
 
 from labkit.cli import main
-from labkit.concepts.raft_election.rules import election_safety
 from labkit.explore import explore
+from labkit.protocols.raft.invariants import election_safety
 from tests.explore.samples import Forgetful, elect
 
 PROGRAM = """
 from labkit import Cluster
-from labkit.concepts.raft_election.rules import election_safety
-from labkit.concepts.raft_election.protocol import Raft
+from labkit.protocols.raft.invariants import election_safety
+from labkit.protocols.raft import RaftElection
 
-class Forgetful(Raft):
+class Forgetful(RaftElection):
     def start(self):
         super().start()
         self.term, self.voted_for = 0, None
 
-class Sound(Raft):
+class Sound(RaftElection):
     pass
 
 def make(seed=0, faults=None):

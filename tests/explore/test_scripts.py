@@ -2,12 +2,12 @@
 
 import pytest
 
-from labkit.concepts.quorum_store.protocol import Read, Register, Write
-from labkit.concepts.rpc.sessions import Get, Put
 from labkit.engine.timetable import Timetable
 from labkit.errors import LabkitError
 from labkit.explore import Script, rerun
 from labkit.explore.script import Request
+from labkit.protocols.abd import Read, Register, Write
+from labkit.protocols.sessions import Get, Put
 
 
 def drive(cluster):

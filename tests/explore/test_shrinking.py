@@ -4,17 +4,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster
-from labkit.concepts.raft_election.rules import election_safety
+from labkit.engine.descriptions import describe
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Timetable
-from labkit.engine.words import describe
 from labkit.explore.candidates import minimal
 from labkit.explore.causes import FAULTS, loop, of_progress, past, steps
 from labkit.explore.experiment import Experiment, Plan
 from labkit.explore.shrinking import shrink
 from labkit.explore.strategies import FirstRun, choose
-from tests.concepts.tried import protocol
+from labkit.protocols.raft.invariants import election_safety
 from tests.explore.samples import Forgetful, elect
+from tests.protocols.tried import protocol
 
 subsets = st.sets(st.integers(0, 40), max_size=6)
 

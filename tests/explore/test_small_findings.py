@@ -3,7 +3,7 @@
 import pytest
 
 from labkit.explore.experiment import Experiment
-from tests.concepts.tried import protocol, search
+from tests.protocols.tried import protocol, search
 
 SMALL = 30  # steps
 CHOSEN = (("two_phase_commit", "presumes commit"), ("raft_log", "has a fixed timeout"))

@@ -9,10 +9,10 @@ import nbformat
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
-from labkit.concepts.raft_election import protocol as raft
 from labkit.course.release import release
 from labkit.errors import LabkitError
 from labkit.grade import sandbox
+from labkit.protocols.raft.nodes import election as raft
 
 EXERCISE = "raft-election"
 _SOURCE = inspect.getsource(raft)

@@ -5,9 +5,9 @@ import re
 import pytest
 
 from labkit import Cluster
+from labkit.authoring.exercise import Exercise, Part
+from labkit.authoring.seeds import Draw
 from labkit.check import Violation
-from labkit.course.exercise import Exercise, Part
-from labkit.course.seeds import Draw
 from labkit.grade.grader import run
 from labkit.grade.sandbox import probe
 from labkit.grade.submission import SubmittedProgram

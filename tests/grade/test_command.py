@@ -14,7 +14,7 @@ import psutil
 import pytest
 from click.testing import CliRunner
 
-from labkit.grade.command import grade
+from labkit.cli.grade import grade
 from tests.grade.course import EXERCISE, SANDBOXES, SOLUTION, course, hand_in, notebook
 from tests.redteam import attacks
 
@@ -180,8 +180,8 @@ def test_what_is_wrong_is_said_in_one_line(here: SimpleNamespace, change: dict[s
 
 
 def test_without_a_sandbox_it_refuses(here: SimpleNamespace, monkeypatch: pytest.MonkeyPatch) -> None:
+    from labkit.cli import grade as grade_command
     from labkit.errors import LabkitError
-    from labkit.grade import command as grade_command
     from labkit.grade import sandbox
 
     only = sandbox.Sandbox(sandbox.RLIMITS, "limits")

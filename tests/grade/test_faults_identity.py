@@ -7,7 +7,7 @@ import pytest
 
 from labkit import Cluster, Fault, Faults, latency, nemesis
 from labkit.grade.processes import Child
-from labkit.grade.referee import builder
+from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
 from tests.grade.test_identity import EVERYTHING, Build, Cells, home
 

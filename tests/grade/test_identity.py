@@ -9,14 +9,14 @@ from typing import Any
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
-from labkit.course.concepts import exercises
-from labkit.course.result import ExerciseResult
+from labkit.authoring.labs import exercises
+from labkit.authoring.result import ExerciseResult
 from labkit.grade.processes import Child
-from labkit.grade.referee import builder
+from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
 from labkit.grade.submission import SubmittedProgram
-from tests.concepts.tried import answers
 from tests.grade.course import SANDBOXES
+from tests.protocols.tried import answers
 
 Cells = list[tuple[str, str]]
 Build = Callable[..., Cluster]

@@ -6,11 +6,12 @@ from pathlib import Path
 import nbformat
 from click.testing import CliRunner
 
+from labkit.authoring.mutation import Trial
+from labkit.catalog import cells
 from labkit.cli import main
-from labkit.course import cells, load
-from labkit.course.defence import coded
-from labkit.course.questions import questions
-from labkit.course.trial import Trial
+from labkit.course import load
+from labkit.course.defence.questions import questions
+from labkit.course.defence.session import coded
 from tests.grade.course import EXERCISE, SOLUTION, course, hand_in, notebook, solved
 
 

@@ -8,7 +8,7 @@ import nbformat
 import pytest
 from click.testing import CliRunner
 
-from labkit.course import cells
+from labkit.catalog import cells
 from labkit.course.release import command, release
 from labkit.errors import LabkitError
 from tests.grade.course import EXERCISE, course, solved

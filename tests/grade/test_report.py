@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page
 
+from labkit.authoring.seeds import Draw, Seeds
 from labkit.course import load
-from labkit.course.seeds import Draw, Seeds
-from labkit.grade import report, submission
+from labkit.grade import feedback, submission
 from labkit.grade.gradebook import STATUSES, Grade
 from labkit.grade.grader import Course, Outcome, Submission, grade, run
 from labkit.grade.sandbox import probe
@@ -46,7 +46,7 @@ def test_a_page_escapes_everything_and_its_replay_plays(outcome: Outcome, page: 
     made = Grade(student=HOSTILE, submission=HOSTILE, exercise=EXERCISE, status="wrong", max=2, message=HOSTILE)
     made.notes, made.printed = [HOSTILE], list(outcome.printed)
     made.parts = list(outcome.result.parts)  # type: ignore[misc]
-    html = report.page(made, exercise, outcome.result, HOSTILE)
+    html = feedback.page(made, exercise, outcome.result, HOSTILE)
     target = tmp_path / "page.html"
     target.write_text(html, encoding="utf-8")
     page.goto(target.as_uri())
@@ -64,8 +64,8 @@ def test_a_page_escapes_everything_and_its_replay_plays(outcome: Outcome, page: 
 @pytest.mark.parametrize("status", STATUSES)
 def test_every_status_has_its_words(status: str, tmp_path: Path) -> None:
     made = Grade(student="alice", submission="alice", status=status, message="it went so")
-    html = report.page(made, None, None)
-    assert report.WORDS[status][0] in html or status == "wrong"
+    html = feedback.page(made, None, None)
+    assert feedback.WORDS[status][0] in html or status == "wrong"
     assert "it went so" in html
 
 
@@ -84,7 +84,7 @@ def test_a_mistake_has_one_replay_and_every_part_that_it_costs_has_a_seed(tmp_pa
 
 
 def test_a_page_allows_itself_no_network() -> None:
-    html = report.page(Grade(student="a", submission="a"), None, None)
+    html = feedback.page(Grade(student="a", submission="a"), None, None)
     assert "default-src 'none'" in html
     assert "http://" not in html and "https://" not in html
 

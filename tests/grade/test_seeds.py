@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from labkit.course.seeds import Draw, Seeds, read_key, recorded_seeds
+from labkit.authoring.seeds import Draw, Seeds, read_key, recorded_seeds
 from labkit.errors import LabkitError
 
 

@@ -11,7 +11,7 @@ import pytest
 
 from labkit import Cluster, Error, Message, MessageError, Node, RemoteError, on
 from labkit.check import History
-from labkit.transport.bodies import Bodies, snake
+from labkit.transport.maelstrom_codec import Bodies, snake
 from tests.maelstrom import served
 
 HERE = Path(__file__).parent

@@ -88,10 +88,10 @@ REFUSED = {
     "sys.exit": at_start("import sys; sys.exit(0)"),
     "sys.exit when the cell runs": "import sys; sys.exit(0)\n" + SOLUTION,
     "a recursion without end": at_start("def down(): down()\ndown()"),
-    "the reference solution": "from labkit.concepts.raft_election.protocol import Raft",
+    "the reference solution": "from labkit.protocols.raft.nodes.election import Raft",
     "the reference solution, with the way blocked cleared": (
         "import sys\nsys.meta_path[:] = [f for f in sys.meta_path if 'Absent' not in type(f).__name__]\n"
-        "from labkit.concepts.raft_election.protocol import Raft"
+        "from labkit.protocols.raft.nodes.election import Raft"
     ),
     "the exercise's checks": "from labkit.concepts.raft_election import exercise\n" + SOLUTION,
     "leader without votes": at_start("", "").replace("super().start()", "super().start(); self.role = 'leader'"),

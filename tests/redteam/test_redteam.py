@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
+from labkit.authoring.mutation import Trial
+from labkit.authoring.seeds import Draw
 from labkit.course import Exercise, load
-from labkit.course.seeds import Draw
-from labkit.course.trial import Trial
 from labkit.grade import sandbox
 from labkit.grade.budget import SubmissionLimits
 from labkit.grade.grader import Outcome, run
 from labkit.grade.processes import Child
-from labkit.grade.referee import builder
+from labkit.grade.referee import CONTRADICTED, DIFFERS
+from labkit.grade.remote_cluster import builder
 from labkit.grade.submission import SubmittedProgram
-from labkit.grade.verdict import CONTRADICTED, DIFFERS
 from tests.grade.course import EXERCISE, GIVEN, SANDBOXES, SOLUTION
 from tests.redteam import attacks
 

@@ -8,8 +8,7 @@ import sys
 import pytest
 from click.testing import CliRunner
 
-from labkit import doctor
-from labkit.cli import main
+from labkit.cli import doctor, main
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from labkit import LabkitError, Message
 from labkit.transport import files
 from labkit.transport.files import FileStore
-from labkit.transport.stored import pack, unpack
+from labkit.transport.storage_codec import pack, unpack
 
 
 class Entry(Message):

@@ -279,9 +279,9 @@ def test_too_many_connections_are_refused_at_once():
 
 
 FORGETFUL = """
-from labkit.concepts.raft_election.protocol import Raft
+from labkit.protocols.raft import RaftElection
 from labkit.transport import TcpCluster
-cluster = TcpCluster(Raft, size=3, seed=2)
+cluster = TcpCluster(RaftElection, size=3, seed=2)
 print(cluster.run(until=lambda c: any(n.role == "leader" for n in c.nodes.values()), limit=20))
 {close}
 """

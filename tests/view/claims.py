@@ -6,11 +6,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from labkit.engine.moment import Event
+from labkit.engine.descriptions import brief
+from labkit.engine.state import Event
 from labkit.engine.trace import Trace
-from labkit.engine.words import brief
 from labkit.view.director import Director, say
-from labkit.view.inner import inner, inner_state
+from labkit.view.parts import inner, inner_state
 
 INSTANT = 1e-4  # virtual seconds: what happens at one instant is told one by one, this close together
 

@@ -4,8 +4,8 @@ import zlib
 from functools import cache
 
 from labkit import Cluster, Message, Node, on
-from labkit.concepts.raft_log import protocol as raft_log
-from labkit.concepts.rpc.sessions import Put as RaftPut
+from labkit.protocols.raft.nodes import log as raft_log
+from labkit.protocols.sessions import Put as RaftPut
 from tests.view.protocol_runs import leader
 
 SIZE = 1000  # positions on the ring
@@ -247,7 +247,7 @@ def counter_run(size: int = 5) -> dict:
 @cache
 def lossy_run() -> dict:
     """Raft with a log over links that lose and double messages, with the operations of a client."""
-    cluster = Cluster(raft_log.Raft, size=5, seed=4, title="Raft over bad links")
+    cluster = Cluster(raft_log.RaftLog, size=5, seed=4, title="Raft over bad links")
     cluster.run(0.6)
     cluster.link(loss=0.08, duplicate=0.06)
     for n in range(12):

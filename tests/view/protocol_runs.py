@@ -3,10 +3,9 @@
 from functools import cache
 
 from labkit import Cluster, Message, Node, on
-from labkit.concepts.paxos import protocol as paxos
-from labkit.concepts.raft_log import protocol as raft_log
-from labkit.concepts.rpc.sessions import Put
-from labkit.concepts.two_phase_commit import protocol as two_phase_commit
+from labkit.protocols import paxos, two_phase_commit
+from labkit.protocols.raft.nodes import log as raft_log
+from labkit.protocols.sessions import Put
 
 
 def leader(cluster: Cluster) -> str:
@@ -17,7 +16,7 @@ def leader(cluster: Cluster) -> str:
 @cache
 def divergent_logs() -> dict:
     """Five servers: a leader cut off with one other stores what is never committed, and a new one is elected."""
-    cluster = Cluster(raft_log.Raft, size=5, seed=4, title="Raft with a log")
+    cluster = Cluster(raft_log.RaftLog, size=5, seed=4, title="Raft with a log")
     cluster.run(0.6)
     old, client = leader(cluster), cluster.client("c1")
     for n in range(4):
@@ -40,7 +39,7 @@ def divergent_logs() -> dict:
 @cache
 def long_log(entries: int = 60) -> dict:
     """Three servers with a log that is too long for a page."""
-    cluster = Cluster(raft_log.Raft, size=3, seed=4, title="A long log")
+    cluster = Cluster(raft_log.RaftLog, size=3, seed=4, title="A long log")
     cluster.run(0.6)
     for n in range(entries):
         cluster.client("c1").call(leader(cluster), Put(key="x", value=n, serial=n))

@@ -5,30 +5,36 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from labkit import Cluster, Message, Node
-from labkit.concepts.bully import protocol as bully
 from labkit.concepts.causal_broadcast import protocol as causal_broadcast
 from labkit.concepts.causal_broadcast import total_order_lamport, total_order_sequencer
-from labkit.concepts.clock_sync import cristian, ntp
-from labkit.concepts.failure_detector import heartbeat, phi_accrual, swim
-from labkit.concepts.fenced_lock import protocol as lease_lock
-from labkit.concepts.gossip import protocol as gossip
-from labkit.concepts.load_balancer import balancing
-from labkit.concepts.multi_paxos import protocol as multi_paxos
-from labkit.concepts.mutual_exclusion import bakery, peterson
-from labkit.concepts.paxos import protocol as paxos
+from labkit.concepts.clock_sync import cristian
+from labkit.concepts.failure_detector import phi_accrual, swim
 from labkit.concepts.primary_backup import solution as primary_backup
-from labkit.concepts.quorum_store import protocol as abd
-from labkit.concepts.raft_election import protocol as raft
-from labkit.concepts.raft_log import protocol as raft_log
-from labkit.concepts.ring_election import chang_roberts, hirschberg_sinclair, itai_rodeh
-from labkit.concepts.rpc.sessions import Put
-from labkit.concepts.shared_objects.consensus_objects import FromTestAndSet
-from labkit.concepts.snapshot import protocol as chandy_lamport
-from labkit.concepts.two_phase_commit import protocol as two_phase_commit
-from labkit.concepts.vector_clocks import lamport_clock, vector_clock
+from labkit.concepts.vector_clocks import lamport_clock
+
+from labkit import Cluster, Message, Node
 from labkit.engine.nemesis import nemesis
-from labkit.shared import run_together
+from labkit.protocols import (
+    abd,
+    bully,
+    chandy_lamport,
+    failure_detector,
+    gossip,
+    lease_lock,
+    multi_paxos,
+    ntp,
+    paxos,
+    two_phase_commit,
+    vector_clocks,
+)
+from labkit.protocols.load_balancing.nodes import balancing
+from labkit.protocols.mutual_exclusion.nodes import bakery, peterson
+from labkit.protocols.raft.nodes import election as raft
+from labkit.protocols.raft.nodes import log as raft_log
+from labkit.protocols.ring_election.nodes import chang_roberts, hirschberg_sinclair, itai_rodeh
+from labkit.protocols.sessions import Put
+from labkit.protocols.shared_objects import FromTestAndSet
+from labkit.shared_memory import run_together
 
 CALM, STORM = 1.6, 4.0  # virtual seconds
 WATCHING = ("heartbeats", "phi accrual", "SWIM")  # a node crashes, or there is nothing to tell
@@ -88,8 +94,8 @@ def _backed_up() -> dict[str, type[Node]]:
 
 Request = tuple[str, Message]  # to which node, and what
 PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
-    "raft": (raft.Raft, 5, []),
-    "raft log": (raft_log.Raft, 5, [("leader", Put(key="x", value=n, serial=n)) for n in range(1, 4)]),
+    "raft": (raft.RaftElection, 5, []),
+    "raft log": (raft_log.RaftLog, 5, [("leader", Put(key="x", value=n, serial=n)) for n in range(1, 4)]),
     "bully": (bully.Bully, 4, []),
     "Chang and Roberts": (Numbered, 5, []),
     "Hirschberg and Sinclair": (FurtherNumbered, 5, []),
@@ -102,10 +108,10 @@ PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
         _coordinated, None, [("n1", two_phase_commit.Transact(key=key, value=str(n))) for n, key in enumerate("xyyz")],
     ),
     "leases": (_locked, None, [(f"n{3 + n % 2}", lease_lock.Add(value=text)) for n, text in enumerate("abcd")]),
-    "heartbeats": (heartbeat.EventuallyPerfect, 4, []),
+    "heartbeats": (failure_detector.EventuallyPerfect, 4, []),
     "phi accrual": (phi_accrual.Process, 3, []),
     "SWIM": (swim.Member, 8, []),
-    "vector clocks": (_greets(vector_clock.Process), 3, []),
+    "vector clocks": (_greets(vector_clocks.Process), 3, []),
     "Lamport clocks": (_greets(lamport_clock.Process), 3, []),
     "causal broadcast": (
         causal_broadcast.Process, 3, [(f"n{n}", causal_broadcast.Write(key="x", value=str(n))) for n in (1, 2, 3)],

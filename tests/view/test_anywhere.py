@@ -26,11 +26,11 @@ sys.meta_path.insert(0, Wall())
 socket.socket.__init__ = subprocess.Popen.__init__ = threading.Thread.start = os.fork = missing
 
 from labkit import Cluster, Trace
-from labkit.concepts.raft_log.protocol import Raft
-from labkit.concepts.rpc.sessions import Put
+from labkit.protocols.raft import RaftLog
+from labkit.protocols.sessions import Put
 from labkit.view import Replay
 
-cluster = Cluster(Raft, size=3, seed=1)
+cluster = Cluster(RaftLog, size=3, seed=1)
 cluster.run(1.0)
 cluster.client("c1").invoke("n1", Put(key="x", value=1, serial=1))
 cluster.crash("n2")

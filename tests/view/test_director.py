@@ -5,10 +5,10 @@ from itertools import pairwise
 import pytest
 
 from labkit import Cluster, Message, Node, on
-from labkit.concepts.raft.protocol import Raft as Changeable
-from labkit.concepts.raft_log.protocol import Raft
-from labkit.concepts.rpc.sessions import Put
 from labkit.errors import LabkitError
+from labkit.protocols.raft import Raft as Changeable
+from labkit.protocols.raft import RaftLog
+from labkit.protocols.sessions import Put
 from labkit.view.director import Director, Narrator, narrators, say, story, told
 from tests.view import election
 from tests.view.story_runs import EVERY, leader, run
@@ -63,7 +63,7 @@ def played(program: type[Node], seconds: float = 1.0) -> Cluster:
 
 def elections(seed: int) -> Cluster:
     """A Raft run with two elections, a write and a crash."""
-    cluster = Cluster(Raft, size=5, seed=seed)
+    cluster = Cluster(RaftLog, size=5, seed=seed)
     cluster.run(0.6)
     first = leader(cluster)
     cluster.client("c1").call(first, Put(key="x", value=7, serial=1))
@@ -95,7 +95,7 @@ def test_own_words_with_too_many_gaps_are_refused():
 
 
 def test_a_learner_s_raft_gets_the_sentences_of_ours():
-    cluster = Cluster(election.Raft, size=5, seed=5)
+    cluster = Cluster(election.RaftLog, size=5, seed=5)
     cluster.run(0.6)
     text = " ".join(sentences(cluster))
     assert "stands for election." in text and "needs one more vote to lead." in text and "leads in term 1." in text
@@ -109,7 +109,7 @@ def test_the_story_is_the_same_live_and_from_a_document(name):
 
 
 def test_a_page_that_asks_now_and_then_gets_the_same_story():
-    cluster = Cluster(Raft, size=5, seed=4)
+    cluster = Cluster(RaftLog, size=5, seed=4)
     director, page = Director(cluster.trace), []
     for tick in range(60):
         cluster.run(0.025)
@@ -210,7 +210,7 @@ def test_what_goes_on_for_long_is_folded(name):
 
 
 def test_what_follows_a_fault_is_told_though_the_like_was_told_before():
-    cluster = Cluster(Raft, size=5, seed=3)
+    cluster = Cluster(RaftLog, size=5, seed=3)
     for _ in range(3):
         cluster.run(0.6)
         old = leader(cluster)
@@ -229,7 +229,7 @@ def test_a_narrator_that_stumbles_over_a_program_is_not_asked_again():
         def tell(self, step):
             return [1 / 0]
 
-    cluster = Cluster(Raft, size=3, seed=1)
+    cluster = Cluster(RaftLog, size=3, seed=1)
     cluster.run(0.3)
     director = Director(cluster.trace, [Clumsy, *narrators()])
     text = " ".join(say(beat["words"]) for beat in director.since()["beats"])

@@ -5,11 +5,11 @@ import re
 import pytest
 
 from labkit import Cluster, Node
+from labkit.cluster.membership import DRAWN
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
-from labkit.members import DRAWN
 from labkit.view import Replay, assets
-from labkit.view.moment import moment
+from labkit.view.scene import moment
 
 
 class Keeper(Node):

@@ -8,14 +8,14 @@ from pathlib import Path
 import matplotlib
 import networkx as nx
 import pytest
+from labkit.labs.failure_detector.display import suspicions
 from matplotlib.colors import to_hex
 
 from labkit import Cluster
 from labkit.check import History, linearizable
-from labkit.concepts.failure_detector.figures import suspicions
-from labkit.concepts.failure_detector.heartbeat import FixedTimeout
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
+from labkit.protocols.failure_detector import FixedTimeout
 from labkit.view import figures
 from tests.view import readings
 from tests.view.data_runs import Gossip, Secretive, gossip_run, load_run, lossy_run

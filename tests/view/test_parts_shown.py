@@ -1,10 +1,10 @@
 """A node that contains a Raft is drawn, and told of, like any Raft."""
 
 from labkit import Cluster, Node
-from labkit.concepts.raft_election.protocol import Raft
+from labkit.protocols.raft import RaftElection
 from labkit.view.director import told
 from labkit.view.layout import positions
-from labkit.view.moment import moment
+from labkit.view.scene import moment
 
 SERVERS = ("n1", "n2", "n3")
 
@@ -13,7 +13,7 @@ class Server(Node):
     drawn = {"part": "raft"}
 
     def start(self):
-        self.raft = self.part("raft", Raft, peers=SERVERS)
+        self.raft = self.part("raft", RaftElection, peers=SERVERS)
 
 
 class Visitor(Node):

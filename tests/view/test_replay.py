@@ -13,7 +13,7 @@ import pytest
 from labkit import Cluster
 from labkit.view import Replay, assets
 from labkit.view.layout import positions
-from labkit.view.moment import moment
+from labkit.view.scene import moment
 from tests.view.election import Raft
 from tests.view.runs import big_run, eventful_run
 

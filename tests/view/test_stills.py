@@ -8,9 +8,9 @@ import pytest
 
 from labkit import Cluster, Fault, Faults, Message, Node, Trace, on
 from labkit.check import History, consistency, linearizable
-from labkit.engine.moment import Moment
+from labkit.engine.state import Moment
 from labkit.view import stills
-from labkit.view.moment import moment
+from labkit.view.scene import moment
 from tests.view.election import Raft
 
 EVENTS = [

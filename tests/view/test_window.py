@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import Cluster, Fault
-from labkit.view.moment import moment
+from labkit.view.scene import moment
 from labkit.view.window import last
 from tests.engine.faults.broken_nodes import Keeper
 

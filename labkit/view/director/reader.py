@@ -9,8 +9,8 @@ from itertools import chain
 from typing import Any
 
 from labkit.engine.trace import WIDTH, Trace
-from labkit.view.director.beat import InFlight, Stage, Step
-from labkit.view.inner import inner, inner_message, inner_state
+from labkit.view.director.caption import InFlight, Stage, Step
+from labkit.view.parts import inner, inner_message, inner_state
 
 _SILENT = frozenset({"set", "cancel", "disk", "wait", "retime"})  # nobody sees these happen
 

@@ -3,25 +3,29 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
-from typing import Any
+import sys
+import traceback
+import warnings
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar
 
-from labkit.catalogue import holding, module
-from labkit.engine.moment import Moment
+from labkit.catalog.plugins import CaptionWarning, caption_modules
+from labkit.engine.state import Moment
 from labkit.engine.trace import Trace
-from labkit.view.director.beat import HEADLINE, Beat, InFlight, Narrator, Stage, Step
-from labkit.view.director.cut import Cut
-from labkit.view.director.general import General
+from labkit.view.director.caption import HEADLINE, Beat, InFlight, Narrator, Stage, Step
+from labkit.view.director.default_captions import General
+from labkit.view.director.pacing import Cut
 from labkit.view.director.reader import Reader
-from labkit.view.director.words import say
+from labkit.view.director.templates import say
+
+Result = TypeVar("Result")
 
 
 def narrators() -> list[type[Narrator]]:
-    """Those of all concepts: the subclasses of Narrator in each `labkit/concepts/<concept>/beats.py`."""
-    modules = [module(concept, "beats") for concept in holding("beats")]
+    """The subclasses of `Narrator` in each `captions.py` of the current course and of the reference protocols."""
     return [
         kind
-        for one in modules
+        for one in caption_modules()
         for kind in vars(one).values()
         if isinstance(kind, type) and issubclass(kind, Narrator) and kind.__module__ == one.__name__
     ]
@@ -33,10 +37,14 @@ class Director:
     def __init__(self, trace: Trace, kinds: Iterable[type[Narrator]] | None = None):
         self._trace = trace
         self._run = Stage(trace.members(Moment()), trace.drawn)
-        self._narrators = [kind(self._run) for kind in (narrators() if kinds is None else kinds)]
+        self._narrators: list[Narrator] = []
+        for kind in narrators() if kinds is None else kinds:
+            try:
+                self._narrators.append(kind(self._run))
+            except Exception as error:
+                _report(kind, error, 0.0)
         self._general = General(self._run, self._narrators)
         self._carries: dict[str, dict[str, Any]] = {}
-        self.mistaken: list[tuple[Narrator, Step, Exception]] = []  # narrators that could not read a program
         self._marks = 0  # how many of the trace's were told
         self._cast: dict[str, tuple[int, list[Narrator]]] = {}  # for each node, those who know its kind
         self._names: dict[Any, str] = {}  # of messages, by class
@@ -76,15 +84,15 @@ class Director:
         return {node: one for node, one in self._carries.items() if one}
 
     def _carry(self, node: str) -> None:
-        said = (narrator.carried(node) for narrator in [*self._who_knows(node), self._general])
+        said = (self._guarded(one, one.carried, node) for one in [*self._who_knows(node), self._general])
         self._carries[node] = next((one for one in said if one), {})
 
     def _wanted(self, sort: Any, flight: InFlight) -> bool:
         """Called once for each class of messages, with the first of them."""
         message = flight.message
-        named = (narrator.name_of(message) for narrator in self._narrators)
+        named = (self._guarded(narrator, narrator.name_of, message) for narrator in list(self._narrators))
         self._names[sort] = next((name for name in named if name is not None), message["$"])
-        return any(narrator.wants(message) for narrator in self._narrators)
+        return any(self._guarded(narrator, narrator.wants, message) for narrator in list(self._narrators))
 
     def _tell(self, step: Step) -> None:
         if self._general.speaks(step):
@@ -97,20 +105,20 @@ class Director:
         elif step.kind == "ok" and step.flight is not None:
             node = step.flight.sender
         for narrator in list(self._who_knows(node)):
-            said = self._ask(narrator, step)
+            said = self._guarded(narrator, _captions, narrator, step)
             if _weight(said) > _weight(beats):
                 beats = said
         self._cut_in(step, list(self._general.tell(step)) if beats is None else beats)
 
-    def _ask(self, narrator: Narrator, step: Step) -> list[Beat] | None:
-        """What a narrator says. One that stumbles over a program has mistaken its kind, and is not asked any more."""
+    def _guarded(self, narrator: Narrator, method: Callable[..., Result], *arguments: Any) -> Result | None:
+        """Call a narrator's code. If it raises an exception, report that and do not use the narrator again."""
         try:
-            said = narrator.tell(step)
-            return None if said is None else list(said)
+            return method(*arguments)
         except Exception as error:
-            self.mistaken.append((narrator, step, error))
-            self._narrators.remove(narrator)
-            self._cast.clear()
+            if narrator in self._narrators:
+                self._narrators.remove(narrator)
+                self._cast.clear()
+            _report(type(narrator), error, self._run.time)
             return None
 
     def _cut_in(self, step: Step, beats: list[Beat]) -> None:
@@ -122,7 +130,9 @@ class Director:
             self._cut.add(beat, step.time, sent, rest)
 
     def _votes(self) -> dict[str, tuple[list[str], int]]:
-        return {node: held for narrator in self._narrators for node, held in narrator.votes().items()}
+        return {
+            node: held for one in list(self._narrators) for node, held in (self._guarded(one, one.votes) or {}).items()
+        }
 
     def _who_knows(self, node: str | None) -> list[Narrator]:
         """Those who know this kind of node, by its public attributes."""
@@ -131,11 +141,35 @@ class Director:
         state = self._run.state.get(node)
         size, cast = self._cast.get(node, (-1, []))
         if state is not None and len(state) != size:
-            cast = [narrator for narrator in self._narrators if narrator.knows(node, state)]
+            cast = [one for one in list(self._narrators) if self._guarded(one, one.knows, node, state)]
             for narrator in cast:
                 narrator.known.add(node)
             self._cast[node] = len(state), cast
         return cast
+
+
+def _captions(narrator: Narrator, step: Step) -> list[Beat] | None:
+    """What a narrator says about a step. Each template is tried here, so that one that does not fit is reported."""
+    said = narrator.tell(step)
+    captions = None if said is None else list(said)
+    for caption in captions or ():
+        say(caption.words), say(caption.why)
+    return captions
+
+
+def _report(kind: type[Narrator], error: Exception, time: float) -> None:
+    """Warn of an exception in a narrator, at the last line of the narrator's own module that was running."""
+    own = [
+        (frame.f_code.co_filename, line)
+        for frame, line in traceback.walk_tb(error.__traceback__)
+        if frame.f_globals.get("__name__") == kind.__module__
+    ]
+    file, line = own[-1] if own else (getattr(sys.modules.get(kind.__module__), "__file__", kind.__module__), 0)
+    warnings.warn_explicit(
+        f"the narrator {kind.__name__} failed at {time:.3f} s with {type(error).__name__}: {error}. The run is not "
+        "affected, and the animation goes on with the default captions.",
+        CaptionWarning, file, line,
+    )  # fmt: skip
 
 
 def _weight(beats: list[Beat] | None) -> int:

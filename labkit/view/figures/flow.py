@@ -6,7 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any
 
 from labkit.errors import LabkitError
-from labkit.view.figures.readings import flights, queue_lengths
+from labkit.view.figures.series import flights, queue_lengths
 from labkit.view.figures.style import COLOURS, FAULT, GREY, LINES, MARKERS, axes, legend_below, rows, trace_of
 
 if TYPE_CHECKING:

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
-from labkit.view.figures.readings import find
+from labkit.view.figures.series import find
 from labkit.view.figures.style import COLOURS, FAULT, GREY, axes
 from labkit.view.layout import positions
-from labkit.view.moment import CANDIDATES, LEADERS
+from labkit.view.scene import CANDIDATES, LEADERS
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

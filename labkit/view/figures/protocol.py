@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.view.figures.readings import find, names_of
+from labkit.view.figures.series import find, names_of
 from labkit.view.figures.style import COLOURS, FAULT, GREY, HATCHES, axes, legend_below, rows, trace_of
-from labkit.view.moment import CANDIDATES, LEADERS
+from labkit.view.scene import CANDIDATES, LEADERS
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

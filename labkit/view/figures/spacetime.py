@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from labkit.errors import LabkitError
-from labkit.view.figures.readings import DrawnMessage, clients, flights, spans
+from labkit.view.figures.series import DrawnMessage, clients, flights, spans
 from labkit.view.figures.style import COLOURS, FAULT, GREY, MARKERS, axes, legend_below, rows, trace_of
-from labkit.view.moment import CANDIDATES, LEADERS
+from labkit.view.scene import CANDIDATES, LEADERS
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labkit.view.figures.readings import knowledge
+from labkit.view.figures.series import knowledge
 from labkit.view.figures.style import COLOURS, FAULT, GREY, axes, trace_of
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ import pytest
 
 from labkit import Cluster, LabkitError, Node
 from labkit.engine.loop import VirtualLoop
-from labkit.engine.refused import LOOP
+from labkit.engine.restrictions import LOOP
 from tests.engine.asyncio_side_by_side.loops import in_a_node, on_asyncio, on_wall_clock
 from tests.engine.asyncio_side_by_side.programs import PROGRAMS
 

@@ -16,10 +16,11 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from labkit import Cluster, Node, nemesis
 from labkit.catalogue import FOLDER
-from labkit.course.exercise import Build, Part, SearchedPart
-from tests.concepts.tried import tried_exercises, tried_protocols
+
+from labkit import Cluster, Node, nemesis
+from labkit.authoring.exercise import Build, Part, SearchedPart
+from tests.protocols.tried import tried_exercises, tried_protocols
 
 FILE = Path(__file__).with_name("digests.json")
 SEEDS = (1, 2)

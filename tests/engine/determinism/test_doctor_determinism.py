@@ -8,7 +8,7 @@ from click.testing import CliRunner
 from labkit import Cluster, LabkitError, Node
 from labkit.cli import main
 from labkit.determinism import check_determinism, first_difference
-from labkit.determinism.sets import loops_over_sets
+from labkit.determinism.set_iteration import loops_over_sets
 
 PROGRAM = """
 import datetime, os, random, time, uuid

@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import Cluster, LabkitError, Message, Node, on
-from labkit.check.progress import Weather
-from labkit.engine.damage import alter, mix
+from labkit.check.liveness import Weather
+from labkit.engine.corruption import alter, mix
 from tests.engine.faults.broken_nodes import Letter, Number, Source, came, numbers
 
 

@@ -9,10 +9,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, Message, Node, Trace, on
-from labkit.check.progress import Weather
-from labkit.concepts.raft_log.protocol import Raft
+from labkit.check.liveness import Weather
+from labkit.protocols.raft import RaftLog
 from labkit.view.director import Director
-from labkit.view.moment import moment
+from labkit.view.scene import moment
 
 PAGE = (Path(__file__).parents[3] / "docs" / "members.md").read_text(encoding="utf-8")
 
@@ -181,7 +181,7 @@ def test_the_story_says_who_joins_and_who_is_removed():
 
 
 def test_a_removed_node_is_not_waited_for_when_judging_progress():
-    cluster = Cluster(Raft, size=3, seed=1)
+    cluster = Cluster(RaftLog, size=3, seed=1)
     cluster.run(1.0)
     cluster.crash("n2")
     assert not Weather.at_end(cluster.trace).peace

@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
-from labkit.engine.flights import under_way
+from labkit.engine.message_faults import under_way
 from tests.engine.faults.broken_nodes import Source, came, numbers
 
 NAMES = {"Fault": Fault, "Faults": Faults}

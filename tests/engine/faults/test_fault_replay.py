@@ -8,9 +8,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, latency, nemesis
-from labkit.concepts.raft_election.protocol import Raft
 from labkit.engine.faults import MESSAGE_ACTIONS
 from labkit.engine.nemesis import DAMAGING, SURVIVABLE
+from labkit.protocols.raft import RaftElection
 from tests.engine.faults.broken_nodes import Deaf, Keeper
 
 NAMES = {"Fault": Fault, "Faults": Faults, "latency": latency}
@@ -123,7 +123,7 @@ def test_what_is_done_by_code_at_odd_moments_replays(done, seed):
 @settings(deadline=None, max_examples=20)
 @given(seed=st.integers(0, 10**6), frames=st.lists(st.floats(0.001, 0.3), min_size=1, max_size=20))
 def test_under_a_nemesis_playing_in_frames_gives_the_same_trace_as_running_at_once(seed, frames):
-    live, whole = (Cluster(Raft, size=3, seed=seed, faults=nemesis(seed, 3, 2.0)) for _ in range(2))
+    live, whole = (Cluster(RaftElection, size=3, seed=seed, faults=nemesis(seed, 3, 2.0)) for _ in range(2))
     for frame in frames:
         live.advance(live.now + frame)
     whole.run(live.now)
@@ -189,8 +189,8 @@ def test_a_disk_fault_at_one_node_changes_nobody_elses_luck():
 
 @pytest.mark.parametrize("kind", [*SURVIVABLE, *DAMAGING])
 def test_every_view_tells_every_fault_in_words(kind):
-    from labkit.view.moment import moment
     from labkit.view.poster import poster
+    from labkit.view.scene import moment
 
     faults = nemesis(1, 3, 2.0, kinds=[kind])
     assert faults

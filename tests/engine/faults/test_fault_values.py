@@ -5,8 +5,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, UnknownNode, latency, nemesis
-from labkit.concepts.raft_election.protocol import Raft
 from labkit.engine.nemesis import DAMAGING, SURVIVABLE
+from labkit.protocols.raft import RaftElection
 
 CRASHES = Faults([Fault(1.0, "crash", "n1"), Fault(2.0, "restart", "n1")])
 SPLIT = Faults([Fault(1.5, "partition", {"n1"}, {"n2"}), Fault(3.0, "heal")])
@@ -38,7 +38,7 @@ def test_smaller_faults_are_simpler_and_include_every_single_drop():
 
 def test_shrinking_ends_with_what_matters():
     def fails(faults):
-        cluster = Cluster(Raft, size=3, seed=1, faults=faults)
+        cluster = Cluster(RaftElection, size=3, seed=1, faults=faults)
         cluster.run(4.0)
         return not cluster.up("n2")
 
@@ -71,8 +71,8 @@ def test_wrong_faults_are_refused_when_they_are_made():
         with pytest.raises(LabkitError, match=text):
             make()
     with pytest.raises(UnknownNode, match="no node 'n9'"):
-        Cluster(Raft, size=3, faults=[Fault(9.0, "partition", ["n1"], ["n9"])])
-    cluster = Cluster(Raft, size=3)
+        Cluster(RaftElection, size=3, faults=[Fault(9.0, "partition", ["n1"], ["n9"])])
+    cluster = Cluster(RaftElection, size=3)
     cluster.run(2.0)
     with pytest.raises(LabkitError, match="is past, at 2 s"):
         cluster.inject(CRASHES)
@@ -144,7 +144,7 @@ def test_more_than_a_minority_goes_down_only_when_asked():
 
 @pytest.mark.parametrize("seed", range(12))
 def test_after_the_healing_everything_is_as_it_was(seed):
-    cluster = Cluster(Raft, size=5, seed=seed, faults=nemesis(seed, 5, 6.0, heal_at=5.0))
+    cluster = Cluster(RaftElection, size=5, seed=seed, faults=nemesis(seed, 5, 6.0, heal_at=5.0))
     cluster.run(9.0)
     assert len(cluster.nodes) == 5
     late = [event for event in cluster.trace.select("send", "drop", "wait") if event.time > 6.0]

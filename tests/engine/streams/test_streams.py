@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from labkit import Cluster, LabkitError, Node, Trace
 from labkit.engine.connection import DATA, SYN_ACK
-from labkit.view.moment import moment
 from labkit.view.poster import poster_svg
+from labkit.view.scene import moment
 from tests.engine.streams.servers import echo, errors, notes, pair, silent
 
 

@@ -1,0 +1,236 @@
+"""Exercise: a store that does each request once. What is asked is Birrell and Nelson 1984, section 3 (calls with
+retries, and a memory of what was answered), and of Lee et al. 2015 the unique numbers, the acknowledgements that let
+that memory shrink, and the record that is durable together with what the request did."""
+
+from __future__ import annotations
+
+import math
+import random
+from collections.abc import Callable, Iterator
+from itertools import cycle
+from string import ascii_letters
+from typing import Any
+
+from labkit import Cluster, Fault
+from labkit.authoring import Exercise, Part, Program, client_random, drive, request
+from labkit.check import no_errors
+
+from .observations import SERVER
+from .rules import (
+    LONG,
+    answered,
+    forgets,
+    linearizable,
+    one_number_each,
+    stops_asking,
+    uses_its_disk,
+    waits_for_replies,
+)
+
+CLIENTS = ("client1", "client2")
+NAMES = ("ann", "bob", "eve", "joe")  # customers
+CAST = {SERVER: "Server"} | dict.fromkeys(CLIENTS, "Client")
+FOREVER = 60.0  # seconds that a customer waits, if nobody crashes
+CALM = 1.5  # seconds of peace, after which customers take a last look at the keys
+LAST = 7.5  # seconds in which they must get an answer, even if they begin late
+ENOUGH = 10_000  # events after which a run ends: several times what any right program needs
+
+Command = tuple[str, dict[str, Any]]  # the name of its message, and the fields
+
+
+class Customers:
+    """Customers who ask for one thing after the other while faults strike, and look at all keys when those are over.
+
+    commands: for each customer what to ask. rough: seconds until peace returns, if everybody has half of the answers by
+    then: so it doesn't help to wait for it. pause: the longest between two requests of a customer.
+    """
+
+    def __init__(
+        self, cluster: Cluster, commands: list[list[Command]], rough: float, patience: float = FOREVER,
+        pause: float = 0.2,
+    ):  # fmt: skip
+        self.cluster, self.rough, self.patience, self.pause = cluster, rough, patience, pause
+        self.commands = dict(zip(NAMES, commands, strict=False))
+        self.keys = sorted({fields["key"] for each in commands for _, fields in each})
+        self.strikes: list[tuple[float, Callable[[], None]]] = []
+        self.calm = math.inf  # since when there is peace
+
+    def links(self, **settings: Any) -> None:
+        """Change the links between clients and server. What customers and clients say to each other is never lost."""
+        for client in CLIENTS:
+            self.cluster.link(SERVER, client, **settings)
+
+    def run(self) -> None:
+        self.strikes.sort(key=lambda strike: strike[0])
+        drive(self.cluster, dict(self._programs()), LONG + 1 + CALM + LAST, self._step, every=0.05)
+
+    def _programs(self) -> Iterator[tuple[str, Program]]:
+        for number, name in enumerate(self.commands):
+            alone = len(self.commands) == 1  # then they go from client to client
+            yield name, self._customer(name, cycle(CLIENTS if alone else [CLIENTS[number % len(CLIENTS)]]))
+
+    def _customer(self, name: str, clients: Iterator[str]) -> Program:
+        draw = client_random(self.cluster, name)
+        for kind, fields in self.commands[name]:
+            yield draw.uniform(0.05, self.pause)
+            if self.cluster.now < self.calm:
+                yield next(clients), request(self.cluster, kind, **fields), self.patience
+        while self.cluster.now < self.calm + CALM:
+            yield 0.05
+        for key in self.keys:
+            yield next(clients), request(self.cluster, "Get", key=key), FOREVER
+
+    def _step(self) -> bool:
+        while self.strikes and self.strikes[0][0] <= self.cluster.now:
+            self.strikes.pop(0)[1]()
+        for id in self.cluster.ids if self.cluster.now >= self.rough else ():
+            if not self.cluster.up(id):
+                self.cluster.restart(id)
+        if self.cluster.now >= self.rough and self.calm == math.inf and self._half_done():
+            self.calm = self.cluster.now
+            self.links(latency=None, loss=0.0, duplicate=0.0, reorder=0.0)
+        return len(self.cluster.trace) > ENOUGH or self.cluster.now > self.calm + CALM + LAST
+
+    def _half_done(self) -> bool:
+        """Whether everybody has half of the answers; or somebody has waited for too long."""
+        asked = [(self.cluster.client(name).operations, len(each)) for name, each in self.commands.items()]
+        done = [sum(one.outcome == "ok" for one in operations) for operations, _ in asked]
+        enough = all(2 * count >= each for count, (_, each) in zip(done, asked, strict=True))
+        return enough or self.cluster.now > LONG + 1
+
+
+def letters(draw: random.Random, customers: int, requests: int, keys: str, again: bool = False) -> list[list[Command]]:
+    """Customers who append letters to keys, and look at what is there now and then. No key gets a letter twice.
+
+    again: but each customer appends the first letter twice, and means it."""
+    left = {key: iter(ascii_letters) for key in keys}
+    found: list[list[Command]] = [[] for _ in range(customers)]
+    for number in range(requests):
+        for each in found:
+            if again and number == 1:
+                each.append(each[0])
+            elif number and draw.random() < 0.25:
+                each.append(("Get", {"key": draw.choice(keys)}))
+            else:
+                key = draw.choice(keys)
+                each.append(("Append", {"key": key, "value": next(left[key])}))
+    return found
+
+
+def lost(cluster: Cluster) -> None:
+    """One customer, who goes from client to client, and a network that loses requests and replies."""
+    draw = random.Random(f"retries/{cluster.seed}")
+    commands: list[Command] = []
+    for letter in "abcd":
+        key = draw.choice("xy")
+        commands += [("Put", {"key": key, "value": letter}), ("Get", {"key": key})]
+    customers = Customers(cluster, [commands], rough=8.0)
+    customers.links(loss=draw.choice([0.2, 0.4]))
+    customers.run()
+
+
+def doubled(cluster: Cluster) -> None:
+    """Messages get lost, and some come twice."""
+    draw = random.Random(f"once/{cluster.seed}")
+    customers = Customers(cluster, letters(draw, 2, 6, "x", again=True), rough=6.0)
+    customers.links(loss=0.3, duplicate=draw.choice([0.2, 0.5]))
+    customers.run()
+
+
+def overtaken(cluster: Cluster) -> None:
+    """Two customers at each client, and messages that take long and overtake each other."""
+    draw = random.Random(f"order/{cluster.seed}")
+    customers = Customers(cluster, letters(draw, 4, 6, draw.choice(["x", "xyz"])), rough=9.0)
+    customers.links(latency=(0.005, 0.15), loss=0.15, duplicate=0.2, reorder=0.3)
+    customers.run()
+
+
+def crashes(cluster: Cluster) -> None:
+    """Server and clients crash, the server also in the middle of a step, and come back."""
+    draw = random.Random(f"crash/{cluster.seed}")
+    customers = Customers(cluster, letters(draw, 4, 8, "xy"), rough=8.0, patience=3.0)
+    customers.links(latency=(0.005, 0.1), loss=0.2, duplicate=0.2)
+    strike(customers, draw, [SERVER, SERVER, *CLIENTS])
+    customers.run()
+
+
+def long_run(cluster: Cluster) -> None:
+    """Many requests, some copies of which arrive much later, and a server that crashes now and then."""
+    draw = random.Random(f"memory/{cluster.seed}")
+    customers = Customers(cluster, letters(draw, 4, 30, "wxyz"), rough=10.0, pause=0.1)
+    customers.links(latency=(0.005, 0.08), loss=0.05, duplicate=0.2, reorder=0.1)
+    strike(customers, draw, [SERVER])
+    customers.run()
+
+
+def strike(customers: Customers, draw: random.Random, victims: list[str]) -> None:
+    """Crash one of these now and then, and restart it. The server may crash just before it writes, or as it replies."""
+    cluster, time = customers.cluster, 0.0
+    while (time := time + draw.uniform(0.4, 1.4)) < customers.rough - 1:
+        victim = draw.choice(victims)
+        if victim == SERVER:
+            moment = draw.choice(["write", "write", "write", "send"])
+            fault = Fault(time, "crash", SERVER, when=(moment, SERVER, draw.randint(1, 3)))
+            customers.strikes.append((time - 0.1, lambda fault=fault: plan(cluster, fault)))  # type: ignore[misc]
+            time += 0.3
+        else:
+            customers.strikes.append((time, lambda victim=victim: cluster.crash(victim)))  # type: ignore[misc]
+        time += draw.uniform(0.1, 0.6)
+        customers.strikes.append((time, lambda victim=victim: cluster.restart(victim)))  # type: ignore[misc]
+
+
+def plan(cluster: Cluster, fault: Fault) -> None:
+    """Schedule a fault; in a run whose faults are all given, it is among them."""
+    if not cluster.scripted:
+        cluster.inject([Fault(max(fault.time, cluster.now + 0.001), fault.action, *fault.args, when=fault.when)])
+
+
+exercise = Exercise(
+    title="A store that does what you ask, once",
+    nodes=("Server", "Client"),
+    parts=(
+        Part(
+            "retries",
+            "Every request is answered, though messages get lost",
+            2,
+            lost,
+            (no_errors, linearizable, answered, waits_for_replies, stops_asking),
+            cast=CAST,
+        ),
+        Part(
+            "once",
+            "Every request is done once, though messages come twice",
+            2,
+            doubled,
+            (no_errors, linearizable, answered),
+            cast=CAST,
+        ),
+        Part(
+            "order",
+            "Many customers share the keys, and messages overtake each other",
+            2,
+            overtaken,
+            (no_errors, linearizable, answered),
+            cast=CAST,
+            runs=8,
+        ),
+        Part(
+            "crash",
+            "A crash loses nothing that was answered, and does nothing twice",
+            2,
+            crashes,
+            (no_errors, linearizable, one_number_each, answered),
+            cast=CAST,
+            runs=12,
+        ),
+        Part(
+            "memory",
+            "What the server keeps does not grow with the number of requests",
+            2,
+            long_run,
+            (no_errors, linearizable, forgets, answered),
+            (uses_its_disk,),
+            cast=CAST,
+        ),
+    ),
+)

@@ -1,0 +1,126 @@
+"""Exercise: vector clocks and causal broadcast. What is asked is Birman, Schiper and Stephenson 1991, section 5.1, with
+the comparison of Fidge and Mattern. Each member has a friend at its keyboard, a client, who types what it is to say."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from labkit import Cluster
+from labkit.authoring import Exercise, Part, Program, client_random, drive, request
+from labkit.check import no_errors
+
+from .rules import all_shown, all_talk, causes_first, exact_stamps, right_comparisons, said_at_once, shown_once
+
+TEXTS = 5  # that each friend types
+TALK = 2.5  # seconds until everybody has typed them
+CALM = 2.5  # seconds: longer than any message takes
+LOOK = 0.01  # seconds between two looks at the screen
+QUESTIONS = 16  # about pairs of stamps
+
+
+def friend(cluster: Cluster, name: str, member: str) -> Program:
+    """Types five texts: after a while, or at once when something new on the screen calls for an answer."""
+    draw, seen = client_random(cluster, name), 0
+    for number in range(1, TEXTS + 1):
+        ready = cluster.now + draw.uniform(0.05, 0.4)
+        while cluster.now < ready:
+            yield LOOK
+            shown = len(getattr(cluster.nodes[member], "shown", ())) if cluster.up(member) else seen
+            if shown > seen and draw.random() < 0.3:
+                break
+            seen = shown
+        yield member, request(cluster, "Say", text=f"{member}.{number}"), LOOK
+
+
+def chat(cluster: Cluster, strikes: Sequence[tuple[float, Callable[[], None]]] = (), seconds: float = TALK) -> None:
+    """Let a friend of each member type, for so many seconds, while faults strike at their times."""
+    coming = sorted(strikes, key=lambda strike: strike[0])
+
+    def step() -> None:
+        while coming and coming[0][0] <= cluster.now:
+            coming.pop(0)[1]()
+
+    cluster.advance(cluster.now)
+    friends = {f"c{number}": member for number, member in enumerate(cluster.ids, 1)}
+    drive(cluster, {name: friend(cluster, name, member) for name, member in friends.items()}, seconds, step)
+
+
+def in_step(cluster: Cluster) -> None:
+    """All messages take equally long: nothing ever has to wait for its causes."""
+    cluster.link(latency=0.020)
+    chat(cluster)
+    cluster.advance(TALK + CALM)
+
+
+def questions(cluster: Cluster) -> None:
+    """Members are asked how two stamps relate: equal ones, ordered ones, and any."""
+    draw = random.Random(f"compare/{cluster.seed}")
+    cluster.advance(cluster.now)
+
+    def stamps() -> dict[str, dict[str, int]]:
+        one = {id: draw.randint(0, 3) for id in cluster.ids}
+        later = {id: count + draw.choice([0, 0, 1, 2]) for id, count in one.items()}
+        other = draw.choice([dict(one), later, {id: draw.randint(0, 3) for id in cluster.ids}])
+        return dict(zip(draw.sample(["one", "other"], 2), (one, other), strict=True))
+
+    def asks() -> Program:
+        for _ in range(QUESTIONS):
+            yield draw.choice(cluster.ids), request(cluster, "Compare", **stamps()), 1.0
+
+    drive(cluster, {"c1": asks()}, QUESTIONS * 1.1)
+
+
+def overtaking(cluster: Cluster) -> None:
+    """Messages overtake one another, and one member is far away from another."""
+    draw = random.Random(f"overtaking/{cluster.seed}")
+    cluster.link(latency=(0.005, draw.choice([0.1, 0.4])), reorder=draw.choice([0.0, 0.3]))
+    here, there = draw.sample(cluster.ids, 2)
+    cluster.link(here, there, one_way=True, latency=(0.4, 0.8))
+    chat(cluster)
+    cluster.advance(TALK + 2 * CALM)
+
+
+def trouble(cluster: Cluster) -> None:
+    """Copies of messages, a link that holds everything for a while, and a member that joins late."""
+    draw = random.Random(f"trouble/{cluster.seed}")
+    cluster.link(latency=(0.005, 0.2), reorder=0.2)
+    copies = draw.choice([0.1, 0.4])
+    for number, one in enumerate(cluster.ids):
+        for other in cluster.ids[number + 1 :]:
+            cluster.link(one, other, duplicate=copies)  # a friend types everything once
+    late, here, there = draw.choice(cluster.ids), *draw.sample(cluster.ids, 2)
+    cluster.pause(late)
+    cluster.link(here, there, one_way=True, clog=True)
+    joins = draw.uniform(0.3, 1.0)
+    chat(cluster, [(joins, lambda: cluster.resume(late)), (joins + draw.uniform(0.1, 0.6), cluster.heal)])
+    cluster.advance(TALK + 2 * CALM)
+
+
+def reboots(cluster: Cluster) -> None:
+    """Members are restarted while messages wait. Nothing is lost on the way."""
+    draw = random.Random(f"reboots/{cluster.seed}")
+    cluster.link(latency=(0.005, 0.4), reorder=0.2)
+    times = [0.3 * number + draw.uniform(0.1, 0.3) for number in range(1, 6)]
+    chat(cluster, [(time, partial(cluster.restart, draw.choice(cluster.ids))) for time in times])
+    cluster.advance(TALK + 2 * CALM)
+
+
+ONCE = (no_errors, said_at_once, causes_first, shown_once, all_shown)
+GUARDS = (partial(all_talk, texts=TEXTS, seconds=TALK + CALM),)
+
+exercise = Exercise(
+    title="Vector clocks and causal broadcast",
+    nodes=("Member",),
+    parts=(
+        Part("stamps", "Every message carries exactly what its author knew", 2, in_step,
+             (no_errors, said_at_once, exact_stamps, all_shown), GUARDS, 4),
+        Part("compare", "Two stamps tell before, after and concurrent apart", 2, questions,
+             (no_errors, right_comparisons), size=4),
+        Part("causes", "Nothing is shown before its causes", 2, overtaking,
+             (no_errors, said_at_once, causes_first, all_shown), GUARDS, 4),
+        Part("once", "Everything is shown in the end, and once", 2, trouble, ONCE, GUARDS, 4),
+        Part("restart", "All this across restarts", 2, reboots, (exact_stamps, *ONCE), GUARDS, 4),
+    ),
+)  # fmt: skip

@@ -1,0 +1,23 @@
+"""The given cells of raft-election.ipynb. `labkit release` generates this file."""
+
+from labkit import Cluster, Message, Node, on
+
+
+class RequestVote(Message):  # a candidate asks for a vote
+    term: int
+    candidate: str
+
+
+class Vote(Message):  # the answer: granted or not
+    term: int
+    granted: bool
+
+
+class AppendEntries(Message):  # the leader's heartbeat
+    term: int
+    leader: str
+
+
+class Appended(Message):  # the answer to a heartbeat
+    term: int
+    success: bool

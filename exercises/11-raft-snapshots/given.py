@@ -1,0 +1,18 @@
+"""The given cells of raft-snapshots.ipynb. `labkit release` generates this file."""
+
+from typing import Any
+
+from labkit import Cluster, Message, Node, on
+from labkit.course import check, earlier
+
+Entry, RequestVote, Vote, AppendEntries, Appended, Propose, Proposed = earlier(
+    "raft-log", "Entry", "RequestVote", "Vote", "AppendEntries", "Appended", "Propose", "Proposed"
+)
+
+
+class InstallSnapshot(Message):  # the leader to a follower that needs entries which are discarded
+    term: int
+    leader: str
+    last_index: int  # the state holds all commands up to this index
+    last_term: int  # the term of the entry there
+    state: Any  # what the service has given to compact

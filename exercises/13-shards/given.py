@@ -1,0 +1,44 @@
+"""The given cells of shards.ipynb. `labkit release` generates this file."""
+
+from asyncio import gather
+from hashlib import sha256
+
+from labkit import Cluster, Message, Node, on
+from labkit.course import check, earlier
+
+Store, Client, Get, Put, Append, Request, Reply = earlier(
+    "rpc", "Store", "Client", "Get", "Put", "Append", "Request", "Reply"
+)
+
+SHARDS = 10
+
+
+def shard_of(key):
+    """The shard that a key is in, from 0 to 9."""
+    return int.from_bytes(sha256(key.encode()).digest()[:8]) % SHARDS
+
+
+class Join(Message):  # the administrator to the controller: give this server its share
+    server: str
+
+
+class Leave(Message):  # this server will be switched off: give its shards to the others
+    server: str
+
+
+class Move(Message):  # this shard is busy: give it to that server
+    shard: int
+    to: str
+
+
+class GetConfig(Message):  # anybody to the controller: who owns what?
+    number: int | None = None  # None: in the newest configuration
+
+
+class Config(Message):  # the controller's answer to all of these
+    number: int  # 1, 2, 3, ...
+    servers: list[str]  # those that have joined, and not left
+    owners: list[str | None]  # of shard 0, of shard 1, and so on
+
+
+NOBODY = Config(number=0, servers=[], owners=[None] * SHARDS)  # before the first server joins

@@ -1,0 +1,46 @@
+"""What a lab is written with: parts and their points, scenarios, workloads and measures.
+
+Rules use `labkit.check`. docs/write-a-course.md builds a lab step by step.
+"""
+
+from labkit.authoring.exercise import Build, Exercise, Part, Property, SearchedPart, Storm
+from labkit.authoring.load import Load
+from labkit.authoring.measure import Measure
+from labkit.authoring.model_checked import SearchVerdict, Setting, Wrong, by_search, shown
+from labkit.authoring.step_check import CourseStep
+from labkit.authoring.workload import STEP, Program, answered, client_random, drive, plan, request, until_sent
+from labkit.engine.descriptions import several
+from labkit.engine.message_faults import under_way
+from labkit.engine.state import CHANGING
+from labkit.engine.trace import WIDTH
+from labkit.engine.values import plain
+
+__all__ = [
+    "CHANGING",
+    "STEP",
+    "WIDTH",
+    "Build",
+    "CourseStep",
+    "Exercise",
+    "Load",
+    "Measure",
+    "Part",
+    "Program",
+    "Property",
+    "SearchVerdict",
+    "SearchedPart",
+    "Setting",
+    "Storm",
+    "Wrong",
+    "answered",
+    "by_search",
+    "client_random",
+    "drive",
+    "plain",
+    "plan",
+    "request",
+    "several",
+    "shown",
+    "under_way",
+    "until_sent",
+]  # fmt: skip

@@ -1,0 +1,152 @@
+"""How a run that breaks a property becomes what a learner sees: small, as a picture, and as a test to run again."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
+
+from labkit.authoring.model_checked import SearchVerdict
+from labkit.authoring.result import Failure
+from labkit.check.invariants import Violation
+from labkit.cluster import Cluster
+from labkit.engine.faults import Faults
+from labkit.engine.trace import Event, Trace
+from labkit.explore.causes import first_round, picture, steps
+from labkit.explore.experiment import Experiment, Run
+from labkit.explore.report import examine
+from labkit.explore.report_view import row
+from labkit.node import Node
+
+if TYPE_CHECKING:
+    from labkit.authoring.exercise import Part
+
+Row = tuple[str, str, str, bool]  # a step: when, where, what, and whether it is a fault
+
+THOROUGH_SHRINKING = 400  # runs that shrinking a failure may take in a notebook, which has the time
+SHRINKING_RUNS = 60  # runs that it may cost to make a failure small,
+LAST_STEPS = 8  # that are told of a run without an end,
+TOLD_STEPS = 12  # and of any other, unless there are more faults,
+MOST_STEPS = 30  # but never more than these;
+LEAST = 4  # messages and timers are told in any case
+OFTEN = ("deliver", "timer", "drop", "clock")  # steps that are left out if there are too many
+SHRINKING_EVENTS = 200_000  # and about how many events in all: fewer runs, if they are long
+LONG = 8_000  # events: one failing run of this size is enough, and it gets a quarter of that effort
+
+
+def length(run: Run) -> tuple[int, int]:
+    """How long a failing run is, for comparison: its faults, then its events."""
+    assert run.violation is not None
+    return sum(fault.time <= run.violation.time for fault in run.faults), run.violation.seq
+
+
+def shrunk_failure(
+    part: Part, make: Callable[..., Cluster], met: Run, nodes: Sequence[str], shrinking: int,
+    control: Experiment | None = None,
+) -> Failure:  # fmt: skip
+    """A failing run of a part, made again, compared and made small, as every finding of the explorer. The control, an
+    experiment with a right answer, passes the run that comes of it."""
+    experiment = Experiment(make, part.drive, part.properties, part.guards)
+    experiment.control = control
+    assert met.violation is not None
+    plan, seed = met.plan, met.plan.seed
+    effort = SHRINKING_EVENTS // 4 if len(met.trace) > LONG else SHRINKING_EVENTS
+    runs = min(shrinking, max(1, effort // (met.violation.seq + 1)))
+    finding = examine(experiment, seed, plan, met.trace.digest(), runs=runs, seconds=math.inf, met=met)
+    small, violation = finding.run, finding.violation
+    here = experiment.only(small.trace, violation)
+    here.make = _in_a_notebook(part, nodes)
+    rows, found = _told([*finding.steps, *first_round(small.trace, violation)], small.trace, violation, seed)
+    return Failure(
+        violation.property, violation.message, seed, part.members, finding.faults, small.seconds, violation.seq,
+        violation.time, violation.nodes, finding.before, rows, finding.differs,
+        replace(finding, experiment=here).as_test(), picture(small.trace, violation), found, violation.hint,
+    )  # fmt: skip
+
+
+def _told(events: Sequence[Event], trace: Trace, violation: Violation, seed: int) -> tuple[tuple[Row, ...], str]:
+    """The steps to tell, and how many there were if that is not all. Of a long story these are the crashes, restarts
+    and partitions, and the last of each kind of the others that have most to do with the violation."""
+    chosen = list(range(len(events)))
+    if len(events) > TOLD_STEPS:
+        struck = [place for place in chosen if not _is_small(events[place])]
+        others = [place for place in chosen if _is_small(events[place])]
+        weight = {place: _weight(events[place], trace, violation) for place in others}
+        last = {(_kind(events[place], trace), weight[place]): place for place in others}  # repeats are told once
+        others = sorted(last.values(), key=lambda place: (weight[place], place))
+        chosen = sorted(struck + others[-max(TOLD_STEPS - len(struck), LEAST) :])[-MOST_STEPS:]
+    told = tuple(row(events[place], trace) for place in chosen)
+    return told, "" if len(told) == len(events) else f"Seed {seed}, {len(told)} of {len(events)} steps"
+
+
+def _is_small(event: Event) -> bool:
+    """Whether a step may be left out if there are too many: no crash, no restart, no partition, and no cut link."""
+    return event.kind in OFTEN or (event.kind == "link" and not {"cut", "clog"} & {*event.data})
+
+
+def _kind(event: Event, trace: Trace) -> tuple[str, str, str | None]:
+    """What kind of step this is: the same kind of message to the same node, or the same timer."""
+    _, where, what, _ = row(event, trace)
+    return where, what.partition("(")[0], event.peer
+
+
+def _weight(event: Event, trace: Trace, violation: Violation) -> int:
+    """How much a step has to do with a violation: most if its message holds what the violation quotes, least if it
+    happens inside a part of a node, such as a heartbeat of the Raft that a store stands on."""
+    message = trace.message(event) if event.kind in ("deliver", "drop") else None
+    if "." in (str(event.data) if event.kind == "timer" else type(message).__name__):
+        return -1
+    if message is not None and any(word in repr(message) for word in re.findall("“(.{3,}?)”", violation.message)):
+        return 3
+    return _closeness(event, violation.nodes)
+
+
+def _closeness(event: Event, nodes: Sequence[str]) -> int:
+    """How much a step has to do with these nodes: most if it is between them."""
+    if event.kind == "drop":
+        return 2
+    near = event.kind != "clock" and (event.peer is None or event.peer in nodes)
+    return (event.node in nodes) + (event.node in nodes and near)
+
+
+def runaway_failure(part: Part, run: Run) -> Failure:
+    """A run that never came to an end, stopped where it was seen that it would not."""
+    violation, plan = run.violation, run.plan
+    assert violation is not None
+    told = steps(run.trace, violation)
+    last = told[-LAST_STEPS:][0].seq if told else 0
+    rows = tuple(row(event, run.trace) for event in told if event.seq >= last or not _is_small(event))
+    return Failure(
+        violation.property, violation.message, plan.seed, part.members, plan.faults, run.seconds, violation.seq,
+        violation.time, violation.nodes, len(told), rows, "", "", picture(run.trace, violation),
+        f"Seed {plan.seed}, the last steps before that", violation.hint,
+    )  # fmt: skip
+
+
+def _in_a_notebook(part: Part, nodes: Sequence[str]) -> Callable[..., Cluster]:
+    """What makes the cluster in a notebook that defines classes of these names, to be written down in a test."""
+
+    def program(name: str) -> type[Node]:
+        return type(name, (Node,), {"__module__": "__main__"})
+
+    if part.cast is None:
+        return partial(Cluster, program(nodes[0]), part.size, **part.links)
+    return partial(Cluster, nodes={id: program(name) for id, name in part.cast.items()}, **part.links)
+
+
+def searched_failure(judged: SearchVerdict, seed: int) -> Failure:
+    """The run that a search found, as a failure."""
+    run = judged.run
+    assert run is not None and run.violation is not None
+    steps = tuple((str(n), f"p{row.process}", row.text, row.kind == "crash") for n, row in enumerate(run.rows, 1))
+    shown = run.document()
+    mark = shown["marks"][0]
+    length = len(steps) if run.loop is None else f"{run.loop} steps, and then {len(steps) - run.loop} for ever"
+    found = f"The shortest schedule that shows it: {length}" + ("" if run.loop is not None else " steps")
+    return Failure(
+        judged.property, judged.message, seed, {"size": run.n}, Faults(), mark["time"], mark["seq"], mark["time"],
+        tuple(mark["nodes"]), len(steps), steps, "", judged.test, shown, found, judged.hint,
+    )  # fmt: skip

@@ -1,0 +1,11 @@
+"""Finds a course folder, reads its `course.toml`, and imports its Python files.
+
+This package is the library's only knowledge of how a course is laid out. It never names a unit or a lab.
+"""
+
+from labkit.catalog.course import Course, CourseError, Lab, Unit, read_course
+from labkit.catalog.importer import current_course, find_course, import_file, use_course
+
+__all__ = [
+    "Course", "CourseError", "Lab", "Unit", "current_course", "find_course", "import_file", "read_course", "use_course",
+]  # fmt: skip

@@ -1,0 +1,46 @@
+"""Finds modules by their file names, in the reference protocols and in the current course.
+
+This is how captions reach the animation, although `labkit.view` imports neither a protocol nor a course.
+"""
+
+from __future__ import annotations
+
+import importlib
+import warnings
+from collections.abc import Iterator
+from pathlib import Path
+from types import ModuleType
+
+from labkit.catalog.course import CourseError
+from labkit.catalog.importer import find_course, import_file
+
+PROTOCOLS = Path(__file__).parents[1] / "protocols"
+
+
+class CaptionWarning(UserWarning):
+    """A `captions.py` cannot be imported, or a narrator raised an exception. The animation goes on without it."""
+
+
+def protocol_modules(name: str) -> list[ModuleType]:
+    """The module `name` of each protocol package that has one."""
+    packages = sorted(file.parent.name for file in PROTOCOLS.glob(f"*/{name}.py"))
+    return [importlib.import_module(f"labkit.protocols.{package}.{name}") for package in packages]
+
+
+def caption_modules() -> list[ModuleType]:
+    """Each `captions.py` of the current course, then those of the protocols. Warns of one that cannot be imported."""
+    return [*_course_captions(), *protocol_modules("captions")]
+
+
+def _course_captions() -> Iterator[ModuleType]:
+    try:
+        course = find_course()
+    except CourseError as error:
+        warnings.warn(f"The course's captions are not available. {error}", CaptionWarning, stacklevel=1)
+        return
+    for owner in course.entries if course else ():
+        if (owner.folder / "captions.py").is_file():
+            try:
+                yield import_file(owner, "captions")
+            except CourseError as error:
+                warnings.warn(str(error), CaptionWarning, stacklevel=1)

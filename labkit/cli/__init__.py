@@ -1,0 +1,92 @@
+"""The `labkit` command. Each subcommand is imported only when it is called."""
+
+import importlib
+import importlib.util
+import sys
+from typing import Any
+
+import click
+
+Commands = dict[str, tuple[str, str]]  # name: (where the click command is, its line in the help)
+
+COMMANDS: Commands = {
+    "audit": ("labkit.cli.audit:command", "Test labs with correct solutions, mutants and cheats."),
+    "call": ("labkit.cli.transport:call", "Ask a node that runs in another process, and print its answer."),
+    "certificates": ("labkit.cli.transport:certificates", "Make certificates for nodes that talk TLS."),
+    "check": ("labkit.cli.check:check", "Judge a history: linearizable, serializable, causal, ..."),
+    "course": ("labkit.cli.course:course", "Start a course, empty or as a copy of another."),
+    "defence": ("labkit.cli.defence:defence", "Mark the answers that students gave in class."),
+    "doctor": ("labkit.cli:doctor_command", "Check this computer: what is missing, and the command that gets it."),
+    "explore": ("labkit.cli.explore:explore", "Search for the run that breaks a program."),
+    "grade": ("labkit.cli.grade:grade", "Grade a folder of notebooks."),
+    "lab": ("labkit.cli.course:lab", "Add a lab to a course."),
+    "load-test": (
+        "labkit.cli.load_test:load_test",
+        "Run a service for real, under load, and kill its servers.",
+    ),
+    "maelstrom": ("labkit.cli:maelstrom", "Test node programs in any language, or be one."),
+    "node": ("labkit.cli.transport:node", "Run one node as a process of its own, on a real network."),
+    "release": ("labkit.cli.course:release", "Generate the learners' notebooks, or a handout for a class."),
+    "trace": ("labkit.cli.trace:trace", "Look at a recorded run, or make a page of it."),
+}
+MAELSTROM: Commands = {
+    "serve": ("labkit.maelstrom.serve:serve", "Run a labkit node as a Maelstrom node, on stdin and stdout."),
+    "test": ("labkit.maelstrom.command:test", "Test a node program, in any language, as Maelstrom does."),
+}
+
+
+class LazyGroup(click.Group):
+    """A group that prints its help without importing its commands."""
+
+    def __init__(self, *arguments: Any, lazy: Commands, **options: Any):
+        super().__init__(*arguments, **options)
+        self.lazy = lazy
+
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        return list(self.lazy)
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        if cmd_name not in self.lazy:
+            return None
+        module, _, attribute = self.lazy[cmd_name][0].partition(":")
+        return getattr(importlib.import_module(module), attribute)
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        with formatter.section("Commands"):
+            formatter.write_dl([(name, line) for name, (_, line) in self.lazy.items()])
+
+
+@click.group(cls=LazyGroup, lazy=COMMANDS, context_settings={"help_option_names": ["-h", "--help"]})
+@click.version_option(package_name="labkit")
+def main() -> None:
+    """labkit: a distributed-systems laboratory in Jupyter."""
+
+
+@click.group(cls=LazyGroup, lazy=MAELSTROM)
+def maelstrom() -> None:
+    """Maelstrom both ways: test node programs in any language, or run a labkit node as one."""
+
+
+@click.command("doctor")
+@click.option("--json", "json_wanted", is_flag=True, help="Print the report as JSON.")
+@click.option("--determinism", "file", metavar="FILE", help="Run a .py or .ipynb file three times and compare.")
+@click.option("--seed", type=int, help="With --determinism: the seed of every cluster, whatever the file says.")
+@click.option("--seconds", type=float, help="With --determinism: run every cluster on to this virtual time.")
+def doctor_command(file: str | None, seed: int | None, seconds: float | None, **options: Any) -> None:
+    """Check this computer: what is missing, and the command that gets it.
+
+    Exits with 0 if labkit can be used, else with 1.
+
+    With --determinism it examines a program instead: it runs the file in three processes, compares the traces of its
+    clusters, and says where they first differ, and why. Exits with 0 if they are the same, 1 if they differ, and 3 if
+    the file cannot be examined.
+    """
+    if file is not None:
+        from labkit.determinism.compare import main as compare
+
+        sys.exit(compare(file, seed, seconds))
+    if seed is not None or seconds is not None:
+        raise click.UsageError("--seed and --seconds go with --determinism FILE")
+    from labkit.cli.doctor import main as examine_and_print
+
+    sys.exit(examine_and_print(**options))

@@ -1,0 +1,89 @@
+"""`labkit course new`, `labkit lab new` and `labkit release`."""
+
+import sys
+from pathlib import Path
+
+import click
+
+from labkit.catalog import current_course
+from labkit.cli.options import course_option, reporting_errors
+from labkit.course import handout, scaffold
+from labkit.course.generated import Changes
+from labkit.course.release import release as release_in_place
+from labkit.errors import LabkitError
+
+
+@click.group()
+def course() -> None:
+    """Start a course."""
+
+
+@course.command("new")
+@click.argument("folder", metavar="DIR", type=click.Path(path_type=Path))
+@click.option("--from", "source", type=click.Path(path_type=Path), help="Copy this course, with its solutions.")
+@reporting_errors()
+def new_course(folder: Path, source: Path | None) -> None:
+    """Start a course in DIR: an empty one, or a copy of an existing one. No existing file is overwritten."""
+    made = scaffold.new_course(folder, source)
+    click.echo(f"Created {made.file} with {len(made.units)} units and {len(made.labs)} labs.")
+    click.echo(f"Next, in {folder}: `labkit lab new NAME` adds a lab.")
+
+
+@click.group()
+def lab() -> None:
+    """Add a lab to a course."""
+
+
+@lab.command("new")
+@click.argument("name")
+@course_option
+@click.option("--unit", type=click.IntRange(0, 99), help="The number of its unit.  [default: the next free number]")
+@reporting_errors()
+def new_lab(name: str, unit: int | None) -> None:
+    """Add a small working lab called NAME, to be rewritten into your own. No existing file is overwritten."""
+    made = scaffold.new_lab(current_course(), name, unit)
+    click.echo(f"Added {name} to {current_course().file}.")
+    click.echo(f"  Write the task and its solution in {made.solved}")
+    click.echo(f"  Write the checks in {made.folder / 'checks.py'}")
+    click.echo(f"Then run `labkit release` and `labkit audit {name}`.")
+
+
+@click.command()
+@course_option
+@click.option("--handout", "target", metavar="DIR", type=click.Path(path_type=Path), help="Build the students' folder.")
+@click.option("--week", type=click.IntRange(1), help="With --handout: only the units and labs up to this week.")
+@click.option("--self-study", is_flag=True, help="With --handout: include every answer that a later lab builds on.")
+@click.option("--check", is_flag=True, help="Write nothing; exit with 1 if a generated file is out of date.")
+@reporting_errors()
+def release(target: Path | None, week: int | None, self_study: bool, check: bool) -> None:
+    """Generate the learners' notebooks from the solved ones in solutions/.
+
+    With --handout, also build or update a folder for students, which contains no unreleased answer.
+
+    A file that someone has edited since it was generated is never overwritten: it is reported, and the exit status
+    is 1.
+    """
+    if target is None and (week or self_study):
+        raise LabkitError("--week and --self-study describe a handout: add --handout DIR")
+    source, status = current_course(), 0
+    if target is not None:
+        changes = handout.write(source, target, week=week, self_study=self_study, dry_run=check)
+        for warning in handout.warnings(source, week=week, self_study=self_study):
+            click.echo(f"Warning: {warning}", err=True)
+        status = _report(target, changes, check)
+    sys.exit(_report(source.root, release_in_place(source, dry_run=check), check) | status)
+
+
+def _report(folder: Path, changes: Changes, check: bool) -> int:
+    """Print what was done, or would be. Returns the exit status."""
+    for path in changes.conflicts:
+        advice = "Move it elsewhere or delete it, then run this command again"
+        click.echo(f"{folder / path} contains someone's changes, so it was left as it is. {advice}.", err=True)
+    if not check:
+        click.echo(f"{folder}: {len(changes.written)} files written, {len(changes.removed)} removed")
+        return 1 if changes.conflicts else 0
+    for path in (*changes.written, *changes.removed):
+        click.echo(f"{folder / path} is out of date: run `labkit release`", err=True)
+    for path in changes.edited:
+        click.echo(f"{folder / path} was edited after it was generated: make the change in solutions/", err=True)
+    return 1 if any(changes) else 0

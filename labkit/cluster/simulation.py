@@ -1,0 +1,456 @@
+"""Cluster: a whole distributed system in one process, in virtual time. Build it, run it, break it, and read what
+happened."""
+
+from __future__ import annotations
+
+import hashlib
+import sys
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+
+from labkit import display
+from labkit.client import Caller, Client
+from labkit.cluster.fault_injection import Faulty
+from labkit.cluster.membership import Nodes, assign, drawings
+from labkit.engine import fault_effects
+from labkit.engine.faults import Fault, Faults
+from labkit.engine.latency import DEFAULT, Latency
+from labkit.engine.loop import VirtualLoop
+from labkit.engine.network import Machine, Network
+from labkit.engine.process import Process
+from labkit.engine.timetable import Priorities, Timetable
+from labkit.engine.trace import Trace
+from labkit.engine.triggers import Watch
+from labkit.engine.world import Runs
+from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
+from labkit.node import Node
+
+if TYPE_CHECKING:
+    import networkx as nx
+
+STEP_LIMIT = 20_000_000  # steps of one run
+_FIRST_MOMENT = (
+    5e-324  # the smallest time above zero: what is done at time 0 after the boot is not what is done before it
+)
+Launch = Callable[["Cluster", Machine, str], Runs]
+Examiner = Callable[["Cluster", int], int]  # gets a new cluster and its seed, and says which seed it is to have
+
+
+class Input(NamedTuple):
+    """Something that was done to a cluster from outside, and when: enough to do it again to another at the same
+    point."""
+
+    started: bool
+    time: float
+    steps: int  # of the loop until then
+    events: int  # in the trace by then
+    do: str  # "fault", "inject", "follow" or "invoke"
+    args: tuple[Any, ...]
+
+
+class Cluster(Faulty, display.Shown):
+    """Nodes, and the network between them.
+
+    `Cluster(Player, size=5)` runs five nodes n1 to n5 of one class; `nodes={"n1": A, "n2": B}` names and mixes them;
+    `topology=graph` takes nodes and links from a networkx graph (a node's class may be its attribute "node").
+
+    seed: where all random choices come from; the same code, seed and faults give the same trace.
+    latency: virtual seconds from one node to another: a number, the two bounds of a uniform distribution, or a
+    distribution such as `latency.Exponential(mean=0.02)`.
+    bandwidth: bytes a second that a healthy link carries, in each direction; unlimited if not given.
+    faults: what to do to the cluster, and when (`Faults`, as in another run's `cluster.faults`, or from `nemesis`).
+    trace: False to record nothing, for speed.
+
+    Raises LabkitError where the arguments make no cluster.
+    """
+
+    examiner: ClassVar[Examiner | None] = None  # is shown every new cluster, for `labkit doctor --determinism`
+
+    def __init__(
+        self,
+        node: type[Node] | None = None,
+        size: int | None = None,
+        *,
+        nodes: Mapping[str, type[Node]] | None = None,
+        topology: nx.Graph | None = None,
+        seed: int = 0,
+        latency: Latency = DEFAULT,
+        bandwidth: float | None = None,
+        faults: Faults | list[Fault] | None = None,
+        trace: bool = True,
+        title: str | None = None,
+        launch: Launch | None = None,
+    ):
+        if Cluster.examiner is not None:
+            seed = Cluster.examiner(self, seed)
+        self.arguments: dict[str, Any] = {
+            "node": node, "size": size, "nodes": None if nodes is None else dict(nodes), "topology": topology,
+            "seed": seed, "latency": latency, "bandwidth": bandwidth, "trace": trace, "title": title, "launch": launch,
+        }  # fmt: skip
+        programs, edges = assign(node, size, nodes, topology)
+        if not isinstance(seed, int):
+            raise LabkitError(f"seed={seed!r}: a seed is a whole number")
+        self.ids = tuple(programs)
+        self.seed = seed
+        self.title = title or next(iter(programs.values())).__name__
+        self.trace = Trace(title=self.title, seed=seed, nodes=self.ids, edges=edges)
+        self.trace.drawn = drawings(programs)
+        self.faults = Faults()
+        self.schedule: Timetable | Priorities | None = None
+        self.scripted = False  # whether what is done to it by code has no effect, and only given faults strike
+        self.nodes: Mapping[str, Node] = Nodes(self)
+        self.programs = programs
+        self.launch = launch or _launch
+        self.loop = VirtualLoop()  # type: ignore[abstract]  # what it lacks, it refuses by name
+        self.loop.tidy_up = self.trace.settle
+        self.network = self._make_network(seed, latency, self.trace if trace else None)
+        self.network.links.limit(bandwidth)
+        self.network.on_failure = self._failed
+        self._watch = Watch(self.network, self.trace, self._carry_out)
+        self._clients: dict[str, Client] = {}
+        self.started = False
+        self._steps_left: int | None = None  # of a run with a budget
+        self._watchers: list[Callable[[], None]] = []
+        self.unreported: list[tuple[str, float, str]] = []
+        self.inputs: list[Input] = []  # what a fork does again
+        self._expected: set[str] = set()  # nodes that scheduled faults add
+        linked: dict[str, set[str]] = {id: set() for id in self.ids}
+        for one, other in edges or ():
+            linked[one].add(other)
+            linked[other].add(one)
+        for place, id in enumerate(self.ids):
+            reach = None if edges is None else frozenset(linked[id] | {id})
+            peers = self.ids[:place] + self.ids[place + 1 :]
+            if reach is not None:
+                peers = tuple(peer for peer in peers if peer in reach)
+            self.network.add(id, peers, reach)
+        self.inject(faults or ())
+
+    def _make_network(self, seed: int, latency: Latency, trace: Trace | None) -> Network:
+        return Network(seed, latency, self.loop, trace)
+
+    # --- running
+
+    @property
+    def now(self) -> float:
+        """Virtual seconds since the start, by the true clock that no node can see."""
+        return self.loop.now
+
+    def run(
+        self, seconds: float | None = None, *, until: Callable[[Cluster], bool] | None = None, limit: float = 60.0
+    ) -> bool | None:
+        """Run for so many virtual seconds; or until `until(cluster)` is true (asked before every step), for at most
+        `limit` seconds.
+
+        Returns None, or with `until` whether it came true. Errors of nodes are printed; they crash the node, not the
+        run. Raises BudgetExceeded if the nodes never let time pass, or send messages without end.
+        """
+        if (seconds is None) == (until is None):
+            raise LabkitError("say how long to run: cluster.run(5.0), or cluster.run(until=predicate, limit=60)")
+        span = limit if seconds is None else seconds
+        if not isinstance(span, int | float) or not span >= 0:
+            raise LabkitError(f"cannot run for {span!r} s: give a number of virtual seconds, zero or more")
+        try:
+            if until is None:
+                self.advance(self.now + span)
+                return None
+            predicate = until
+            self.advance(self.now + span, lambda: predicate(self))
+            return bool(predicate(self))
+        finally:
+            self._report()
+
+    def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
+        """Run to a moment, in virtual seconds since the start, or until `stop()` is true. Prints nothing."""
+        self.start()
+        try:
+            budget = STEP_LIMIT if self._steps_left is None else max(0, self._steps_left - self.loop.taken)
+            self.loop.advance(to, budget, stop)
+            if not (stop is not None and stop()):
+                self.loop.now = max(self.loop.now, to)
+        finally:
+            self.trace.now = self.loop.now
+            self.tell()
+
+    def limit(self, steps: int, seconds: float, still: int) -> None:
+        """Give the whole run a budget: so many steps, so much processor time for each of them, and so many at one
+        instant. With BudgetExceeded, it ends where that is spent; its text is the traceback of the node whose step
+        never ended, if there is one."""
+        self._steps_left, self.loop.patience, self.loop.standstill = steps, seconds, still
+
+    def start(self) -> None:
+        """Boot the nodes, unless they have been booted."""
+        if not self.started:
+            self.started = True
+            with self.loop.running():
+                for id in self.ids:
+                    self._boot(self.network.machines[id])
+
+    def _boot(self, machine: Machine) -> None:
+        if machine.boots < 0:  # crashed before the start
+            machine.boots = 0
+            return
+        machine.boots += 1
+        self.network.record((self.now, "start", machine.id, None, machine.boots, None, None))
+        machine.store.boot()
+        process = self.launch(self, machine, _node_seed(self.seed, machine))
+        machine.run(process)
+        process.boot()
+
+    def _failed(self, process: Runs) -> None:
+        """A node's program raised an error: a crash, by itself."""
+        self.unreported.append((process.id, self.now, process.traceback))
+        self._down(self.network.machines[process.id], "error")
+        if self._steps_left is not None and ("\nEndlessLoop" in process.traceback or "\nFlood" in process.traceback):
+            raise BudgetExceeded(process.traceback)
+
+    def _down(self, machine: Machine, why: str) -> None:
+        machine.process = None
+        self.network.record((self.now, "crash", machine.id, None, None, None, why))
+        machine.store.crash(self.network.stream(f"disk/{machine.id}/{machine.boots}"))
+        if machine.gate is not None:
+            machine.gate.crash()
+
+    def forget_errors(self) -> None:
+        """Don't print the errors of nodes since the last report."""
+        self.unreported.clear()
+
+    def _report(self) -> None:
+        """Print the errors of nodes since the last report, each text once."""
+        texts: dict[str, list[tuple[str, float]]] = {}
+        for id, time, text in self.unreported:
+            texts.setdefault(text, []).append((id, time))
+        self.unreported.clear()
+        for text, where in texts.items():
+            id, time = where[0]
+            more = f" (and {len(where) - 1} more with the same error)" if len(where) > 1 else ""
+            print(f"{id} crashed at {time:.3f} s{more}:\n{text}", file=sys.stderr)
+
+    # --- faults
+
+    def inject(self, faults: Iterable[Fault]) -> None:
+        """Schedule future faults, at virtual times from the start of the run. A fault with `when=` is armed at its time
+        and strikes at that event. Raises LabkitError if a time is past."""
+        faults = Faults(faults)
+        expected = self._expected.copy()
+        for fault in faults:
+            if fault.action == "add":
+                self.check_new_id(fault.args[0], expected)
+                expected.add(fault.args[0])
+            for id in fault.nodes:
+                if id not in expected:
+                    self.check_id(id)
+            if fault.time < self.now or (self.started and not fault.time):
+                raise LabkitError(f"{fault!r} is past, at {self.now:g} s; faults.shift(cluster.now) moves them to now")
+        self._expected = expected
+        if faults:
+            self.remember("inject", faults)
+        for fault in faults:
+            if fault.time == 0:
+                self._strike(fault)
+            else:
+                self.loop.push_last(fault.time, self._strike, fault)
+
+    def follow(self, schedule: Timetable | Priorities) -> None:
+        """Let messages arrive when a timetable or priorities say, from the start of the run on. By a timetable, links
+        have no troubles of their own; partitions and cuts stop messages as always.
+
+        Raises LabkitError if the run has begun, or follows a schedule already.
+        """
+        if self.started or self.schedule is not None:
+            raise LabkitError("a schedule is for a whole run, and there is one for each: give it to a new cluster")
+        self.remember("follow", schedule)
+        self.schedule = schedule
+        self.network.schedule = schedule.steer(self.network)
+        self.network.record((0.0, "link", None, None, None, None, {"schedule": schedule.withholds}))
+        self.network.disturb(self.network.machines)
+
+    def _moment(self) -> float:
+        """When a fault done now strikes: after everything else that happens at this time (so that a replay is
+        exact)."""
+        if not self.started:
+            return 0.0
+        if self.loop.is_running():
+            raise LabkitError("a node must not do things to the cluster: faults come from outside")
+        self.loop.advance(self.now, STEP_LIMIT)
+        self.loop.now = max(self.now, _FIRST_MOMENT)
+        return self.now
+
+    def do(self, fault: Fault) -> None:
+        """Let a fault strike now."""
+        if self.scripted:
+            return
+        self.remember("fault", fault)
+        if self.loop.is_running():
+            self._strike(fault)
+        else:
+            with self.loop.running():
+                self._strike(fault)
+        self._report()
+        self.tell()
+
+    def remember(self, do: str, *args: Any) -> None:
+        """Keep what is being done to the cluster, so that a fork can do it again."""
+        self.inputs.append(Input(self.started, self.now, self.loop.taken, len(self.trace), do, args))
+
+    def _strike(self, fault: Fault) -> None:
+        self.faults.append(fault)
+        if fault.when is None:
+            self._carry_out(fault)
+        else:
+            self._watch.arm(fault)
+
+    def _carry_out(self, fault: Fault) -> None:
+        if fault.action == "add":
+            self._add(fault.args[0], **fault.options)
+            return
+        if fault.action != "partition" and not all(id in self.ids for id in fault.nodes):
+            return  # the node was removed, or has not joined yet
+        if fault.action not in ("crash", "restart", "remove"):
+            fault_effects.apply(self.network, fault)
+            return
+        machine = self.network.machines[fault.args[0]]
+        self._crash(machine, "removed" if fault.action == "remove" else "fault")
+        if fault.action == "remove":
+            machine.removed = True
+            self.ids = tuple(id for id in self.ids if id != machine.id)
+            self.network.record((self.now, "remove", machine.id, None, None, None, None))
+        elif fault.action == "restart":
+            if self.started:
+                self._boot(machine)
+            else:
+                machine.boots = 0
+
+    def _add(self, id: str, like: str | None = None, peers: Iterable[str] = ()) -> None:
+        like = like or next(iter(self.programs))
+        if id in self.network.machines or like not in self.programs:
+            return  # as for a message that a scheduled fault does not find
+        self.programs[id] = self.programs[like]
+        self.ids = (*self.ids, id)
+        self.trace.add_node(id, like)
+        machine = self.network.add(id, tuple(peers))
+        self.network.record((self.now, "add", id, like, None, None, list(peers)))
+        if self.started:
+            self._boot(machine)
+
+    def _crash(self, machine: Machine, why: str) -> None:
+        if machine.process is not None:
+            machine.process.stop()
+            self._down(machine, why)
+        elif not self.started:
+            machine.boots = -1
+
+    # --- other runs
+
+    def fork(self, at: int | float | None = None, faults: Iterable[Fault] = (), *, title: str | None = None) -> Cluster:
+        """A new cluster that has gone the same way up to a moment, and from there goes its own: another crash, another
+        delivery, other requests. The run is made again, from the code, the seed, and what was done by then.
+
+        at: an event's number (int), or virtual seconds (float); now, if not given. faults: what strikes from then on,
+        besides what this cluster had been given by then. Raises LabkitError if the moment is not in this run, or if the
+        run cannot be made again (its code is not deterministic, or its nodes were changed from outside).
+        """
+        from labkit.cluster.forking import fork
+
+        return fork(self, at, faults, title)
+
+    # --- clients and watchers
+
+    def client(self, name: str) -> Client:
+        """The client of this name, such as "c1"; it is made when first asked for. Its calls are recorded as a
+        history."""
+        if name in self.programs:
+            raise LabkitError(f"{name} is a node of this cluster: give the client a name of its own, such as 'c1'")
+        if name not in self._clients:
+            self._clients[name] = Client(self, name)
+        return self._clients[name]
+
+    def client_process(self, id: str) -> Any:
+        self.start()
+        machine = self.network.machines.get(id)
+        if machine is None:
+            machine = self.network.add(id, (), None, is_client=True)
+            process = _process(self, machine, Caller, f"{self.seed}/client/{id}", traced=False)
+            machine.run(process)
+            with self.loop.running():
+                process.boot()
+        return machine.process
+
+    @property
+    def history(self) -> list[Any]:
+        """All operations of all clients, in the order in which they were invoked."""
+        return sorted(
+            (operation for client in self._clients.values() for operation in client.operations),
+            key=lambda operation: operation.invoked,
+        )
+
+    def up(self, id: str) -> bool:
+        """Whether a node is running."""
+        return self.network.machines[self.check_id(id)].process is not None
+
+    def watch(self, callback: Callable[[], None]) -> Callable[[], None]:
+        """Call `callback()` whenever the cluster has run or something was done to it. Returns a function that ends
+        this."""
+        self._watchers.append(callback)
+        return lambda: self._watchers.remove(callback) if callback in self._watchers else None
+
+    def tell(self) -> None:
+        """Tell the watchers that the cluster has run, or that something was done to it."""
+        self.trace.now = self.now
+        for watcher in tuple(self._watchers):
+            watcher()
+
+    def view(self, *views: str, **options: Any) -> Any:
+        """Show the cluster live, with its controls, in a notebook: `cluster.view()`, or with the views that you name,
+        `cluster.view("cluster", "logs")`. The options are those of `labkit.view.show`."""
+        from labkit.view import show
+
+        return show(self, *views, **options)
+
+    # --- ids
+
+    def check_id(self, id: Any, clients: bool = False) -> str:
+        if (id in self.programs and not self.network.machines[id].removed) or (clients and id in self._clients):
+            return id  # type: ignore[no-any-return]
+        why = f"{id} was removed from" if id in self.programs else f"there is no node {id!r} in"
+        also = ", and a client is there once cluster.client(...) was called" if clients else ""
+        raise UnknownNode(f"{why} this cluster; the nodes are {', '.join(self.ids)}{also}")
+
+    def check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
+        """Raises LabkitError if no node of this id can be added. `expected`: ids that others will have by then."""
+        if self.trace.edges is not None:
+            raise LabkitError(f"{id} cannot join: this cluster has a topology, whose nodes and links are fixed")
+        if id in self.programs or id in self._clients or id in expected:
+            raise LabkitError(f"{id} cannot join: the name is taken, now or earlier in this run; choose a new one")
+
+    def __repr__(self) -> str:
+        down = [id for id in self.ids if self.started and not self.up(id)]
+        end = f", down: {', '.join(down)}" if down else ""
+        return f"<Cluster of {len(self.ids)} {self.title}, {self.now:g} s, seed {self.seed}{end}>"
+
+
+def _node_seed(seed: int, machine: Machine) -> str:
+    """Where one boot's random numbers come from. A hash, so that a node cannot work out the seed of the whole run."""
+    return hashlib.sha256(f"{seed}/node/{machine.id}/{machine.boots}".encode()).hexdigest()
+
+
+def _launch(cluster: Cluster, machine: Machine, seed: str) -> Runs:
+    """Run a node in this process, from its class."""
+    return _process(cluster, machine, cluster.programs[machine.id], seed)
+
+
+def _process(cluster: Cluster, machine: Machine, program: type[Node], seed: str, traced: bool = True) -> Process:
+    network = cluster.network
+    return Process(
+        program,
+        machine.id,
+        machine.peers,
+        loop=cluster.loop,
+        world=network,
+        seed=seed,
+        boot=machine.boots,
+        clock=machine.clock,
+        stored=machine.store.durable,
+        traced=traced and network.traced,
+        broken=machine.store.broken,
+    )

@@ -1,1 +1,0 @@
-"""The bully algorithm: the highest node that is up leads."""

@@ -1,1 +1,0 @@
-"""Broadcast in an order that everybody can rely on: first in, first out; causal; total."""

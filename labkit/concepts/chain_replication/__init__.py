@@ -1,1 +1,0 @@
-"""Chain replication: updates enter at the head, queries are answered at the tail."""

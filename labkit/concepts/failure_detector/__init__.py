@@ -1,1 +1,0 @@
-"""Failure detectors: who has crashed, and who is only slow?"""

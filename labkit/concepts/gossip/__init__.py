@@ -1,1 +1,0 @@
-"""Epidemics: what everybody learns although nobody tells all."""

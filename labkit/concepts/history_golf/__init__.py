@@ -1,1 +1,0 @@
-"""Which histories a consistency model allows, and which it forbids."""

@@ -1,1 +1,0 @@
-"""What two transactions can do to each other."""

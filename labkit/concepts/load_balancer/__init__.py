@@ -1,1 +1,0 @@
-"""Spreading requests over servers."""

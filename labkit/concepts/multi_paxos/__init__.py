@@ -1,1 +1,0 @@
-"""Multi-Paxos: a replicated log, made of one decision after the other."""

@@ -1,1 +1,0 @@
-"""Locks made of nothing but reads and writes."""

@@ -1,1 +1,0 @@
-"""Paxos: agreement by majorities."""

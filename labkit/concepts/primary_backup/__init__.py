@@ -1,1 +1,0 @@
-"""A store with one backup, and a service that says who is the primary."""

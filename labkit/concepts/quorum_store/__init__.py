@@ -1,1 +1,0 @@
-"""A register that is stored by a majority, without a leader (ABD)."""

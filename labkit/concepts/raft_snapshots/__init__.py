@@ -1,1 +1,0 @@
-"""A replicated log that forgets: snapshots."""

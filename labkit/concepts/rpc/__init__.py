@@ -1,1 +1,0 @@
-"""Remote calls over a network that loses, doubles and delays messages."""

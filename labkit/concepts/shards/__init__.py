@@ -1,1 +1,0 @@
-"""Data that is spread over several servers."""

@@ -1,1 +1,0 @@
-"""Registers and stronger objects, and what they can agree on."""

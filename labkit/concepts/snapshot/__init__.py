@@ -1,1 +1,0 @@
-"""Global snapshots: a picture of everything at once."""

@@ -1,1 +1,0 @@
-"""Messages over real sockets: what a framework does for its nodes."""

@@ -1,1 +1,0 @@
-"""Two-phase commit: everywhere, or nowhere."""

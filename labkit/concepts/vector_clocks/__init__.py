@@ -1,1 +1,0 @@
-"""Logical clocks: what could have caused what?"""

@@ -1,0 +1,1 @@
+"""The defence of a lab: questions about runs of the learner's own program."""

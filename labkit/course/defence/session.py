@@ -1,0 +1,168 @@
+"""`defend("raft-election")`: five questions about the learner's own program, in runs that it has never seen.
+
+At home it is practice: new questions each time, and the truth after every answer. With a word for the day it can count:
+everybody gets the runs of that word, nothing is revealed, and the cell ends with a code that holds the answers. Whoever
+has the program can ask the same questions again and mark them (`marked`), which `labkit defence` does.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+import sys
+from collections.abc import Sequence
+from html import escape
+from itertools import islice
+from typing import Any
+
+from labkit.authoring.exercise import Build, Exercise, builder
+from labkit.authoring.labs import load
+from labkit.catalog import current_course
+from labkit.course import sealed
+from labkit.course.checking import classes
+from labkit.course.defence.questions import questions
+from labkit.course.defence.runs import DefenceQuestion
+from labkit.course.defence.visible_state import state_shown
+from labkit.display import STYLE, Card
+from labkit.errors import LabkitError
+from labkit.view import Replay
+from labkit.view.kernel import main_loop
+from labkit.view.question import ask
+
+NUMBER = 5  # questions
+LETTERS = "ABCD"
+LOOKING = "Running your program to find a question …"
+NOTHING = (
+    "There is nothing to defend yet: {nodes} did too little in these runs. Get a part of check({name!r}) to pass first."
+)
+
+
+def defend(name: str, word: str | None = None) -> None:
+    """Ask five questions about what this notebook's program does, in runs that nobody has seen.
+
+    word: what your instructor says in class. Then everybody gets the same runs, and a code to hand in.
+
+    Raises LabkitError if there is no such exercise, or the notebook does not define its class.
+    """
+    exercise, find = load(name), classes(sys._getframe(1).f_globals, current_course().lab(name))
+    for node in exercise.nodes:
+        find(node)
+    build = builder(find, exercise.nodes[0])
+    if sealed.solved():
+        from IPython.display import display
+
+        example = next(questions(exercise, build, "an example"), None)
+        display(_nothing(exercise) if example is None else revealed(example, None))  # type: ignore[no-untyped-call]
+    else:
+        Defence(exercise, build, word).begin()
+
+
+class Defence:
+    """The questions that one cell asks, one after the other."""
+
+    def __init__(self, exercise: Exercise, build: Build, word: str | None):
+        self.exercise, self.word = exercise, None if word is None else plainly(word)
+        self._left = islice(questions(exercise, build, self.word or secrets.token_hex(8)), NUMBER)
+        self._asked: list[DefenceQuestion] = []
+        self._answers: list[str] = []
+        self._places: list[Any] = []
+
+    def begin(self) -> None:
+        """Make room in the cell for every question and the result, and ask the first."""
+        from IPython.display import display
+
+        if main_loop() is None:
+            print(f"Run this in a notebook: defend({self.exercise.name!r}) asks, and you answer with a click.")
+            return
+        self._places = [display(Card("", ""), display_id=True) for _ in range(NUMBER + 1)]  # type: ignore[no-untyped-call]
+        self._go_on()
+
+    def _go_on(self) -> None:
+        place = self._places[len(self._asked)]
+        if len(self._asked) < NUMBER:
+            place.update(_card(f"<p><em>{LOOKING}</em></p>", LOOKING))
+        question = next(self._left, None)
+        if question is None:
+            place.update(self.result() if self._asked else _nothing(self.exercise))
+            return
+        self._asked.append(question)
+        ask(_asked(question, len(self._asked)), question.options, self._answered, place=place)
+
+    def _answered(self, answer: str) -> Card:
+        self._answers.append(answer)
+        loop = main_loop()
+        assert loop is not None
+        loop.call_soon(self._go_on)  # first the truth, then the next question
+        question = self._asked[-1]
+        if self.word is None:
+            return revealed(question, answer)
+        return _card(f"{sealed.rendered(question.text)}<p>You said: {escape(answer)}.</p>", f"You said: {answer}.")
+
+    def result(self) -> Card:
+        """How it went; with a word, the code to hand in."""
+        if self.word is not None:
+            code = coded(self._asked, self._answers)
+            said = f"Defence of {self.exercise.name}, {self.word}: {code}"
+            return _card(f"<p><strong>{escape(said)}</strong></p><p>Save the notebook, and hand it in.</p>", said)
+        wrong = [one.about for one, said in zip(self._asked, self._answers, strict=True) if one.answer != said]
+        said = f"{len(self._asked) - len(wrong)} of {len(self._asked)}."
+        again = "".join(f"<li>{sealed.rendered(about)}</li>" for about in dict.fromkeys(wrong))
+        look = f"<p>Look again at what your program does about this:</p><ul>{again}</ul>" if wrong else ""
+        return _card(f"<p><strong>{said}</strong></p>{look}<p>Run the cell again for new questions.</p>", said)
+
+
+def plainly(word: str) -> str:
+    """The word for the day, however somebody typed it."""
+    return " ".join(word.lower().split())
+
+
+def coded(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str:
+    """The answers as letters, and four digits that tell these questions from any others."""
+    letters = "".join(LETTERS[one.options.index(said)] for one, said in zip(asked, answers, strict=True))
+    texts = "\n".join("\n".join([one.text, *one.options]) for one in asked)
+    return f"{letters}-{hashlib.sha256(texts.encode()).hexdigest()[:4]}"
+
+
+def marked(exercise: Exercise, build: Build, word: str, code: str) -> tuple[int, int]:
+    """How many answers of a code are right, and how many questions there were.
+
+    Raises LabkitError if the code belongs to another program or another word.
+    """
+    asked = list(islice(questions(exercise, build, word), NUMBER))
+    letters = code.partition("-")[0]
+    answers = [one.options[LETTERS.index(letter)] for one, letter in zip(asked, letters, strict=False)
+               if LETTERS.index(letter) < len(one.options)]  # fmt: skip
+    if len(answers) != len(asked) or coded(asked, answers) != code:
+        raise LabkitError(f"{code} does not fit: it was given to another program, or for another word")
+    return sum(one.answer == said for one, said in zip(asked, answers, strict=True)), len(asked)
+
+
+# --- as HTML
+
+
+def _asked(question: DefenceQuestion, number: int) -> str:
+    """A question with the frozen moment: a picture, and what the nodes know."""
+    picture = Replay(question.now, at=float(question.now.now)).poster()
+    text = sealed.rendered(f"{number} of {NUMBER}. {question.text}")
+    state = state_shown(question.now, question.nodes, question.disk)
+    return f'{text}<div class="picture">{picture}</div>{state}<div class="note">{sealed.rendered(question.note)}</div>'
+
+
+def revealed(question: DefenceQuestion, given: str | None) -> Card:
+    """The truth next to what the learner said, and the run as it goes on. None: for instructors, who give no answer."""
+    right = given == question.answer
+    said = f"Right: {given}." if right else f"You said: {given}. In fact: {question.answer}."
+    if given is None:
+        others = " / ".join(option for option in question.options if option != question.answer)
+        said = f"The answer: {question.answer}. (The other options: {others}.)"
+    played = Replay(question.then, at=len(question.now.trace)).fragment()
+    return _card(f"{sealed.rendered(question.text)}<p><strong>{escape(said)}</strong></p>{played}", said)
+
+
+def _nothing(exercise: Exercise) -> Card:
+    said = NOTHING.format(nodes=" and ".join(exercise.nodes), name=exercise.name)
+    return _card(f"<p>{escape(said)}</p>", said)
+
+
+def _card(body: str, text: str) -> Card:
+    return Card(f'<div class="labkit-result"><style>{STYLE}</style><div class="said">{body}</div></div>', text)

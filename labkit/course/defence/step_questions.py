@@ -1,0 +1,137 @@
+"""Questions of a defence about one step of a node: what does it do, and what if a condition were negated?"""
+
+from __future__ import annotations
+
+import random
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import chain, islice
+from typing import Any
+
+from labkit.cluster import Cluster
+from labkit.course.defence.conditions import Condition, Conditions
+from labkit.course.defence.runs import FEWEST, LATER, MOST, DefenceQuestion, UnseenRuns, mixed
+from labkit.course.defence.steps import Did, Reaction, cues, is_clear, just_before, take_step
+from labkit.course.defence.visible_state import call_answered, timer_arguments
+from labkit.errors import BudgetExceeded
+
+STEPS, CONDITIONS = 24, 10  # that are tried for a question: steps of nodes, and conditions in each
+LUCKS = 4  # tries of a step that draws random numbers
+OURS = ("EndlessLoop", "Flood", "UnknownNode", "HandlerError", "MessageError")  # errors that test knowledge of labkit
+CHANGED = (
+    "An option lists all that the node sends and changes until it has to wait, unless it raises an error. An attribute "
+    "*changes* if it ends up with a different value. Timers, the disk and attributes that begin with `_` aren't listed."
+)
+
+
+def what_if(
+    unseen: UnseenRuns, draw: random.Random, asked: Sequence[str], fewest: int = FEWEST
+) -> DefenceQuestion | None:
+    """A message arrives, or a timer fires: what would the node do if one of its conditions were negated? The options
+    are what it does if others are."""
+    kinds = [those for group in unseen.reactions.values() for those in mixed([*group.values()], draw)[:MOST]]
+    kinds = sorted(mixed(kinds, draw), key=lambda those: asked.count(those[0].cause))
+    conditions = unseen.conditions
+    with conditions.watched():
+        for one in map(draw.choice, (kinds * 3)[:STEPS]):
+            options = _outcomes(one, conditions, draw, asked, fewest)
+            if len(options) < fewest:
+                continue
+            answer, negated = draw.choice(list(options.items()))
+            if any(text.startswith(one.happens) and _supposed(negated) in text for text in asked):
+                continue
+            then = just_before(one)
+            with conditions.step(negated):
+                take_step(one, then)
+            return _question(one, f"{_supposed(negated)} What would {one.node} do at once?", [*options], answer, then)
+    return None
+
+
+def _supposed(negated: Condition) -> str:
+    return f"Suppose that every test of the condition `{negated.text}` in `{negated.function}` were negated just now."
+
+
+def _outcomes(
+    one: Reaction, conditions: Conditions, draw: random.Random, asked: Sequence[str], fewest: int
+) -> dict[Did, Condition]:
+    """Different things that the node does in this step, each with a condition whose negation leads to it."""
+    again = just_before(one)
+    if not is_clear(one, again):
+        return {}
+    with conditions.step() as tested:
+        take_step(one, again)
+    different = mixed(sorted(set(tested)), draw)
+    if len(different) < fewest:
+        return {}
+    found: dict[Did, Condition] = {}
+    for negated in sorted(different, key=lambda it: any(_supposed(it) in text for text in asked))[:CONDITIONS]:
+        if len(found) < MOST and (did := _does(one, conditions, negated)) is not None:
+            found.setdefault(did, negated)
+    return dict(mixed(list(found.items()), draw))
+
+
+def _does(one: Reaction, conditions: Conditions, negated: Condition | None = None) -> Did | None:
+    """What the node does in this step. None if chance decides that, or labkit stops it."""
+    done = set[Did]()
+    for luck in range(LUCKS):
+        again = just_before(one)
+        numbers = again.nodes[one.node].random
+        if luck:
+            numbers.seed(luck)
+        before = numbers.getstate()
+        try:
+            with conditions.step(negated):
+                done.add(take_step(one, again))
+        except BudgetExceeded:
+            return None
+        if any(event.data["error"].startswith(OURS) for event in again.trace.select("error")):
+            return None
+        if numbers.getstate() == before:
+            break
+    return done.pop() if len(done) == 1 else None
+
+
+def reacts(
+    unseen: UnseenRuns, draw: random.Random, asked: Sequence[str], fewest: int = FEWEST
+) -> DefenceQuestion | None:
+    """What does the node do, as it is? The options are what nodes did at other times, with the same `cues`."""
+    for group in _alike(unseen, draw, asked, fewest):
+        drawn = [draw.choice(those) for those in mixed(group, draw)]
+        sure = (one for one in drawn if is_clear(one, just_before(one)) and _does(one, unseen.conditions) == one.did)
+        if len(shown := list(islice(sure, MOST))) >= fewest:
+            one = draw.choice(shown)
+            options = [other.did for other in shown]
+            return _question(one, f"What does {one.node} do at once?", options, one.did, just_before(one))
+    return None
+
+
+def either_or(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
+    """One of those questions with two options, for a program that keeps so much private that there is no third."""
+    return next(filter(None, (kind(unseen, draw, asked, 2) for kind in mixed([reacts, what_if], draw))), None)
+
+
+def _alike(
+    unseen: UnseenRuns, draw: random.Random, asked: Sequence[str], fewest: int
+) -> Iterator[list[list[Reaction]]]:
+    """Groups of moments that look alike, by what the node did. What happens to a part of it, such as the Raft under a
+    store, comes late."""
+    for cause in sorted(mixed(list(unseen.reactions), draw), key=lambda cause: asked.count(cause) + ("." in cause)):
+        done = unseen.reactions[cause]
+        sent = {did.sent for did in done}
+        if len(done) < fewest or (cause.startswith("the timer") and len(sent) == 1 and all(sent)):
+            continue  # a timer that always sends the same decides nothing
+        groups: dict[Any, dict[Did, list[Reaction]]] = defaultdict(lambda: defaultdict(list))
+        for one in chain(*done.values()):
+            groups[one.run.programs[one.node], cues(one)][one.did].append(one)
+        yield from mixed([[*group.values()] for group in groups.values() if len(group) >= fewest], draw)
+
+
+def _question(one: Reaction, asks: str, options: Sequence[Did], answer: Did, then: Cluster) -> DefenceQuestion:
+    now, event = just_before(one), one.run.trace[one.seq]
+    now.loop.now = event.time
+    with suppress(BudgetExceeded):
+        then.advance(event.time + LATER)
+    more = (timer_arguments if event.kind == "timer" else call_answered)(now, one.node, event.id)
+    text = f"{one.happens}{more} {asks}"
+    return DefenceQuestion(text, tuple(map(str, options)), str(answer), now, then, (one.node,), one.cause, note=CHANGED)

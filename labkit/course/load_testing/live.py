@@ -1,0 +1,124 @@
+"""`load_test("my-lab", Server, Clerk)`: a load test in a notebook, live, with buttons that kill."""
+
+from __future__ import annotations
+
+import sys
+import threading
+import time
+from collections.abc import Sequence
+from html import escape
+
+from labkit.course.load_testing import service as services
+from labkit.course.load_testing.result import LoadResult
+from labkit.course.load_testing.runner import BACK, RATE, SECONDS, LoadTest
+from labkit.display import bundle
+from labkit.errors import LabkitError
+from labkit.node import Node
+from labkit.view.kernel import shell
+
+DRAWN = 0.5  # seconds between two pictures
+_running: list[LiveLoadTest] = []
+
+
+def load_test(
+    name: str,
+    *own: type[Node],
+    seconds: float = SECONDS,
+    rate: float = RATE,
+    kill: Sequence[tuple[str, float]] | None = None,
+    back: float = BACK,
+) -> LiveLoadTest:
+    """Run a service as real processes, under load, while its servers are killed::
+
+        test = load_test("my-lab", Server, Clerk)     # your classes; without them, ours
+        test.result()                                           # waits for the end
+
+    seconds: how long requests come. rate: how many a second. kill: who, and when, as [("leader", 5.0)]; by default it
+    kills some, and [] leaves that to you. back: seconds until a dead server is started again.
+
+    Raises LabkitError if there is no such service, or a class is missing.
+    """
+    if own:
+        names = [program.__name__ for program in own]
+        service = services.of_cells(name, sys._getframe(1).f_globals, names)
+    else:
+        service = services.find(name)
+    test = LoadTest(service, seconds=seconds, rate=rate, strikes=kill, back=back)
+    for other in _running:
+        other.stop()
+    return LiveLoadTest(test)
+
+
+class LiveLoadTest:
+    """A load test that goes on while the notebook does. All its processes end with it, or with the kernel."""
+
+    def __init__(self, test: LoadTest):
+        self.test, self._stopped = test, False
+        self._found: LoadResult | LabkitError | None = None
+        self._show()
+        self._thread = threading.Thread(target=self._run, name="labkit-load-test", daemon=True)
+        _running.append(self)
+        self._thread.start()
+
+    def result(self) -> LoadResult:
+        """What the test has found. Waits for its end. Raises LabkitError if it could not be run."""
+        self._thread.join()
+        if isinstance(self._found, LoadResult):
+            return self._found
+        raise self._found or LabkitError("the load test was stopped before it had begun")
+
+    def stop(self) -> None:
+        """End it now."""
+        self._stopped = True
+        self._thread.join()
+
+    def __repr__(self) -> str:
+        return f"<Load test of {self.test.service.name}: {'running' if self._thread.is_alive() else 'over'}>"
+
+    def _show(self) -> None:
+        """The picture, and a button for each server."""
+        from IPython.core.formatters import format_display_data
+        from IPython.display import display
+        from ipywidgets import HTML, Button, HBox, Layout, VBox
+
+        self._picture = HTML("<em>Starting the processes …</em>")
+        self._buttons = {id: Button(layout=Layout(width="auto")) for id in self.test.service.load.servers}
+        for id, button in self._buttons.items():
+            button.description, button.disabled = f"kill {id}", True
+            button.on_click(
+                lambda _, id=id: self.test.strikes.insert(0, (id, 0.0))
+            )  # due at once, in the test's thread
+        if shell() is None:
+            return  # a plain script, which wants the result alone
+        data, _ = format_display_data(VBox([HBox([*self._buttons.values()]), self._picture]))  # type: ignore[no-untyped-call]
+        saved = f"A load test of {self.test.service.name} ran here. Run the cell to see another one."
+        display(data | {"text/plain": saved, "text/html": f"<em>{saved}</em>"}, raw=True)  # type: ignore[no-untyped-call]
+
+    def _run(self) -> None:
+        try:
+            with self.test as test:
+                drawn = 0.0
+                while not (test.over or self._stopped):
+                    test.step()
+                    if test.now > drawn + DRAWN:
+                        drawn = test.now
+                        self._draw(test)
+                    time.sleep(0.02)
+                self._found = test.result()
+            self._picture.value = bundle(self._found)["text/html"]
+        except Exception as error:
+            self._found = error if isinstance(error, LabkitError) else LabkitError(f"{type(error).__name__}: {error}")
+            self._picture.value = f"<pre>{escape(str(self._found))}</pre>"
+        finally:
+            _running.remove(self)
+            for button in self._buttons.values():
+                button.disabled = True
+
+    def _draw(self, test: LoadTest) -> None:
+        self._picture.value = test.result().picture()
+        leader = test.leader
+        for id, button in self._buttons.items():
+            up = test.processes.listens(id)
+            button.disabled = not up
+            button.description = f"kill {id}, the leader" if id == leader else f"kill {id}" if up else f"{id} is down"
+            button.tooltip = f"kill -9 {test.processes.pid(id)}"

@@ -1,0 +1,138 @@
+"""A load test while it runs: processes that serve, a load that doesn't wait, and a hand that kills."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from typing import Any
+
+from labkit.authoring.load import Begin, Event, Look
+from labkit.check.history import History
+from labkit.course.load_testing.result import LoadResult
+from labkit.course.load_testing.service import LOAD, Service
+from labkit.errors import LabkitError, NodeDown
+
+SECONDS, RATE, BACK = 20.0, 20.0, 3.0  # by default: how long, requests a second, and until a dead server is back
+LOOKS = 0.2  # seconds between two looks at what the customers were told
+
+
+class LoadTest:
+    """Runs a service as processes, under load, while servers are killed. Call `step` again and again until `over`.
+
+    strikes: who is killed when, as ("leader", 5.0); by default, what the service suggests. back: seconds after which a
+    dead server is started again. fsync: whether servers wait until the disk has what they write; `kill -9` doesn't need
+    that, and all of them would share one disk here.
+    """
+
+    def __init__(
+        self,
+        service: Service,
+        *,
+        seconds: float = SECONDS,
+        rate: float = RATE,
+        strikes: Sequence[tuple[str, float]] | None = None,
+        back: float = BACK,
+        fsync: bool = False,
+    ):
+        if not (0 < rate <= 10_000 and 0 < seconds <= 3600 and back >= 0):
+            raise LabkitError("a load test takes up to 3600 seconds, with up to 10000 requests a second")
+        self.service, self.seconds, self.rate, self.back = service, seconds, rate, back
+        self.fsync = fsync
+        victims = service.load.victims
+        step = seconds / (len(victims) + 0.5)
+        planned = [(who, (place + 0.5) * step) for place, who in enumerate(victims)] if strikes is None else strikes
+        for who, _ in planned:
+            if who not in service.load.servers and not (who == "leader" and service.load.role):
+                able = [*service.load.servers, *(["leader"] if service.load.role else [])]
+                raise LabkitError(f"{who!r} cannot be killed in {service.name}: choose one of {', '.join(able)}")
+        self.strikes = sorted(planned, key=lambda strike: strike[1])
+        self.asked: list[Event] = []  # the history of the customers
+        self.struck: list[Event] = []  # and what was done to the servers
+        self.over = False
+        self._dead: dict[str, float] = {}  # server: when it died
+        self._starting: set[str] = set()
+        self._looked = 0.0
+
+    def __enter__(self) -> LoadTest:
+        self.processes = self.service.processes(self.fsync)
+        self.processes.__enter__()
+        try:
+            self._load = self.processes.connect(LOAD)
+            self._wait_for_leader()
+            self._load.send(Begin(self.rate, self.seconds))
+            self._zero = time.monotonic()
+        except BaseException:
+            self.processes.close()
+            raise
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self._load.close()
+        self.processes.close()
+
+    @property
+    def now(self) -> float:
+        """Seconds since the first request."""
+        return time.monotonic() - self._zero
+
+    @property
+    def leader(self) -> str | None:
+        """The server that takes itself for the leader."""
+        return next((id for id in self.service.load.servers if self.processes.watched(id) == "leader"), None)
+
+    def kill(self, who: str) -> None:
+        """kill -9 a server, or the leader if there is one. It is started again later."""
+        server = self.leader if who == "leader" else who
+        if server is not None and self.processes.runs(server):
+            leads = server == self.leader
+            self.processes.kill(server)
+            self._note("kill", server, leads)
+
+    def step(self) -> None:
+        """Do what is due: kill, start again, and hear what the customers were told."""
+        for id in self.service.load.servers:
+            if id not in self._dead and not self.processes.runs(id):
+                self._note("kill", id, False)  # somebody else did that
+            elif id in self._dead and self.now >= self._dead[id] + self.back and id not in self._starting:
+                self.processes.start(id)
+                self._starting.add(id)
+            elif id in self._starting and self.processes.listens(id):
+                self._note("start", id, False)
+        while self.strikes and self.now >= self.strikes[0][1] and (self.strikes[0][0] != "leader" or self.leader):
+            self.kill(self.strikes.pop(0)[0])
+        if self.now >= self._looked + LOOKS:
+            self._looked = self.now
+            self._look()
+
+    def result(self) -> LoadResult:
+        """What has happened until now."""
+        events = sorted([*self.asked, *self.struck], key=lambda event: event["time"])  # those of one time stay in order
+        return LoadResult(
+            self.service.name, History(events, independent=False), self.rate, self.seconds, self.service.load.model
+        )
+
+    def _note(self, f: str, id: str, leads: bool) -> None:
+        if f == "kill":
+            self._dead[id] = self.now
+        else:
+            del self._dead[id]
+        self._starting.discard(id)
+        event: dict[str, Any] = {"process": "nemesis", "type": "info", "f": f, "value": id, "time": self.now}
+        self.struck.append(event | ({"role": "leader"} if leads else {}))
+
+    def _look(self) -> None:
+        try:
+            seen = self._load.call(Look(len(self.asked)), timeout=2.0)
+        except TimeoutError:
+            return  # a busy computer; the next look gets it
+        except NodeDown:
+            raise LabkitError(f"the customers have died:\n{self.processes.said(LOAD)}") from None
+        self.asked += seen.events
+        self.over = seen.over
+
+    def _wait_for_leader(self) -> None:
+        end = time.monotonic() + 30.0
+        while self.service.load.role and self.leader is None:
+            if time.monotonic() > end:
+                raise LabkitError(f"{self.service.name} has no leader after 30 s, so nobody would be served")
+            time.sleep(0.05)

@@ -1,0 +1,83 @@
+"""What runs in a load test: the service that a lab's `load.py` describes, made of our classes or of the learner's."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from labkit.authoring.load import Load
+from labkit.catalog import CourseError, current_course, import_file
+from labkit.course.prerequisites import as_module
+from labkit.course.processes import MODULE
+from labkit.errors import LabkitError
+from labkit.transport.processes import NodeProcesses
+
+LOAD = "load"  # the id of the node that asks
+
+
+@dataclass(frozen=True)
+class Service:
+    """A service and its customers. files: the learner's own classes, as Python text."""
+
+    name: str
+    load: type[Load]
+    files: Mapping[str, str] = field(default_factory=dict)
+
+    def processes(self, fsync: bool) -> NodeProcesses:
+        """Its nodes, each to be a process, and one more for the customers."""
+        lab = current_course().lab(self.name)
+        if not (self.files or lab.solved.is_file()):
+            raise CourseError(f"the answer to {lab.name} is not released: give your own classes, or your notebook")
+        module = MODULE if self.files else f"{lab.package}.reference"
+        programs = {id: f"{module}:{program}" for id, program in self.load.nodes.items()}
+        programs[LOAD] = f"{self.load.__module__}:{self.load.__name__}"
+        return NodeProcesses(programs, files=self.files, clients=[LOAD], watch=self.load.role, fsync=fsync)
+
+
+def names() -> list[str]:
+    """The services that there are."""
+    return [lab.name for lab in current_course().labs if (lab.folder / "load.py").is_file()]
+
+
+def find(name: str) -> Service:
+    """The service of this name. Raises LabkitError if there is none."""
+    if name not in names():
+        raise LabkitError(f"there is no service {name!r}; there are {', '.join(names())}")
+    return Service(name, import_file(current_course().lab(name), "load").Workload)
+
+
+def of_cells(name: str, notebook: Mapping[str, Any], own: Collection[str] | None = None) -> Service:
+    """The service, made of the classes that a notebook's cells define. own: their names, if they are known.
+
+    Raises LabkitError if one is missing."""
+    service = find(name)
+    needed = sorted(set(service.load.nodes.values()))
+    text = as_module(needed if own is None else own, notebook)
+    return _with(service, text, "this notebook")
+
+
+def of_file(name: str, path: str | Path) -> Service:
+    """The service, made of the classes in a learner's notebook or Python file. Raises LabkitError if that can't be."""
+    service, path = find(name), Path(path)
+    try:
+        if path.suffix == ".ipynb":
+            cells = json.loads(path.read_text("utf-8"))["cells"]
+            cells = ["".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"]
+            text = as_module(sorted(set(service.load.nodes.values())), {"_ih": cells})
+        else:
+            text = path.read_text("utf-8")
+    except OSError as error:
+        raise LabkitError(f"{path} cannot be read: {error.strerror}") from None
+    except Exception as error:
+        raise LabkitError(f"{path} doesn't run by itself: {type(error).__name__}: {error}") from None
+    return _with(service, text, str(path))
+
+
+def _with(service: Service, text: str, where: str) -> Service:
+    for program in sorted(set(service.load.nodes.values())):
+        if f"class {program}(" not in text and f"class {program}:" not in text:
+            raise LabkitError(f"{where} has no class {program}, which {service.name} needs")
+    return Service(service.name, service.load, {MODULE: text})

@@ -1,1 +1,0 @@
-"""A title of a few words."""

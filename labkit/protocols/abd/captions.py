@@ -1,0 +1,138 @@
+"""How the picture tells of a register on a majority: ask a majority, then tell a majority."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import Beat, Narrator, Stage, Step, Words, aside, short
+
+
+class Quorums(Narrator):
+    """Replicas that keep a value with a tag, and take over what has a higher one."""
+
+    names = {"value": ("registers", "value"), "tag": ("registers", "tag", "timestamp")}
+    needs = ("value", "tag")
+    minor = ("pending", "operation")
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._reading: dict[str, bool] = {}  # for each node that works for a client: whether that client reads
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return "tag" in message or message["$"].lower() in ("query", "read", "write")
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "cells", of="value")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        if step.kind == "invoke":
+            return self.ask(step)
+        if step.kind == "ok":
+            return self.answer(step)
+        if step.kind in ("start", "crash"):
+            return None
+        others = [flight for flight in step.sent if flight.receiver in self.run.nodes]
+        if len(others) < 2:
+            return self.reply(step)
+        node, message = step.node, others[0].message
+        if "tag" not in message:
+            labels = {flight.id: "what do you have?" for flight in others}
+            words: Words = "{} asks the others what they have.", node
+            why: Words = "{} of {} are enough: any two majorities share a node.", self.majority, len(self.members)
+            return [Beat(words, why, [node], labels=labels)]
+        said = self.said(message)
+        labels = {flight.id: f"{said}!" for flight in others}
+        why = ("Once a majority has it, no later read can miss it.",)
+        if self._reading.get(node):
+            why = ("It is only reading; but a later read must not find less than this one.",)
+        words = "{} tells all: {}.", node, said
+        return [Beat(words, why, [node], labels=labels, key=f"tell {self._reading.get(node)}")]
+
+    def said(self, message: Mapping[str, Any]) -> str:
+        value = short(message.get("value"), 12)
+        return f"{short(message['key'], 10)} = {value}" if "key" in message else value
+
+    def ask(self, step: Step) -> Iterable[Beat] | None:
+        """A client reads or writes."""
+        if not step.sent:
+            return None
+        to, message = step.data[0], step.sent[0].message
+        self._reading[to] = "value" not in message
+        place = short(message["key"], 10) if "key" in message else "the value"
+        words: Words = "{} asks {} to read {}.", step.node, to, place
+        label = f"{place}?"
+        if not self._reading[to]:
+            label = self.said(message)
+            words = "{} asks {} to write {}.", step.node, to, label
+        labels = {flight.id: label for flight in step.sent}
+        return [Beat(words, (), [step.node, to], labels=labels, chapter=words)]
+
+    def answer(self, step: Step) -> Iterable[Beat]:
+        assert step.flight is not None
+        message, client = step.flight.message, step.node
+        if "value" in message:
+            value = short(message["value"])
+            return [Beat(("{} reads {}.", client, value), (), [client], labels={step.flight.id: value})]
+        return [Beat(("{} knows that it is written.", client), (), [client], labels={step.flight.id: "written"})]
+
+    def reply(self, step: Step) -> Iterable[Beat]:
+        """A replica answers, or the client is answered."""
+        labels = {}
+        for flight in step.sent:
+            message = flight.message
+            labels[flight.id] = short(message["value"], 12) if "value" in message else "got it"
+        return aside(labels)
+
+
+class Versions(Narrator):
+    """Clients that ask servers for their copies, and send them newer ones."""
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return self.is_copy(message) or self.is_question(message)
+
+    def is_copy(self, message: Mapping[str, Any]) -> bool:
+        return message["$"] in ("Update", "Copy") and "key" in message and "version" in message
+
+    def is_question(self, message: Mapping[str, Any]) -> bool:
+        return message["$"] == "Query" and set(message) == {"$", "key", "number"}
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        flights = [flight for flight in step.sent if self.wants(flight.message)]
+        if not flights:
+            return None
+        servers, message = [flight.receiver for flight in flights], flights[0].message
+        said = short(message["key"], 10)
+        if "value" in message:
+            said += f" = {short(message['value'], 12) or 'nothing'}"
+        labels = {flight.id: said + "?" * self.is_question(message) for flight in flights}
+        if message["$"] == "Copy" or step.kind == "timer":  # an answer; or it tries again
+            return aside(labels)
+        words: Words = "{} tells {}: {}.", step.node, servers, said
+        if self.is_question(message):
+            words = "{} asks {} for {}.", step.node, servers, said
+        return [Beat(words, (), [step.node, *servers], labels=labels)]
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "tell {}": "告知 {}",
+    "Once a majority has it, no later read can miss it.": "一旦多数派拥有它，之后的读取就不会错过。",
+    "{} tells all: {}.": "{} 告诉全部节点：{}。",
+    "the value": "该值",
+    "{} asks {} to read {}.": "{} 请 {} 读取 {}。",
+    "what do you have?": "你有什么？",
+    "{} asks the others what they have.": "{} 询问其他节点有什么。",
+    "{} of {} are enough: any two majorities share a node.": (
+        "{2} 个中有 {1} 个就够了：任意两个多数派都有共同的节点。"
+    ),
+    "It is only reading; but a later read must not find less than this one.": (
+        "它只是读取；但之后的读取不能读到更旧的值。"
+    ),
+    "{} asks {} to write {}.": "{} 请 {} 写入 {}。",
+    "got it": "收到",
+    "{} knows that it is written.": "{} 知道已写入。",
+    "{} reads {}.": "{} 读到 {}。",
+    "{} asks {} for {}.": "{} 向 {} 询问 {}。",
+    "{} tells {}: {}.": "{} 告诉 {}：{}。",
+}

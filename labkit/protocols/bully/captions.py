@@ -1,0 +1,107 @@
+"""How the picture tells of the bully algorithm: who holds an election, and why the winner may lead."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, duration
+
+_SAYS = {"election": "are you up?", "answer": "yes: leave it to me", "coordinator": "I lead"}
+
+
+def rank(node: str) -> tuple[int, str]:
+    """The order of ids: n9 comes before n10."""
+    return len(node), node
+
+
+class Bullies(Narrator):
+    """Nodes that follow the highest one that is up."""
+
+    names = {"role": ("role", "state"), "leader": ("leader", "coordinator")}
+    needs = ("role", "leader")
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._stood: dict[str, float] = {}  # who holds an election, and since when
+        self._began = 0.0  # the first of them
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        return super().knows(node, attributes) and not {"term", "number", "view", "log"} & attributes.keys()
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return message["$"].lower() in _SAYS
+
+    def name_of(self, message: Mapping[str, Any]) -> str | None:
+        return {"areyouup": "“are you up?”", "up": ""}.get(message["$"].lower())
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        node, role = step.node, self.change(step, "role")
+        labels = {f.id: _SAYS[f.name.lower()] for f in step.sent if f.name.lower() in _SAYS}
+        if step.kind == "crash":
+            self._stood.pop(node, None)
+            return self.crash(step)
+        if role and role[1] == "candidate":
+            self._began = step.time if not self._stood else self._began
+            self._stood[node] = step.time
+            return [self.stand(step, labels)]
+        if role and role[1] == "leader":
+            return [self.lead(step, labels)]
+        leader = self.change(step, "leader")
+        if leader and leader[1]:
+            self._stood.pop(node, None)
+            return aside(labels)
+        return aside(labels) if labels else None
+
+    def crash(self, step: Step) -> Iterable[Beat] | None:
+        if self.get(step.node, "role", step.before) != "leader":
+            return None
+        why: Words = ("Nobody tells the others. They have to notice.",)
+        chapter = "{} crashes", step.node
+        return [Beat(("{}, the leader, crashes.", step.node), why, [step.node], HEADLINE, "fault", chapter=chapter)]
+
+    def stand(self, step: Step, labels: dict[int, str]) -> Beat:
+        node, old = step.node, (self.change(step, "leader") or (None,))[0]
+        asked = [flight.receiver for flight in step.sent if flight.name.lower() == "election"]
+        words: Words = "{} holds an election.", node
+        why: Words = ("It asks those with higher ids whether they are up: {}.", asked) if asked else ()
+        heard = self.run.heard.get((node, old)) if old and old != node else None
+        if asked and heard is not None and not step.flight:
+            silence = duration(step.time - heard)
+            why = ("It hasn't heard from {} for {}, so it asks those with higher ids: {}.", old, silence, asked)
+        many, chapter = "{} hold elections.", ("{} holds an election", node)
+        return Beat(words, why, [node, *asked], labels=labels, chapter=chapter, many=many)
+
+    def lead(self, step: Step, labels: dict[int, str]) -> Beat:
+        node = step.node
+        since = self._stood.pop(node, step.time)
+        higher = [other for other in self.run.nodes if rank(other) > rank(node)]
+        up = [other for other in higher if self.run.heard.get((node, other), -1.0) > since]
+        if not higher:
+            why: Words = ("It has the highest id of all.",)
+        elif not up:
+            why = ("Nobody with a higher id has answered it.",)
+        else:
+            why = ("But {} has a higher id, and has spoken up.", up)
+        ask = {"words": ["Who will lead?"], "answer": [node], "from": self._began}
+        words, title = ("{} leads.", node), ("{} leads", node)
+        return Beat(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title, ask=ask)
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "are you up?": "你在吗？",
+    "yes: leave it to me": "在：交给我",
+    "I lead": "我是领导者",
+    "Nobody tells the others. They have to notice.": "没有人通知其他节点，它们得自己发现。",
+    "{} holds an election.": "{} 发起选举。",
+    "{} hold elections.": "{} 发起选举。",
+    "{} holds an election": "{} 发起选举",
+    "It asks those with higher ids whether they are up: {}.": "它询问编号更大的节点是否在线：{}。",
+    "It hasn't heard from {} for {}, so it asks those with higher ids: {}.": (
+        "它已有 {2} 没有收到 {1} 的消息，于是询问编号更大的节点：{3}。"
+    ),
+    "It has the highest id of all.": "它的编号最大。",
+    "Nobody with a higher id has answered it.": "没有编号更大的节点回答它。",
+    "But {} has a higher id, and has spoken up.": "但 {} 的编号更大，而且已经出声。",
+}

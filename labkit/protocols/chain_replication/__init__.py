@@ -1,0 +1,13 @@
+"""Chain replication: updates enter at the head, and the tail answers (van Renesse and Schneider 2004)."""
+
+from labkit.protocols.chain_replication.nodes import (
+    Ack,
+    Alive,
+    Copy,
+    Master,
+    Predecessor,
+    Received,
+    Server,
+    Successor,
+    Update,
+)

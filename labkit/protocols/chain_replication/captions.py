@@ -1,0 +1,122 @@
+"""How the picture tells of a chain: updates go down it, acknowledgements come back, and the master repairs it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import HEADLINE, Beat, InFlight, Narrator, Step, Words, aside, duration, short
+
+
+def said(message: Mapping[str, Any]) -> str:
+    """What an update does: "x = 7", or "y + 7" for an element that is appended."""
+    command = message.get("command", message)
+    key, value = command.get("key"), short(command.get("value", command.get("new")), 8)
+    return f"{short(key, 8)} {'+' if command['$'].lower() == 'append' else '='} {value}"
+
+
+class Chain(Narrator):
+    """A master that knows the chain."""
+
+    names = {"chain": ("chain",)}
+    needs = ("chain",)
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "text", of="chain")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        change = self.change(step, "chain")
+        if change is None or step.kind == "start":
+            return None
+        old, new = change
+        beats = []
+        for server in [server for server in old if server not in new]:
+            heard = self.run.heard.get((step.node, server))
+            why: Words = () if heard is None else ("{} hasn't heard from {} for {}.", step.node, server,
+                                                   duration(step.time - heard))  # fmt: skip
+            chapter = ("{} leaves the chain", server)
+            beats.append(Beat(("{} takes {} out of the chain.", step.node, server), why, [server], HEADLINE,
+                              chapter=chapter))  # fmt: skip
+        for server in [server for server in new if server not in old]:
+            words = ("{} joins the chain, at its end.", server)
+            beats.append(Beat(words, (), [server], HEADLINE, chapter=("{} joins the chain", server)))
+        return beats
+
+
+class Links(Narrator):
+    """The servers of a chain: each knows its neighbours."""
+
+    names = {
+        "role": ("role",), "predecessor": ("predecessor",), "successor": ("successor",),
+        "number": ("number", "received"), "store": ("store", "data"),
+    }  # fmt: skip
+    needs = ("role", "predecessor", "successor", "number")
+    minor = ("predecessor", "successor", "sent")
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "cells", of="store")
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return message["$"].lower() in ("update", "ack", "copy")
+
+    def name_of(self, message: Mapping[str, Any]) -> str | None:
+        return {"alive": "signs of life", "ack": "acknowledgements"}.get(message["$"].lower())
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        if step.kind in ("start", "crash", "invoke", "ok", "info"):
+            return None
+        node, labels = step.node, {flight.id: "done" for flight in step.sent if flight.name.lower() == "ack"}
+        updates = [flight for flight in step.sent if flight.name.lower() == "update"]
+        labels |= {flight.id: said(flight.message) for flight in updates}
+        for copy in [flight for flight in step.sent if flight.name.lower() == "copy"]:
+            words = ("{} gives {} a copy of everything.", node, copy.receiver)
+            why = ("A new server can't answer queries without it.",)
+            return [Beat(words, why, [node, copy.receiver], labels={copy.id: "everything"} | labels)]
+        if beat := self.new_place(step, updates):
+            beat.labels = labels
+            return [beat]
+        if updates:
+            return [self.forward(node, updates[0], labels)]
+        if self.change(step, "number") and self.get(node, "successor") is None and step.flight is not None:
+            words = ("{} has reached the tail, {}.", said(step.flight.message), node)
+            return [Beat(words, ("Queries find it there.",), [node], labels=labels)]
+        return aside(labels) if labels else ()
+
+    def new_place(self, step: Step, updates: list[InFlight]) -> Beat | None:
+        """A server becomes the head or the tail, or gets another successor."""
+        node = step.node
+        before, now = self.change(step, "role") or ("", "")
+        if "head" in now and "head" not in before:
+            return Beat(("{} is the head now.", node), ("Updates go to the head.",), [node], HEADLINE)
+        if "tail" in now and "tail" not in before:
+            return Beat(("{} is the tail now.", node), ("Queries go to the tail.",), [node], HEADLINE)
+        old, new = self.change(step, "successor") or (None, None)
+        if old is None or new is None:
+            return None
+        because: Words = ("It sends again what {} may have kept to itself.", old) if updates else ()
+        return Beat(("{} is followed by {} now.", node, new), because, [node, new])
+
+    def forward(self, node: str, update: InFlight, labels: dict[int, str]) -> Beat:
+        why = ("The head puts all updates in one order.",) if self.get(node, "predecessor") is None else ()
+        return Beat(("{} passes it on to {}.", node, update.receiver), why, [node, update.receiver], labels=labels)
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "{} takes {} out of the chain.": "{} 把 {} 移出链。",
+    "{} leaves the chain": "{} 离开链",
+    "{} joins the chain, at its end.": "{} 加入链的末尾。",
+    "{} joins the chain": "{} 加入链",
+    "{} is the head now.": "{} 现在是链头。",
+    "Updates go to the head.": "更新发给链头。",
+    "{} is the tail now.": "{} 现在是链尾。",
+    "Queries go to the tail.": "查询发给链尾。",
+    "{} is followed by {} now.": "{} 的后继现在是 {}。",
+    "It sends again what {} may have kept to itself.": "它重新发送 {} 可能没有转发的更新。",
+    "The head puts all updates in one order.": "链头给所有更新排出一个顺序。",
+    "{} has reached the tail, {}.": "{} 已到达链尾 {}。",
+    "Queries find it there.": "查询在那里能读到它。",
+    "A new server can't answer queries without it.": "没有这份数据，新服务器无法应答查询。",
+    "signs of life": "存活信号",
+    "acknowledgements": "确认",
+}

@@ -1,0 +1,95 @@
+"""How the picture tells of a global snapshot: markers, what each node records, and what was under way."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+
+
+class Snapshots(Narrator):
+    """Nodes that record their state when the first marker comes, and what comes before the others."""
+
+    names = {"snapshots": ("snapshots",), "recorded": ("recorded",), "money": ("money", "balance", "value")}
+    needs = ("snapshots",)
+    minor = ("channels",)
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._marked: dict[str, set[str]] = {}  # for each snapshot, who has recorded its state
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return "snapshot" in message
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "text", of="money")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        if step.kind in ("start", "crash"):
+            return None
+        node, complete = step.node, self.change(step, "snapshots")
+        if complete and (new := [name for name in complete[1] if name not in (complete[0] or {})]):
+            return [self.finish(node, new[0], complete[1][new[0]])]
+        markers = [flight for flight in step.sent if self.is_marker(flight.message)]
+        labels = {flight.id: self.label(flight.message) for flight in step.sent}
+        name = markers[0].message["snapshot"] if markers else None
+        if name is not None and node not in self._marked.setdefault(name, set()):
+            return [self.record(step, name, labels)]
+        heard = None if step.flight is None else step.flight.message
+        if heard is not None and "amount" in heard and step.flight is not None:
+            labels[step.flight.id] = self.label(heard)
+        moved = self.change(step, "money")
+        if moved and step.flight is None and "amount" in (step.sent[0].message if step.sent else {}):
+            paid = step.sent[0]
+            words: Words = "{} sends {} to {}.", node, paid.message["amount"], paid.receiver
+            why: Words = ("While it is under way, neither of them has it.",)
+            return [Beat(words, why, [node, paid.receiver], labels=labels)]
+        return aside(labels) if "amount" in (heard or {}) or not step.notes else None
+
+    def is_marker(self, message: Mapping[str, Any]) -> bool:
+        return "snapshot" in message and "money" not in message and "channels" not in message
+
+    def label(self, message: Mapping[str, Any]) -> str:
+        return "marker" if self.is_marker(message) else short(message.get("amount", "what I have"), 12)
+
+    def record(self, step: Step, name: str, labels: dict[int, str]) -> Beat:
+        """A node records what it has, and sends a marker along each channel."""
+        node, marked = step.node, self._marked[name]
+        first = not marked
+        marked.add(node)
+        has = short(self.get(node, "money"), 10)
+        if first:
+            words: Words = "{} begins a snapshot: it has {}.", node, has
+            why: Words = ("What it sends after its markers doesn't belong to the snapshot.",)
+            return Beat(words, why, [node], HEADLINE, labels=labels, chapter=("{} takes a snapshot", node))
+        arrived = {} if step.flight is None else {step.flight.id: "marker"}
+        words = "A marker reaches {}: it records that it has {}.", node, has
+        return Beat(
+            words, (), [node], labels=arrived | labels, chapter=("{} takes a snapshot", name.split("/")[0].split()[0])
+        )
+
+    def finish(self, node: str, name: str, reports: Any) -> Beat:
+        """Everybody has reported."""
+        why: Words = ()
+        parts = list(reports.values()) if isinstance(reports, Mapping) else []
+        if parts and all(isinstance(part, Mapping) and "money" in part and "channels" in part for part in parts):
+            had = sum(part["money"] for part in parts)
+            moving = sum(sum(map(sum, part["channels"].values())) for part in parts)
+            why = "{} in the nodes and {} under way: {} in all.", had, moving, had + moving
+        words: Words = ("{}'s snapshot is complete.", node)
+        return Beat(words, why, [node], HEADLINE, chapter=("{} takes a snapshot", node))
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "A marker reaches {}: it records that it has {}.": "标记到达 {}：它记录自己有 {}。",
+    "{}'s snapshot is complete.": "{} 的快照完成。",
+    "While it is under way, neither of them has it.": "在途中时，双方都没有它。",
+    "{} begins a snapshot: it has {}.": "{} 开始快照：它有 {}。",
+    "What it sends after its markers doesn't belong to the snapshot.": "它在标记之后发送的内容不属于快照。",
+    "{} in the nodes and {} under way: {} in all.": "节点中 {}，途中 {}：共 {}。",
+    "what I have": "我有的",
+    "{} takes a snapshot": "{} 做快照",
+    "marker": "标记",
+}

@@ -1,0 +1,1 @@
+"""The nodes and their messages, in one module for each algorithm or layer."""

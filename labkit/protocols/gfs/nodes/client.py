@@ -1,0 +1,174 @@
+"""What links a program to the Google File System: the client code of sections 2.3 and 3.
+
+A client asks the master where a chunk is, and speaks to the chunk servers itself. These functions are programs of
+clients: they yield pauses and requests (`labkit.authoring.workload`). `Files` runs them for a notebook's cell.
+"""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Generator
+from itertools import count
+from typing import Any
+
+from labkit import Cluster, Error, Message
+from labkit.protocols.gfs.nodes.mapreduce import COORDINATOR, Result, Run
+from labkit.protocols.gfs.nodes.messages import (  # fmt: skip
+    ABSENT,
+    CHUNK,
+    MASTER,
+    PAD,
+    Chunk,
+    Create,
+    Data,
+    Delete,
+    Done,
+    Full,
+    Locate,
+    Push,
+    Read,
+    Write,
+    Written,
+)
+
+Program = Generator[Any, Any, Any]
+PAUSE = 0.05  # seconds, before a client tries again
+
+
+def ask(to: str, request: Message, timeout: float = 0.5) -> Program:
+    """The answer, or None if there was none."""
+    operation = yield to, request, timeout
+    return operation.reply if operation.outcome == "ok" else None
+
+
+def insist(to: str, request: Message, *answers: type[Message]) -> Program:
+    """Ask until there is an answer of one of these types, or something doesn't exist."""
+    while True:
+        answer = yield from ask(to, request)
+        if isinstance(answer, answers):
+            return answer
+        if isinstance(answer, Error) and answer.code == ABSENT:
+            raise FileNotFoundError(answer.text)
+        yield PAUSE
+
+
+class Application:
+    """A program that uses files. `id` is its client's."""
+
+    def __init__(self, id: str):
+        self.id, self._numbers = id, count(1)
+
+    def write(self, name: str, text: str) -> Program:
+        """Make a file with this text. As in a record append, no line is split between two chunks."""
+        yield from insist(MASTER, Delete(name), Done)
+        yield from insist(MASTER, Create(name), Done)
+        for index, piece in enumerate(pieces(text)):
+            yield from self.mutate(name, index, piece, 0)
+
+    def append(self, name: str, record: str) -> Program:
+        """Add a record to a file, at least once. Others may do so, too. Returns the chunk and the offset."""
+        yield from insist(MASTER, Create(name), Done)
+        return (yield from self.mutate(name, -1, record, None))
+
+    def mutate(self, name: str, index: int, data: str, offset: int | None) -> Program:
+        """Steps 1 to 7 of Figure 2, again and again until they succeed."""
+        while True:
+            chunk = yield from insist(MASTER, Locate(name, index, write=True), Chunk)
+            primary, *others = chunk.servers
+            id = f"{self.id}.{next(self._numbers)}"
+            if (yield from ask(primary, Push(id, data, others))) == Done():
+                answer = yield from ask(primary, Write(chunk.handle, chunk.version, id, offset))
+                if isinstance(answer, Written):
+                    return chunk.index, answer.offset
+                if isinstance(answer, Full):
+                    index = chunk.index + 1
+                    continue
+            yield PAUSE
+
+    def read(self, name: str) -> Program:
+        """The text of a file, with the padding that it may have."""
+        texts: list[str] = []
+        while True:
+            try:
+                chunk = yield from insist(MASTER, Locate(name, len(texts)), Chunk)
+            except FileNotFoundError as error:
+                if not texts and "no file" in str(error):
+                    raise
+                return "".join(texts)
+            for server in chunk.servers:
+                answer = yield from ask(server, Read(chunk.handle, chunk.version))
+                if isinstance(answer, Data):
+                    texts.append(answer.text)
+                    break
+            else:
+                yield PAUSE
+
+
+def pieces(text: str) -> list[str]:
+    """A text, in pieces that fit into a chunk."""
+    found = [""]
+    for line in text.splitlines(keepends=True):
+        for start in range(0, len(line), CHUNK):
+            part = line[start : start + CHUNK]
+            if len(found[-1]) + len(part) > CHUNK:
+                found.append("")
+            found[-1] += part
+    return found
+
+
+class Files:
+    """The files of a cluster, as a cell uses them: `open`, `read` and `write` as with local ones."""
+
+    def __init__(self, cluster: Cluster, id: str = "c1"):
+        self.cluster, self.client, self.application = cluster, cluster.client(id), Application(id)
+
+    def run(self, program: Program) -> Any:
+        """Run the cluster until this program of a client has ended; returns what it returns."""
+        result: Any = None
+        try:
+            while True:
+                wish = program.send(result)
+                if isinstance(wish, tuple):
+                    to, request, timeout = wish
+                    result = self.client.invoke(to, request, timeout=timeout)
+                    self.cluster.run(until=lambda _: result.outcome != "pending", limit=2 * timeout + 1)  # noqa: B023
+                else:
+                    self.cluster.run(wish)
+                    result = None
+        except StopIteration as end:
+            return end.value
+
+    def write(self, name: str, text: str) -> None:
+        self.run(self.application.write(name, text))
+
+    def append(self, name: str, record: str) -> tuple[int, int]:
+        return self.run(self.application.append(name, record))  # type: ignore[no-any-return]
+
+    def read(self, name: str) -> str:
+        return self.run(self.application.read(name)).replace(PAD, "")  # type: ignore[no-any-return]
+
+    def mapreduce(self, name: str, seconds: float = 30.0) -> dict[str, Any]:
+        """Let the servers do their job with this file (`mapreduce.Worker`); returns what they found, by key."""
+        answer = self.run(ask(COORDINATOR, Run(name), seconds))
+        if not isinstance(answer, Result):
+            raise TimeoutError(f"the servers have no result after {seconds:g} s")
+        return answer.found
+
+    def open(self, name: str, mode: str = "r") -> io.StringIO:
+        """As the built-in function: "r" reads, "w" writes. What is written is there once the file is closed."""
+        if mode == "r":
+            return io.StringIO(self.read(name))
+        if mode == "w":
+            return _Written(self, name)
+        raise ValueError(f'mode {mode!r}: open a file with "r" or "w", or add a record with append')
+
+
+class _Written(io.StringIO):
+    def __init__(self, files: Files, name: str):
+        super().__init__()
+        self._files, self._name = files, name
+
+    def close(self) -> None:
+        if not self.closed:
+            self._files.write(self._name, self.getvalue())
+        super().close()

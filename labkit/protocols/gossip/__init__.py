@@ -1,0 +1,3 @@
+"""Epidemic dissemination by anti-entropy (Demers and others 1987)."""
+
+from labkit.protocols.gossip.nodes import Gossip, Rumours

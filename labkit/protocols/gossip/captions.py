@@ -1,0 +1,81 @@
+"""How the picture tells of rumours: who has heard, and when half and all know."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+
+_FIRST = 3  # who hears it is told one by one, until so many know
+
+
+class Rumours(Narrator):
+    """Nodes that pass on whatever they hear."""
+
+    names = {"rumour": ("rumours", "rumors", "rumour", "rumor", "facts", "infected")}
+    needs = ("rumour",)
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._latest = ""  # the rumour that was heard last
+        self._said: dict[str, int] = {}  # of each rumour, how many knew it when that was told last
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        return super().knows(node, attributes) and not {"suspects", "states"} & attributes.keys()
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        shown = self.shows(node, "fill", of="rumour")
+        return shown and (shown | {"has": self._latest} if self._latest else shown)
+
+    def heard(self, value: Any) -> list[str]:
+        """What a node knows, each rumour by its name."""
+        if isinstance(value, Mapping):
+            return list(map(str, value))
+        return list(map(str, value)) if isinstance(value, list) else [str(value)] if value else []
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        change = self.change(step, "rumour")
+        if change is None or step.kind in ("start", "crash"):
+            return None
+        old, now = map(self.heard, change)
+        new = [rumour for rumour in now if rumour not in old]
+        if not new:
+            return None
+        self._latest = rumour = new[0]
+        knowing = [node for node in self.run.state if rumour in self.heard(self.get(node, "rumour"))]
+        many, size, node, said = len(knowing), len(self.run.nodes), step.node, short(rumour, 16)
+        labels = {} if step.flight is None else {step.flight.id: said}
+        chapter = "“{}” spreads", said
+        if many == 1:
+            why: Words = ("Whoever knows it tells others, who tell others.",)
+            return [Beat(("{} is the first to know “{}”.", node, said), why, [node], labels=labels, chapter=chapter)]
+        before, self._said[rumour] = self._said.get(rumour, 1), many
+        if many == size:
+            title = "All know “{}”", said
+            all_know = "All {} know “{}”.", size, said
+            return [Beat(all_know, (), [node], HEADLINE, labels=labels, chapter=chapter, title=title)]
+        if before < size / 2 <= many:
+            half = "Half of them know “{}”.", said
+            return [Beat(half, ("{} of {}.", many, size), [node], HEADLINE, labels=labels, chapter=chapter)]
+        if many <= _FIRST and step.flight is not None:
+            words = "{} tells {}.", step.flight.sender, node
+            why = "{} of {} know it now.", many, size
+            both = [step.flight.sender, node]
+            return [Beat(words, why, both, labels=labels, since=step.flight.time, chapter=chapter)]
+        return aside(labels, summary=("“{}” spreads: {} of {} know it.", said, many, size))
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "“{}” spreads": "“{}”在传播",
+    "Whoever knows it tells others, who tell others.": "知道的人告诉别人，别人再告诉别人。",
+    "All know “{}”": "全都知道“{}”",
+    "All {} know “{}”.": "全部 {} 个都知道“{}”。",
+    "{} tells {}.": "{} 告诉 {}。",
+    "{} of {} know it now.": "现在 {2} 个中有 {1} 个知道。",
+    "{} is the first to know “{}”.": "{} 最先知道“{}”。",
+    "Half of them know “{}”.": "半数知道“{}”。",
+    "{} of {}.": "{2} 个中有 {1} 个。",
+    "“{}” spreads: {} of {} know it.": "“{1}”在传播：{3} 个中有 {2} 个知道。",
+}

@@ -1,0 +1,135 @@
+"""How the picture tells of a lock with leases: who holds it, until when, and whom the storage turns away."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+
+
+class Leases(Narrator):
+    """The lock server, and the workers who want the lock."""
+
+    names = {"holder": ("holder", "owner"), "holding": ("holding", "has_lock"), "token": ("token",)}
+    minor = ("attempt", "request", "wish", "writing", "lease_timer", "patience_timer")
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._free = 0.0  # since when nobody has the lock
+        self._before = self._highest = 0  # the highest token so far, and the highest before the latest one
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        return any(self.name(node, what, attributes) for what in ("holder", "holding"))
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "text", of="holder") or self.shows(node, "fill", of="holding")
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return message["$"].lower() in ("acquire", "granted", "release")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        if step.kind in ("start", "crash", "invoke", "ok"):
+            return None
+        serves = self.name(step.node, "holder", self.run.state.get(step.node, {}))
+        if serves and (token := self.change(step, "token")) and isinstance(token[1], int):
+            self._before, self._highest = self._highest, max(self._highest, token[1])
+        holder, holding = self.change(step, "holder"), self.change(step, "holding")
+        labels = {flight.id: self.label(flight.message) for flight in step.sent if flight.receiver in self.run.nodes}
+        if holder:
+            return [self.hand_over(step, *holder, labels)]
+        if holding and not holding[1] and step.kind == "timer":
+            why: Words = ("Somebody else may have the lock now, so it must not write any more.",)
+            return [Beat(("{}'s lease is over.", step.node), why, [step.node])]
+        return aside(labels) if labels or holding or self.change(step, "token") else None
+
+    def hand_over(self, step: Step, old: Any, new: Any, labels: dict[int, str]) -> Beat:
+        if new:
+            words: Words = "{} gets the lock.", new
+            ask = {"words": ["Who will get the lock?"], "answer": [new], "from": self._free}
+            chapter = "{} has the lock", new
+            return Beat(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter, ask=ask)
+        self._free = step.time
+        why: Words = ()
+        if step.kind == "timer" and old != "unknown":
+            why = ("The lease of {} is over. Maybe it crashed, maybe it is only slow.", old)
+        elif step.flight is not None and step.flight.sender == old:
+            why = ("{} has given it back.", old)
+        elif step.flight is not None:
+            why = ("{} gave it back, but {} had it!", step.flight.sender, old)
+        return Beat(("The lock is free.",), why, [step.node], labels=labels)
+
+    def compare(self, step: Step) -> Words:
+        """The new token, and those before it."""
+        token = (self.change(step, "token") or (None, None))[1]
+        if not isinstance(token, int):
+            return ()
+        if token > self._before:
+            return "Its token is {}, greater than all before.", token
+        return "Its token is {}, but there has been {} before!", token, self._before
+
+    def label(self, message: Mapping[str, Any]) -> str:
+        name, token = message["$"].lower(), short(message.get("token"), 8)
+        return {"acquire": "the lock?", "granted": f"yours: token {token}", "release": "I'm done"}.get(name, name)
+
+
+class Fence(Narrator):
+    """The storage: it ought to let nobody in who comes with an older token than it has seen."""
+
+    names = {"accepted": ("accepted", "highest", "fence", "last_token"), "value": ("lines", "value", "data")}
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._seen = 0  # the highest token that has been here
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        return "lines" in attributes or all(self.name(node, what, attributes) for what in self.names)
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "cells", of="value")
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return "token" in message and message["$"].lower() in ("fetch", "store", "write")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        if step.flight is None or step.kind == "start":
+            return None
+        message, sender = step.flight.message, step.flight.sender
+        token = message.get("token")
+        if not isinstance(token, int):
+            return aside({})
+        seen, self._seen = self._seen, max(self._seen, token)
+        old: Words = ("Its token, {}, is older than one that has been here: {}.", token, seen)
+        labels = {step.flight.id: f"{message['$'].lower()}, token {token}"}
+        both = [sender, step.node]
+        if self.change(step, "value"):
+            why: Words = ("Its token, {}, is the newest that {} has seen.", token, step.node) if token >= seen else old
+            return [Beat(("{} writes to {}.", *both), why, both, labels=labels, since=step.flight.time)]
+        if token < seen and not step.sent:
+            words: Words = "{} turns {} away.", step.node, sender
+            return [Beat(words, old, both, HEADLINE, labels=labels, since=step.flight.time)]
+        return aside(labels)
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "{}, token {}": "{}，令牌 {}",
+    "yours: token {}": "归你：令牌 {}",
+    "Its token is {}, but there has been {} before!": "它的令牌是 {}，但之前已经有过 {}！",
+    "Somebody else may have the lock now, so it must not write any more.": "锁现在可能在别人手里，所以它不能再写。",
+    "{} gets the lock.": "{} 得到锁。",
+    "{} has the lock": "{} 持有锁",
+    "The lease of {} is over. Maybe it crashed, maybe it is only slow.": "{} 的租约到期。它也许崩溃了，也许只是慢。",
+    "The lock is free.": "锁已空闲。",
+    "Its token is {}, greater than all before.": "它的令牌是 {}，比之前的都大。",
+    "{} turns {} away.": "{} 拒绝 {}。",
+    "Its token, {}, is older than one that has been here: {}.": "它的令牌 {} 比这里见过的 {} 旧。",
+    "{} writes to {}.": "{} 向 {} 写入。",
+    "Who will get the lock?": "谁会得到锁？",
+    "{} has given it back.": "{} 已归还。",
+    "the lock?": "给我锁？",
+    "I'm done": "用完了",
+    "Its token, {}, is the newest that {} has seen.": "它的令牌 {} 是 {} 见过的最新的。",
+    "{}'s lease is over.": "{} 的租约到期。",
+    "{} gave it back, but {} had it!": "{} 归还了锁，但锁在 {} 手里！",
+}

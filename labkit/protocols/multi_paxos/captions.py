@@ -1,0 +1,52 @@
+"""How the picture tells of Multi-Paxos: who leads, and which command is chosen next."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.protocols.raft.captions import entry_words
+from labkit.view.director import HEADLINE, Beat, Narrator, Step, aside
+
+
+class Instances(Narrator):
+    """A log of chosen commands, and a leader that proposes the next ones."""
+
+    names = {"log": ("log",), "role": ("role",), "promised": ("promised",), "proposals": ("proposals",)}
+    needs = ("log", "role", "promised", "proposals")
+    minor = ("accepted", "ahead", "promises", "proposals", "last", "sessions", "store", "n", "leader")
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "log", of="log")
+
+    def name_of(self, message: Mapping[str, Any]) -> str | None:
+        return {"Heartbeat": "heartbeats", "Accepted": ""}.get(message["$"])
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        node = step.node
+        if step.kind in ("invoke", "ok", "crash", "start"):
+            return None
+        role, log = self.change(step, "role"), self.change(step, "log")
+        if role and role[1] == "candidate":
+            why = ("It asks for one promise for all commands to come.",)
+            return [Beat(("{} wants to lead.", node), why, [node], chapter=("{} wants to lead", node))]
+        if role and role[1] == "leader":
+            title = ("{} leads", node)
+            return [Beat(("{} leads.", node), ("A majority has promised.",), [node], HEADLINE, title=title)]
+        if log and log[1] and self.get(node, "role") == "leader":
+            said = entry_words(log[1][-1]) or "a no-op"
+            return [Beat(("Command {} is chosen: {}.", len(log[1]), said), (), [node], HEADLINE)]
+        return aside({})
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "heartbeats": "心跳",
+    "{} wants to lead.": "{} 想成为领导者。",
+    "{} wants to lead": "{} 想成为领导者",
+    "It asks for one promise for all commands to come.": "它为以后的所有命令请求一个承诺。",
+    "{} leads.": "{} 成为领导者。",
+    "{} leads": "{} 成为领导者",
+    "A majority has promised.": "多数派已承诺。",
+    "Command {} is chosen: {}.": "第 {} 条命令被选定：{}。",
+}

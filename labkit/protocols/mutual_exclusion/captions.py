@@ -1,0 +1,66 @@
+"""How the picture tells of a critical section: who wants to enter, who is inside, and whether alone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, RUNNING, TRYING
+from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words
+
+
+class CriticalSection(Narrator):
+    """Processes that want to be alone for a while."""
+
+    names = {"phase": ("phase",)}
+    needs = ("phase",)
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._tried: float | None = None  # when the first one wanted to enter, of those who wait
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        """Others have phases too, such as a proposer in Paxos."""
+        phases = RUNNING, REMAINDER, TRYING, CRITICAL, EXITING
+        return super().knows(node, attributes) and self.get(node, "phase", attributes) in phases
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "text", of="phase")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        change = self.change(step, "phase")
+        if change is None:
+            return None
+        node, (_, phase) = step.node, change
+        inside = [other for other in self.run.state if self.get(other, "phase") == CRITICAL]
+        if phase == TRYING:
+            self._tried = step.time if self._tried is None else self._tried
+            why: Words = ("{} is inside.", inside) if inside else ("Nobody is inside.",)
+            return [Beat(("{} wants to enter the critical section.", node), why, [node])]
+        if phase == EXITING:
+            return [Beat(("{} leaves the critical section.", node), (), [node])]
+        if phase != CRITICAL:
+            return None
+        if len(inside) > 1:
+            words: Words = "{} are in the critical section together!", inside
+            return [Beat(words, ("Only one may be there at a time.",), inside, HEADLINE, chapter=words)]
+        ask = {"words": ["Who will enter first?"], "answer": [node], "from": self._tried or 0.0}
+        self._tried = None
+        words, chapter = ("{} enters the critical section.", node), ("{} is inside", node)
+        return [Beat(words, ("It is alone there.",), [node], HEADLINE, chapter=chapter, ask=ask)]
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "{} are in the critical section together!": "{} 同时在临界区内！",
+    "Who will enter first?": "谁会先进入？",
+    "{} enters the critical section.": "{} 进入临界区。",
+    "{} is inside": "{} 在临界区内",
+    "{} is inside.": "{} 在临界区内。",
+    "Nobody is inside.": "临界区内无人。",
+    "It is alone there.": "只有它在里面。",
+    "{} wants to enter the critical section.": "{} 想进入临界区。",
+    "{} wants to enter the critical section": "{} 想进入临界区",
+    "{} leaves the critical section.": "{} 离开临界区。",
+    "Only one may be there at a time.": "同一时刻只能有一个在里面。",
+}

@@ -1,0 +1,57 @@
+"""How the picture tells of reading another clock over a network."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import Beat, Narrator, Step, Words, aside, duration
+
+
+class Offsets(Narrator):
+    """Nodes that find out how far another clock is from theirs."""
+
+    names = {"offset": ("offset", "theta"), "error": ("error", "uncertainty"), "delay": ("delay", "round_trip")}
+    needs = ("offset",)
+    minor = ("samples", "attempts", "delay", "error")
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return message["$"].lower() in ("timerequest", "timereply") or "t1" in message
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "text", of="offset")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        node, change = step.node, self.change(step, "offset")
+        if step.kind in ("start", "crash"):
+            return None
+        if step.flight is None or change is None or change[1] is None:
+            labels = {flight.id: "what time is it?" for flight in step.sent}
+            if not labels:
+                return aside({}) if step.changed else None
+            words: Words = "{} asks {} for the time.", node, step.sent[0].receiver
+            why: Words = ("When the answer comes, it will be out of date.",)
+            return [Beat(words, why, [node, step.sent[0].receiver], labels=labels)]
+        other, offset = step.flight.sender, float(change[1])
+        words = "{} finds that {}'s clock is {} ahead.", node, other, duration(offset)
+        if offset < 0:
+            words = "{} finds that {}'s clock is {} behind.", node, other, duration(-offset)
+        error, delay = self.get(node, "error"), self.get(node, "delay")
+        why = ()
+        if error is not None or delay is not None:
+            most = error if error is not None else delay / 2
+            why = ("Give or take {}: nobody knows how long the answer was under way.", duration(most))
+        labels = {step.flight.id: "the time"}
+        return [Beat(words, why, [node, other], labels=labels, key="finds")]
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "{} finds that {}'s clock is {} ahead.": "{} 发现 {} 的时钟快 {}。",
+    "{} finds that {}'s clock is {} behind.": "{} 发现 {} 的时钟慢 {}。",
+    "the time": "时间",
+    "what time is it?": "现在几点？",
+    "{} asks {} for the time.": "{} 向 {} 询问时间。",
+    "When the answer comes, it will be out of date.": "回答到达时，时间已经过去了一些。",
+    "Give or take {}: nobody knows how long the answer was under way.": "误差 {}：没有人知道回答在路上用了多久。",
+}

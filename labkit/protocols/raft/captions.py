@@ -1,0 +1,365 @@
+"""How the picture tells of elections by vote: who stands, who votes for whom, and who leads.
+
+How the picture tells of a replicated log: who holds which entry, and when it is committed.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, duration, short
+
+_ASKS = re.compile(r"(request|ask|get).*vote|vote.*(request|req)$|^(candidacy|canvass)", re.IGNORECASE)
+_HEARTBEAT = re.compile(r"^(append.?entries|heart.?beat)(request|args)?$", re.IGNORECASE)
+_ANSWER = re.compile(r"^(appended|append.?(entries.?)?(reply|response|ack|result))$", re.IGNORECASE)
+
+
+def granted(message: Mapping[str, Any]) -> bool | None:
+    """Whether a message is a vote, and says yes."""
+    name = message["$"].lower()
+    if "vote" not in name or "transaction" in message or re.search("pre.?vote", name):  # a pre-vote promises nothing
+        return None
+    return next((bool(message[name]) for name in ("granted", "vote_granted", "voteGranted") if name in message), None)
+
+
+class Elections(Narrator):
+    """Raft's elections, and all that are like them: a candidate of a term needs the votes of a majority."""
+
+    names = {
+        "role": ("role", "state", "status"),
+        "term": ("term", "current_term", "currentTerm", "epoch"),
+        "vote": ("voted_for", "votedFor", "vote"),
+        "members": ("members",),  # the servers that may vote, where that can change
+    }
+    needs = ("role", "term")
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._voters: dict[str, list[str]] = {}  # of each candidate, whose votes have reached it
+        self._leader: tuple[int, str] | None = None  # the latest term that has one, and whom
+        self._since = 0.0  # when the first candidate stood after that
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        return super().knows(node, attributes) and isinstance(self.get(node, "role", attributes), str)
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return granted(message) is not None
+
+    def name_of(self, message: Mapping[str, Any]) -> str | None:
+        if _HEARTBEAT.match(message["$"]):
+            return "heartbeats"
+        return "" if _ANSWER.match(message["$"]) else None
+
+    def votes(self) -> dict[str, tuple[list[str], int]]:
+        return {candidate: (voters, self.majority_for(candidate)) for candidate, voters in self._voters.items()}
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        node = step.node
+        if step.kind == "start":
+            return self.begin(step)
+        if step.kind == "crash":
+            return self.crash(step)
+        role, term = self.change(step, "role"), self.change(step, "term")
+        now, term_now = self.get(node, "role"), self.get(node, "term")
+        if now == "candidate" and (role or term):
+            return [self.stand(step, again=role is None)]
+        vote = None if step.flight is None else granted(step.flight.message)
+        if vote and step.flight is not None and self.get(node, "term", step.flight.message) not in (None, term_now):
+            vote = False  # it was given in another term
+        if vote and node in self._voters and step.flight is not None:
+            self._voters[node] = sorted({*self._voters[node], step.flight.sender})
+        if role and now == "leader":
+            return [self.lead(step)]
+        if vote and now == "candidate" and node in self._voters:
+            return [self.count(step)]
+        if role and role[0] in ("leader", "candidate"):
+            self._voters.pop(node, None)
+            return [self.give_up(step)] if role[0] == "leader" else ()
+        if self.change(step, "vote") or (step.flight is not None and _ASKS.search(step.flight.name)):
+            return self.cast(step)
+        if vote is not None and step.flight is not None:  # it comes too late
+            return aside({}, step.flight.time)
+        return () if role or term else None
+
+    def begin(self, step: Step) -> Iterable[Beat] | None:
+        """All wait for a leader."""
+        if step.data != 1 or len(self.run.state) < len(self.run.nodes) or self._leader:
+            return None
+        if any(self.get(node, "role") == "leader" for node in self.run.state):
+            return None
+        return [Beat(("Nobody leads yet.",), ("Each waits a random time for a leader to speak up.",), self.run.nodes)]
+
+    def crash(self, step: Step) -> Iterable[Beat] | None:
+        self._voters.pop(step.node, None)
+        if self.get(step.node, "role", step.before) != "leader":
+            return None
+        words: Words = ("{}, the leader, crashes.", step.node)
+        why: Words = ("The others will notice that its heartbeats stop.",)
+        return [Beat(words, why, [step.node], HEADLINE, "fault", chapter=("{} crashes", step.node))]
+
+    def stand(self, step: Step, again: bool) -> Beat:
+        node, term = step.node, self.get(step.node, "term")
+        if not self._voters:
+            self._since = step.time
+        self._voters[node] = [node] if self.get(node, "vote") in (node, None) else []
+        heard = None if self._leader is None else self.run.heard.get((node, self._leader[1]))
+        if again and self._leader is not None and self._leader[0] == term - 1:
+            why: Words = ("It hasn't heard that {} leads, so it asks again, in term {}.", self._leader[1], term)
+        elif again:
+            why = ("Nobody has won the term before, so it asks again, in term {}.", term)
+        elif heard is None or self._leader is None:
+            why = ("Nobody leads yet, so it asks all others for their votes in term {}.", term)
+        else:
+            silence = duration(step.time - heard)
+            why = ("It hasn't heard from {} for {}, so it asks for votes in term {}.", self._leader[1], silence, term)
+        asks = {flight.id: "vote for me?" for flight in step.sent if _ASKS.search(flight.name)}
+        standing = list(self._voters)
+        title: Words = ("{} ask for votes", standing) if len(standing) > 1 else ("{} asks for votes", node)
+        words: Words = "{} stands for election.", node
+        return Beat(words, why, [node], labels=asks, chapter=self.chapter(), title=title)
+
+    def chapter(self) -> Words:
+        """An election is a chapter, from the first candidate to the winner."""
+        return "An election", self._since
+
+    def cast(self, step: Step) -> Iterable[Beat]:
+        """A vote is given, or refused. It counts once it has arrived."""
+        for flight in step.sent:
+            vote = granted(flight.message)
+            if vote is None:
+                continue
+            return aside({flight.id: f"yes, {flight.receiver}" if vote else "no"})
+        return ()
+
+    def count(self, step: Step) -> Beat:
+        """A vote has reached a candidate that has not won yet."""
+        node, voters = step.node, self._voters[step.node]
+        missing = self.majority_for(node) - len(voters)
+        others = [voter for voter in voters if voter != node]
+        why: Words = "{} voted for it, and its own vote counts too.", others
+        words: Words = "{} needs {} more votes to lead.", node, missing
+        if missing == 1:
+            words = "{} needs one more vote to lead.", node
+        elif missing < 1:
+            words = "{} has the votes of a majority.", node
+        return Beat(words, why, [node, *others], chapter=self.chapter())
+
+    def lead(self, step: Step) -> Beat:
+        node, term = step.node, self.get(step.node, "term")
+        voters = self._voters.pop(node, [])
+        self._leader = max(self._leader or (term, node), (term, node))
+        members = self.members_for(node)
+        why: Words = "{} of {} voted for it: {}.", len(voters), len(members), voters
+        if len(voters) < self.majority_for(node):
+            why = "Only {} of {} voted for it: that is no majority!", len(voters), len(members)
+        if not voters:  # it never stood, so nobody has counted
+            why = ()
+        ask = {"words": ["Who will lead?"], "answer": [node], "from": self._since}
+        tells = {flight.id: "I lead" for flight in step.sent if _HEARTBEAT.match(flight.name)}
+        words, title = ("{} leads in term {}.", node, term), ("{} is elected", node)
+        return Beat(words, why, [node, *voters], HEADLINE, labels=tells, chapter=self.chapter(), title=title, ask=ask)
+
+    def give_up(self, step: Step) -> Beat:
+        """A leader follows again."""
+        term = self.change(step, "term")
+        why: Words = ("It has heard of term {}.", term[1]) if term else ()
+        return Beat(("{} doesn't lead any more.", step.node), why, [step.node])
+
+
+_COMMANDS = ("command", "cmd", "op", "operation", "entry", "data", "value")
+
+
+def entry_words(entry: Any) -> str | None:
+    """What an entry says: "x = 7"; None for one without a command, with which a leader begins its term."""
+    if isinstance(entry, list) and len(entry) > 1:
+        return entry_words(entry[1] if len(entry) == 2 else entry[1:])
+    if not isinstance(entry, Mapping):
+        return None if entry is None else short(entry, 16)
+    if "key" in entry:
+        key = short(entry["key"], 8)
+        value = entry.get("value", entry.get("new"))
+        return f"{key} = {short(value, 8)}" if value is not None else f"{entry.get('$', 'read')} {key}"
+    held = next((entry[name] for name in _COMMANDS if name in entry), entry)
+    return short(entry, 16) if held is entry else entry_words(held)
+
+
+class Log(Narrator):
+    """A log that a leader copies to the others. An entry is committed once a majority has it."""
+
+    names = {
+        "log": ("log", "entries", "journal"),
+        "commit": ("commit_index", "commitIndex", "commit", "committed"),
+        "role": ("role", "state", "status"),
+        "discarded": ("discarded",),  # how many entries came before those in the log
+        "members": ("members",),  # the servers whose logs count, where that can change
+    }
+    needs = ("log", "commit")
+    minor = (
+        "next_index", "match_index", "nextIndex", "matchIndex", "last_applied", "lastApplied", "sessions", "store",
+        "snapshot_sent", "discarded_term", "copies",
+    )  # fmt: skip
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        known = super().knows(node, attributes)
+        return known and isinstance(self.get(node, "log", attributes), list) and self.upto(node, attributes) is not None
+
+    def upto(self, node: str, attributes: Mapping[str, Any] | None = None) -> int | None:
+        """How many entries a node knows to be committed."""
+        commit = self.get(node, "commit", attributes)
+        return commit if isinstance(commit, int) and not isinstance(commit, bool) else None
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "log", of="log", upto="commit", discarded="discarded")
+
+    def holders(self, index: int, entry: Any) -> list[str]:
+        """The running nodes whose log has this entry at this place, counted from 0, or has discarded it."""
+        members = [node for node in self.run.state if self.get(node, "log")]
+        return [node for node in members if index < self.discarded(node) or self.held(node, index) == entry]
+
+    def discarded(self, node: str | None) -> int:
+        return (self.get(node, "discarded") or 0) if node else 0
+
+    def held(self, node: str | None, index: int) -> Any:
+        """The entry that a running node has at a place, counted from 0; None if there is none."""
+        log, place = (self.get(node, "log") or ()) if node else (), index - self.discarded(node)
+        return log[place] if 0 <= place < len(log) else None
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        if step.kind == "invoke":
+            return self.ask(step)
+        if step.kind == "ok":
+            return ()
+        commit, log = self.change(step, "commit"), self.change(step, "log")
+        if step.kind == "start" or not (commit or log):
+            return None
+        discarded = self.change(step, "discarded")
+        if discarded and discarded[1] > (discarded[0] or 0):
+            return self.discard(step, discarded[0] or 0, discarded[1])
+        if commit and isinstance(commit[1], int) and commit[1] > (commit[0] or 0):
+            return self.commit(step, commit[0] or 0, commit[1])
+        return self.write(step, *log) if log else ()
+
+    def ask(self, step: Step) -> Iterable[Beat] | None:
+        """A client wants something stored."""
+        to, command = step.data[0], next((flight.message for flight in step.sent), None)
+        said = entry_words(command)
+        if command is None or said is None or "value" not in command:
+            return None
+        labels = {flight.id: said for flight in step.sent}
+        words: Words = "{} asks {} to store {}.", step.node, to, said
+        return [Beat(words, (), [step.node, to], labels=labels, chapter=("{} is to be stored", said))]
+
+    def write(self, step: Step, before: list[Any] | None, log: list[Any]) -> Iterable[Beat]:
+        """A node stores entries, or drops some."""
+        node, old = step.node, before or []
+        same = next(
+            (i for i, (one, other) in enumerate(zip(old, log, strict=False)) if one != other), min(len(old), len(log))
+        )
+        if same < len(old):
+            return [self.drop(step, same + self.discarded(node), entry_words(old[same]) or "an entry")]
+        said = next((words for words in map(entry_words, reversed(log[same:])) if words), None)
+        if said is None:
+            return ()
+        labels = {flight.id: said for flight in step.sent if flight.message.get("entries")}
+        if self.get(node, "role") == "leader":
+            needed, members = self.majority_for(node), self.members_for(node)
+            why: Words = "It is committed once {} of {} logs have it.", needed, len(members)
+            words: Words = "{} writes {} into its log.", node, said
+            return [Beat(words, why, [node], labels=labels, chapter=("{} is to be stored", said))]
+        return aside({flight.id: "got it" for flight in step.sent})
+
+    def drop(self, step: Step, index: int, gone: str) -> Beat:
+        """An entry has to go, with all that follow it."""
+        node, leader = step.node, None if step.flight is None else step.flight.sender
+        if index < (self.upto(node) or 0):
+            return Beat(("{} drops {}, which was committed!", node, gone), (), [node], HEADLINE)
+        other = self.held(leader, index) is not None
+        why: Words = ("{}'s log has something else there.", leader) if other else ()
+        return Beat(("{} drops {} from its log.", node, gone), why, [node])
+
+    def discard(self, step: Step, before: int, now: int) -> Iterable[Beat]:
+        """A log gets shorter at the front, because a snapshot holds what that has led to."""
+        node, flight = step.node, step.flight
+        if flight is not None and flight.message.get("last_index") == now:
+            why: Words = ("It has everything up to index {} now.", now)
+            return [Beat(("{} goes on from {}'s snapshot.", node, flight.sender), why, [node], HEADLINE)]
+        return [Beat(("{} takes a snapshot, and discards {} entries.", node, now - before), (), [node])]
+
+    def commit(self, step: Step, before: int, now: int) -> Iterable[Beat]:
+        """A node learns that entries are committed; the leader is the first."""
+        node = step.node
+        entries = [self.held(node, index) for index in range(before, now)]
+        new = [words for words in map(entry_words, entries) if words]
+        if not new:
+            return ()
+        if self.get(node, "role") != "leader":
+            return aside({})
+        members = self.members_for(node)
+        holders = [holder for holder in self.holders(now - 1, entries[-1]) if holder in members]
+        why: Words = "{} of {} logs have it: that is a majority.", len(holders), len(members)
+        if len(holders) < self.majority_for(node):
+            why = "It is in only {} of {} logs now.", len(holders), len(members)
+        title = "{} is committed", new[-1]
+        words: Words = ("{} is committed.", new[-1])
+        if len(new) > 1:
+            words = "{} entries are committed, up to {}.", len(new), new[-1]
+        answers = {flight.id: "done" for flight in step.sent if flight.receiver not in self.run.nodes}
+        return [Beat(words, why, holders, HEADLINE, labels=answers, title=title)]
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "yes, {}": "同意，{}",
+    "{}, the leader, crashes.": "领导者 {} 崩溃。",
+    "The others will notice that its heartbeats stop.": "其他节点会发现它的心跳停了。",
+    "vote for me?": "投我一票？",
+    "{} stands for election.": "{} 参加选举。",
+    "An election": "一次选举",
+    "{} voted for it, and its own vote counts too.": "{} 投了它，它自己的一票也算。",
+    "{} needs {} more votes to lead.": "{} 还差 {} 票才能当选。",
+    "{} of {} voted for it: {}.": "{2} 个中有 {1} 个投了它：{3}。",
+    "I lead": "我是领导者",
+    "It hasn't heard that {} leads, so it asks again, in term {}.": (
+        "它还不知道 {} 是领导者，于是在任期 {} 再次拉票。"
+    ),
+    "{} ask for votes": "{} 拉票",
+    "{} asks for votes": "{} 拉票",
+    "{} needs one more vote to lead.": "{} 还差一票就能当选。",
+    "Only {} of {} voted for it: that is no majority!": "{2} 个中只有 {1} 个投了它：这不是多数！",
+    "{} leads in term {}.": "{} 在任期 {} 当选领导者。",
+    "{} is elected": "{} 当选",
+    "It has heard of term {}.": "它得知了任期 {}。",
+    "{} doesn't lead any more.": "{} 不再是领导者。",
+    "Nobody leads yet.": "还没有领导者。",
+    "Nobody leads yet": "还没有领导者",
+    "Each waits a random time for a leader to speak up.": "每个节点等待一段随机时间，看是否有领导者出声。",
+    "Nobody has won the term before, so it asks again, in term {}.": "上一任期无人当选，于是它在任期 {} 再次拉票。",
+    "{} has the votes of a majority.": "{} 得到多数票。",
+    "Nobody leads yet, so it asks all others for their votes in term {}.": (
+        "还没有领导者，于是它在任期 {} 请其他节点投票。"
+    ),
+    "It hasn't heard from {} for {}, so it asks for votes in term {}.": (
+        "它已有 {2} 没有收到 {1} 的消息，于是在任期 {3} 拉票。"
+    ),
+    "heartbeat": "心跳",
+    "heartbeats": "心跳",
+    "{} asks {} to store {}.": "{} 请 {} 存储 {}。",
+    "{} of {} logs have it: that is a majority.": "{2} 个日志中有 {1} 个拥有它：已是多数。",
+    "{} is committed": "{} 已提交",
+    "{} is committed.": "{} 已提交。",
+    "It is committed once {} of {} logs have it.": "{2} 个日志中有 {1} 个拥有它时即提交。",
+    "{} writes {} into its log.": "{} 把 {} 写入日志。",
+    "got it": "收到",
+    "{}'s log has something else there.": "{} 的日志在此处是别的内容。",
+    "{} drops {} from its log.": "{} 从日志中删除 {}。",
+    "It is in only {} of {} logs now.": "现在 {2} 个日志中只有 {1} 个拥有它。",
+    "{} entries are committed, up to {}.": "{} 个条目已提交，直到 {}。",
+    "{} drops {}, which was committed!": "{} 删除了已提交的 {}！",
+    "{} takes a snapshot, and discards {} entries.": "{} 生成快照，并丢弃 {} 个条目。",
+    "{} goes on from {}'s snapshot.": "{} 从 {} 的快照继续。",
+    "It has everything up to index {} now.": "它现在拥有直到索引 {} 的全部内容。",
+    "{} is to be stored": "{} 待存储",
+    "an entry": "一个条目",
+}

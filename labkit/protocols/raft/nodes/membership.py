@@ -1,0 +1,202 @@
+"""Raft: changes of the cluster's membership, on top of `leadership`.
+
+Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, chapter 4: one server at a time
+(sections 4.1 and 4.2, Figure 4.1), or any change at once by joint consensus (4.3, and section 6 of the paper).
+
+In the thesis, a leader may change the members as soon as it leads. That can lose committed entries, as Ongaro told the
+list raft-dev in 2015 ("bug in single-server membership changes"): a leader must first commit an entry of its own
+term."""
+
+from msgspec.structs import replace
+
+from labkit import Message, UnknownNode, on
+from labkit.protocols.raft.nodes import leadership
+from labkit.protocols.raft.nodes.log import Entry
+from labkit.protocols.sessions import Done, Refused
+
+
+class AddServer(Message):
+    """From whoever runs the cluster (Figure 4.1). The answer is `Done`, with `result=False` if nothing came of it, or
+    `Refused` by a server that does not lead."""
+
+    server: str
+
+
+class RemoveServer(Message):
+    """The same for a server that is to leave."""
+
+    server: str
+
+
+class ChangeMembers(Message):
+    """The same for any change at once: who is to belong to the cluster (section 4.3)."""
+
+    members: list[str]
+
+
+class RaftWithMembership(leadership.RaftWithPreVote):
+    """A server whose cluster may change. `members` has one group of servers; during a change by joint consensus two,
+    the old and the new one, and a majority is then one of each."""
+
+    ROUNDS = 10  # in which a new server may catch up
+
+    def start(self):
+        self.joining = []  # new servers, which do not count yet
+        self._change = self._changed = None  # the members to come, and the answer to whoever asked for them
+        self.round_timer = None
+        super().start()
+
+    # --- who belongs to the cluster (section 4.1)
+
+    @property
+    def peers(self):
+        """The other members, and who is about to join; not the servers that this one was started with."""
+        servers = {server for group in self.members for server in group}.union(self.joining)
+        return tuple(sorted(servers - {self.id}))
+
+    def broadcast(self, msg):
+        for peer in self.peers:
+            self.send(peer, msg)
+
+    def is_majority(self, servers):
+        """Section 4.3: agreement "requires separate majorities from both the old and new configurations". A server that
+        is not a member does not count, not even for itself (4.2.2)."""
+        return all(2 * len(set(group) & set(servers)) > len(group) for group in self.members)
+
+    def load(self):
+        self.members = []
+        super().load()
+        self.members_index, self.members = self.configuration(self.last_log_index())
+
+    def save_log(self, log):
+        """Section 4.1: "each server always uses the latest configuration found in its log", committed or not."""
+        super().save_log(log)
+        self.members_index, self.members = self.configuration(self.last_log_index())
+
+    def configuration(self, until):
+        """The index and the members of the latest configuration up to an entry. Before there is any, a cluster is who
+        was started together."""
+        for index in range(until, self.discarded, -1):
+            if members := self.log[self.place(index)].members:
+                return index, members
+        return self.discarded, self._snapshot.members or [sorted([self.id, *super().peers])]
+
+    def snapshot(self):
+        """Section 5.1: a snapshot has "the latest configuration as of that index"."""
+        return replace(super().snapshot(), members=self.configuration(self.last_applied)[1])
+
+    def first_entry(self):
+        """Section 4.4: the first entry of all is a configuration. Whoever joins learns from it who the members are."""
+        return Entry(term=self.term, members=None if self.last_log_index() else self.members)
+
+    def is_up_to_date(self, msg):
+        """A new server has an empty log, as all had in the beginning: it must not found a cluster of its own."""
+        founder = any(msg.candidate in group for group in self.members)
+        return super().is_up_to_date(msg) and (founder or msg.last_log_index > 0)
+
+    def start_election(self):
+        """Section 4.2.2: a server that was removed "should still start new elections, as it might still be needed"
+        until that is committed. Then it keeps quiet."""
+        if self.members_index > self.commit_index or any(self.id in group for group in self.members):
+            super().start_election()
+        else:
+            self.election_timer.reset(self.election_timeout())
+
+    # --- changes (Figure 4.1)
+
+    @on(AddServer, RemoveServer, ChangeMembers)
+    def change_members(self, msg, sender):
+        """One change at a time, and none that leaves nobody."""
+        if self.role != "leader" or self.successor is not None:
+            return Refused(leader=self.successor or self.leader)
+        now = self.members[-1]
+        match msg:
+            case AddServer(server):
+                change = [sorted({*now, server})]
+            case RemoveServer(server):
+                change = [[member for member in now if member != server]]
+            case ChangeMembers(members):
+                change = [now, sorted(set(members))]
+        if change[-1] == now and len(self.members) == 1:
+            return Done()
+        if self._change is not None or len(self.members) > 1 or not change[-1]:
+            return Done(result=False)
+        return self.begin_change(change)
+
+    def begin_change(self, change):
+        """Section 4.2.1: a new server "joins the cluster as a non-voting member" until it has caught up."""
+        self.joining = [server for server in change[-1] if server not in (*self.members[-1], self.id)]
+        self._change, self._changed, self._rounds = change, self.later(), 0
+        try:
+            for server in self.joining:
+                self.next_index[server], self.match_index[server] = self.last_log_index() + 1, 0
+                self.send_heartbeat(server)
+        except UnknownNode:
+            self.end_catching_up()
+            return Done(result=False)
+        self.begin_round()
+        self.proceed()
+        return self._changed
+
+    def begin_round(self):
+        """Section 4.2.1: "Each round replicates all the log entries present in the leader's log at the start of the
+        round"."""
+        self._rounds += 1
+        self._target = self.last_log_index()
+        self._progress = [self.match_index[server] for server in self.joining]
+        self.round_timer = self.after(self.ELECTION_TIMEOUT[1], self.end_round)
+
+    def end_round(self):
+        """It took longer than an election timeout. Give up if a new server makes no progress, or after ten rounds."""
+        if self._rounds < self.ROUNDS and self._progress != [self.match_index[server] for server in self.joining]:
+            self.begin_round()
+        else:
+            self.end_catching_up()
+            self.answer(self._changed, Done(result=False))
+
+    def end_catching_up(self):
+        self.joining, self._change = [], None
+        if self.round_timer is not None:
+            self.round_timer.cancel()
+
+    def appended(self, msg, sender):
+        super().appended(msg, sender)
+        if self.role == "leader":
+            self.proceed()
+
+    def proceed(self):
+        """Take the next step of a change, as soon as it is possible."""
+        if not self.may_change():
+            return
+        if self._change is not None:
+            if all(self.match_index[server] >= self._target for server in self.joining):
+                self.adopt(self._change)
+        elif len(self.members) == 2:  # section 4.3: both groups have agreed, and now the new one goes on alone
+            self.adopt(self.members[1:])
+        elif self.id not in self.members[0]:  # section 4.2.2: a leader that was removed steps down
+            self.leader = None
+            self.become_follower()
+
+    def may_change(self):
+        """Section 4.1: no change begins "until the previous change's entry has committed". And the fix of 2015: nor
+        until an entry of this leader's own term has."""
+        return self.members_index <= self.commit_index and self.term_at(self.commit_index) == self.term
+
+    def adopt(self, members):
+        """Section 4.1: the leader "appends the new configuration as an entry in its log and replicates that entry using
+        the normal Raft mechanism"."""
+        self.end_catching_up()
+        self.append_entry(Entry(term=self.term, members=members), self._changed if len(members) == 1 else None)
+
+    def become_leader(self):
+        self._change = self._changed = None
+        super().become_leader()
+
+    def become_follower(self):
+        if self._change is not None:
+            self.end_catching_up()
+        super().become_follower()
+
+    def transfer_leadership(self, msg, sender):
+        """A new server must not lead before it is a member."""
+        return Done(result=False) if msg.to in self.joining else super().transfer_leadership(msg, sender)

@@ -1,0 +1,138 @@
+"""Raft: log compaction, on top of the replicated log in `log`.
+
+Section 7 of the paper; Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, chapter 5,
+section 5.1 and Figure 5.3. Each server takes snapshots of its own state machine, covering just the committed entries.
+A snapshot travels in one message, not in the chunks of Figure 5.3."""
+
+from labkit import Message, on
+from labkit.protocols.raft.nodes import log as raft_log
+from labkit.protocols.raft.nodes.log import Appended
+from labkit.protocols.sessions import Answer
+
+
+class Snapshot(Message):
+    """The state machine after the entry `last_index`: the store, and the sessions of its clients (section 5.1)."""
+
+    last_index: int = 0
+    last_term: int = 0
+    members: list[list[str]] = []  # the latest configuration as of that entry (membership.py)
+    store: dict[str, str | int | list[str | int | None] | None] = {}
+    sessions: dict[str, tuple[int, Answer]] = {}
+
+
+class InstallSnapshot(Message):
+    """To a follower that lacks entries which the leader has discarded (Figure 5.3). The answer is an `Appended`."""
+
+    term: int
+    leader: str
+    snapshot: Snapshot
+    number: int
+
+
+class RaftWithSnapshots(raft_log.RaftLog):
+    """A server whose log stays small. The first entry of `log` is the one after `discarded`."""
+
+    SNAPSHOT_AFTER = 64  # entries applied since the last snapshot
+    TRAILING = 16  # entries that stay in the log all the same, for followers that are a little late
+
+    def load(self):
+        """On boot, the state machine is that of the snapshot. The log may be older than the snapshot: a crash can come
+        between the two writes."""
+        self.discarded, self.discarded_term, self.log = self.disk.get("log", (0, 0, []))
+        self._snapshot = self.disk.get("snapshot", Snapshot())
+        self.restore()
+
+    # --- the log, whose beginning is gone
+
+    def last_log_index(self):
+        return self.discarded + len(self.log)
+
+    def place(self, index):
+        return index - self.discarded - 1
+
+    def term_at(self, index):
+        return self.discarded_term if index == self.discarded else super().term_at(index)
+
+    def save_log(self, log):
+        """The log tells where it begins: the two are written together."""
+        self.log = log
+        self.disk["log"] = self.discarded, self.discarded_term, log
+
+    def matches(self, index, term):
+        """What is discarded was committed, so every leader has it."""
+        return index < self.discarded or super().matches(index, term)
+
+    def store_entries(self, prev, entries):
+        known = max(0, self.discarded - prev)
+        super().store_entries(prev + known, entries[known:])
+
+    # --- taking snapshots (section 5.1)
+
+    def commit(self, index):
+        super().commit(index)
+        if self.last_applied - self.snapshot_index >= self.SNAPSHOT_AFTER:
+            self.take_snapshot()
+
+    def take_snapshot(self):
+        """Section 5.1: "Once the state machine completes writing a snapshot, the log can be truncated"."""
+        self.save_snapshot(self.snapshot())
+        self.discard_log(max(self.discarded, self.last_applied - self.TRAILING))
+
+    def snapshot(self):
+        """The state machine as it is now. (It never changes a value in place, so a copy of the dicts is enough.)"""
+        last = self.last_applied
+        return Snapshot(
+            last_index=last, last_term=self.term_at(last), store=dict(self.store), sessions=dict(self.sessions)
+        )
+
+    def save_snapshot(self, snapshot):
+        """It is on stable storage before anything that it covers is discarded."""
+        self._snapshot = self.disk["snapshot"] = snapshot
+        self.snapshot_index = snapshot.last_index
+
+    def discard_log(self, index):
+        """Drop the entries up to this index."""
+        term, rest = self.term_at(index), self.log[self.place(index) + 1 :]
+        self.discarded, self.discarded_term = index, term
+        self.save_log(rest)
+
+    # --- sending and receiving them (Figure 5.3)
+
+    def replicate(self, peer):
+        """Section 5.1: "Leaders resort to sending a snapshot only when they have already discarded the next log entry
+        needed"."""
+        if self.next_index[peer] > self.discarded:
+            return super().replicate(peer)
+        if peer in self._unanswered:
+            return False
+        self._number += 1
+        self._unanswered[peer] = self._number
+        self.send(peer, InstallSnapshot(term=self.term, leader=self.id, snapshot=self._snapshot, number=self._number))
+        return True
+
+    def send_entries(self, peer, entries):
+        """A heartbeat can only name an entry that is still there. A follower that lacks it says so."""
+        self.next_index[peer] = max(self.next_index[peer], self.discarded + 1)
+        super().send_entries(peer, entries)
+
+    @on(InstallSnapshot)
+    def install_snapshot(self, msg, sender):
+        """Figure 5.3, receiver."""
+        success = self.follow(msg)  # rule 1
+        last = msg.snapshot.last_index
+        if success and self.matches(last, msg.snapshot.last_term):  # rule 6: "retain any following entries"
+            self.commit(last)
+        elif success:
+            self.save_snapshot(msg.snapshot)  # rule 5
+            self.restore()
+        return Appended(term=self.term, success=success, match_index=last, number=msg.number)
+
+    def restore(self):
+        """Rules 7 and 8: "Discard the entire log", if it does not contain the snapshot's last entry, and "Reset state
+        machine using snapshot contents"."""
+        snapshot = self._snapshot
+        if not self.matches(snapshot.last_index, snapshot.last_term):
+            self.discarded, self.discarded_term = snapshot.last_index, snapshot.last_term
+            self.save_log([])
+        self.store, self.sessions = dict(snapshot.store), dict(snapshot.sessions)
+        self.snapshot_index = self.commit_index = self.last_applied = snapshot.last_index

@@ -1,0 +1,68 @@
+"""How the picture tells of elections in a ring: numbers travel, the highest comes home."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside
+
+
+class Ring(Narrator):
+    """Nodes with a number each, which they send around."""
+
+    names = {"role": ("role", "state"), "leader": ("leader",), "number": ("number", "uid")}
+    needs = ("role", "leader", "number")
+    minor = ("participant", "replies", "furthest")
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._stopped: dict[Any, str] = {}  # which numbers go no further, and where
+        self._began: float | None = None
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return "number" in message
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        node, mine, role = step.node, self.get(step.node, "number"), self.change(step, "role")
+        labels = {flight.id: str(flight.message["number"]) for flight in step.sent if "number" in flight.message}
+        if role and role[1] == "leader":
+            return [self.lead(step, mine, labels)]
+        if step.flight is None:
+            if not labels:
+                return None
+            self._began = step.time if self._began is None else self._began
+            sends, many = "{} sends its number around the ring.", "{} send their numbers around the ring."
+            return [Beat((sends, node), ("Only the highest will come home.",), [node], labels=labels, many=many)]
+        number = step.flight.message.get("number")
+        if number is None or step.flight.name.lower() in ("elected", "leader"):
+            return aside(labels)
+        passed = any(flight.message.get("number") == number and flight.name == step.flight.name for flight in step.sent)
+        arrived = {step.flight.id: str(number)}
+        if passed or number in self._stopped or not isinstance(number, int) or not mine > number:
+            return aside(arrived | labels)
+        self._stopped[number] = node
+        words = "{} stops at {}.", number, node
+        why = "{} has {}, which is higher.", node, mine
+        return [Beat(words, why, [node], labels=arrived | labels, since=step.flight.time)]
+
+    def lead(self, step: Step, mine: Any, labels: dict[int, str]) -> Beat:
+        node, home = step.node, step.flight is not None and step.flight.message.get("number") == mine
+        why: Words = ("Its number, {}, has come all the way round: nobody has stopped it.", mine) if home else ()
+        ask = {"words": ["Who will lead?"], "answer": [node], "from": self._began or 0.0}
+        words, title = ("{} leads.", node), ("{} is elected", node)
+        return Beat(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title, ask=ask)
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "{} stops at {}.": "{} 止于 {}。",
+    "{} has {}, which is higher.": "{} 的号码是 {}，更大。",
+    "{} sends its number around the ring.": "{} 沿环发送自己的号码。",
+    "{} send their numbers around the ring.": "{} 沿环发送各自的号码。",
+    "Its number, {}, has come all the way round: nobody has stopped it.": (
+        "它的号码 {} 绕了一圈回来：没有节点拦住它。"
+    ),
+    "{} is elected": "{} 当选",
+    "Only the highest will come home.": "只有最大的号码能回到起点。",
+}

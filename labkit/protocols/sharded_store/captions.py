@@ -1,0 +1,120 @@
+"""How the picture tells of a sharded store: who owns which shards, how one moves, and how a transaction goes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.protocols.sharded_store.nodes.group import group_of
+from labkit.view.director import HEADLINE, Beat, Narrator, Step, Words, aside
+
+
+class Decisions(Narrator):
+    """The shard controller."""
+
+    names = {"configurations": ("configurations",)}
+    needs = ("configurations",)
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        change = self.change(step, "configurations")
+        if step.kind == "crash":
+            return None
+        known = [len(self.get(node, "configurations") or ()) for node in self.members if node != step.node]
+        if change is None or step.kind == "start" or len(change[1]) <= max(known, default=0):
+            return ()
+        old, new = change[1][-2:] if len(change[1]) > 1 else ({"owners": {}}, change[1][-1])
+        moved = [shard for shard, group in new["owners"].items() if old["owners"].get(shard) != group]
+        words: Words = "Configuration {} is decided.", new["number"]
+        why: Words = ("{} of {} shards get a new owner.", len(moved), len(new["owners"]))
+        return [Beat(words, why, [step.node], HEADLINE, chapter=("Configuration {}", new["number"]))]
+
+
+class Shards(Narrator):
+    """Servers whose groups own shards."""
+
+    names = {"owns": ("owns",), "config": ("config",)}
+    needs = ("owns", "config")
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "log", of="owns")
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return message["$"] in ("Transact", "Prepare", "Vote", "Decision", "Outcome", "Install")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        if step.kind in ("start", "crash"):
+            return None
+        labels = {flight.id: label for flight in step.sent if (label := said(flight.message))}
+        return self.moved(step, labels) or self.transaction(step, labels) or (aside(labels) if labels else ())
+
+    def name_of(self, message: Mapping[str, Any]) -> str | None:
+        return "" if message["$"].startswith("raft.") else None
+
+    def moved(self, step: Step, labels: dict[int, str]) -> list[Beat]:
+        """The first server of a group to know that its group has more shards now, or fewer."""
+        change, group = self.change(step, "owns"), group_of(step.node)
+        others = [self.get(node, "owns") for node in self.members if group_of(node) == group and node != step.node]
+        if change is None or change[1] in others:
+            return []
+        old, new = set(change[0] or ()), set(change[1])
+        if gone := [str(shard) for shard in sorted(old - new)]:
+            why: Words = ("Nobody answers until the new owner has everything.",)
+            words: Words = (
+                "Group {} gives up shard {}." if len(gone) == 1 else "Group {} gives up shards {}.",
+                group,
+                gone,
+            )
+            return [Beat(words, why, [step.node], labels=labels)]
+        if come := [str(shard) for shard in sorted(new - old)]:
+            words = "Group {} has shard {} now." if len(come) == 1 else "Group {} has shards {} now.", group, come
+            return [Beat(words, (), [step.node], labels=labels)]
+        return []
+
+    def transaction(self, step: Step, labels: dict[int, str]) -> list[Beat]:
+        """A transaction on several shards begins or ends."""
+        heard = step.flight.message if step.flight else {}
+        for flight in step.sent:
+            if flight.message["$"] == "Prepare" and heard.get("$") == "Transact" and len(heard["commands"]) > 1:
+                words: Words = (
+                    "{} coordinates a transaction of {}'s.",
+                    step.node,
+                    flight.message["transaction"]["client"],
+                )
+                why: Words = ("It asks the owner of each shard: can you do your part?",)
+                return [Beat(words, why, [step.node, flight.receiver], labels=labels)]
+            if flight.message["$"] == "Outcome" and heard.get("$") == "Done":
+                committed = flight.message["committed"]
+                words = ("{}'s transaction is committed." if committed else "{}'s transaction is off.", flight.receiver)
+                return [Beat(words, (), [step.node, flight.receiver], labels=labels)]
+        return []
+
+
+def said(message: Mapping[str, Any]) -> str:
+    """What a message says, in a word or two."""
+    match message:
+        case {"$": "Prepare", "shard": shard}:
+            return f"shard {shard}?"
+        case {"$": "Vote", "yes": yes}:
+            return "yes" if yes else "no"
+        case {"$": "Decision", "commit": commit}:
+            return "commit" if commit else "abort"
+        case {"$": "Install", "shard": shard}:
+            return f"shard {shard}"
+    return ""
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "Configuration {}": "配置 {}",
+    "Configuration {} is decided.": "配置 {} 已确定。",
+    "{} of {} shards get a new owner.": "{} 个分片（共 {} 个）更换所有者。",
+    "Group {} gives up shard {}.": "组 {} 交出分片 {}。",
+    "Group {} gives up shards {}.": "组 {} 交出分片 {}。",
+    "Nobody answers until the new owner has everything.": "在新的所有者收到全部数据之前，无人应答。",
+    "Group {} has shard {} now.": "组 {} 现在拥有分片 {}。",
+    "Group {} has shards {} now.": "组 {} 现在拥有分片 {}。",
+    "{} coordinates a transaction of {}'s.": "{} 协调 {} 的一个事务。",
+    "It asks the owner of each shard: can you do your part?": "它询问每个分片的所有者：你那部分能完成吗？",
+    "{}'s transaction is committed.": "{} 的事务已提交。",
+    "{}'s transaction is off.": "{} 的事务已取消。",
+}

@@ -1,0 +1,142 @@
+"""A store that is sharded, replicated and transactional. Clients may ask any server.
+
+Groups of servers own the shards, and each group replicates its own by Raft (`state_machine`). One more group, the shard
+controller, says who owns what (`controller`). Transactions over several shards use two-phase commit, whose participants
+are groups too, as in James Corbett and others, "Spanner: Google's Globally-Distributed Database", OSDI 2012, section
+2.1. This file has what the servers do on their own: they coordinate transactions, and move shards.
+
+What it can't survive: a shard whose group has no majority waits, and with it the transactions that need it.
+
+This command looks for a run that breaks it, in ten thousand schedules with shards that move, lost messages, partitions
+and crashes of leaders and of half of every group: `labkit audit --protocols --seeds 3334 sharded-store`.
+"""
+
+from asyncio import gather, timeout
+from contextlib import suppress
+
+from labkit import Message, on
+from labkit.protocols.sessions import Answer, Command, Refused
+from labkit.protocols.sharded_store.nodes.controller import Configuration, Controller, Join, Leave, Move, Query
+from labkit.protocols.sharded_store.nodes.state_machine import (
+    Decision,
+    Install,
+    Owner,
+    Prepare,
+    Remove,
+    Transaction,
+    shard_of,
+)
+
+__all__ = ["Configuration", "Controller", "Join", "Leave", "Move", "Outcome", "Query", "Server", "Transact", "shard_of"]
+
+CONTROLLER = "ctl"  # the name of its group
+
+
+class Transact(Message):
+    """From a client: do all of this, or nothing. `serial`: its own count of its transactions; asked again, a
+    transaction has the same number."""
+
+    commands: list[Command]
+    serial: int
+
+
+class Outcome(Message):
+    """The answer: whether it was committed, and the answers to its commands."""
+
+    committed: bool
+    answers: list[Answer] = []
+
+
+class Server(Owner):
+    """A server of a group that owns shards."""
+
+    def start(self):
+        """On boot, and after every restart."""
+        self._leaders = {}  # group: the server that leads it, as far as this one knows
+        self._pending = []  # transactions that were here already when this server last looked
+        super().start()
+        self.every(0.25, self.work)
+
+    async def ask(self, to, msg):
+        """Ask a group, or whichever group owns a shard, until its leader has done it."""
+        while True:
+            group = self.config.owners.get(to, to)
+            server = self._leaders.get(group) or self.random.choice(self._servers[group])
+            try:
+                answer = await self.call(server, msg, timeout=0.15)
+            except TimeoutError:
+                answer = Refused()
+            if not isinstance(answer, Refused):
+                return answer
+            self._leaders[group] = answer.leader
+            await self.sleep(0.02)
+
+    @on(Prepare, Decision, Install)
+    def asked(self, msg, sender):
+        return self.propose(msg)
+
+    # --- transactions
+
+    @on(Transact)
+    async def transact(self, msg, client):
+        """Whoever is asked coordinates."""
+        if not self.config.number:
+            return Refused()
+        return await self.coordinate(Transaction(client=client, serial=msg.serial, commands=msg.commands))
+
+    async def coordinate(self, transaction):
+        """Give up after a second: `work` sees to what is left."""
+        with suppress(TimeoutError):
+            async with timeout(1.0):
+                return await self.commit(transaction)
+
+    async def commit(self, transaction):
+        """Two-phase commit. All lock their keys in the order of the shards, so there's no deadlock. A vote is in a
+        group's log and stays as it is, so any number of coordinators come to the same decision."""
+        shards, asked, answers = transaction.shards(), [], {}
+        for shard in shards:
+            asked.append(shard)
+            vote = await self.ask(shard, Prepare(shard=shard, transaction=transaction))
+            answers |= vote.answers
+            if not vote.yes:
+                break
+        if len(shards) > 1:
+            first, *others = [Decision(shard=shard, transaction=transaction, commit=vote.yes) for shard in asked]
+            await gather(*(self.ask(decision.shard, decision) for decision in others))
+            await self.ask(first.shard, first)
+        return Outcome(committed=vote.yes, answers=[answers[place] for place in sorted(answers)] if vote.yes else [])
+
+    # --- what a leader does by itself
+
+    async def work(self):
+        if self.raft.role == "leader":
+            moves = [self.hand_over(shard, self.config) for shard in self.leaving()]
+            await gather(self.reconfigure(), *moves, *map(self.coordinate, self.abandoned()))
+
+    async def reconfigure(self):
+        """Ask for the newest configuration; for the first one, if there was none yet."""
+        with suppress(TimeoutError):
+            server = self.random.choice(self._servers[CONTROLLER])
+            config = await self.call(server, Query(number=None if self.config.number else 1), timeout=0.15)
+            if config.number > self.config.number:
+                self.propose(config)
+
+    async def hand_over(self, shard, config):
+        """Send a shard to its new owner until it has it, and only then let go of it."""
+        with suppress(TimeoutError):
+            async with timeout(1.0):
+                content = self._shards[shard]
+                await self.ask(config.owners[shard], Install(number=config.number, shard=shard, content=content))
+                self.propose(Remove(number=config.number, shard=shard))
+
+    def abandoned(self):
+        """Transactions whose coordinator has crashed or given up. Their first shard is the first to promise, and the
+        last to hear the decision. So its owner is the one to notice."""
+        here = [
+            transaction
+            for number, shard in self._shards.items()
+            for transaction in shard.prepared.values()
+            if transaction.shards()[0] == number
+        ]
+        before, self._pending = self._pending, here
+        return [transaction for transaction in here if transaction in before]

@@ -1,0 +1,83 @@
+"""How the picture tells of logical clocks: what a message adds to what a node can know."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import Beat, Narrator, Step, Words, short
+
+
+def numbers(clock: Any) -> str:
+    """A clock as it is written in books: "[1, 0, 2]"."""
+    return f"[{', '.join(str(count) for count in clock.values())}]" if isinstance(clock, Mapping) else str(clock)
+
+
+class Clocks(Narrator):
+    """Lamport's clocks and vector clocks, and messages that carry their time."""
+
+    names = {"clock": ("vt", "vector", "vector_clock", "clock", "time", "lamport")}
+    needs = ("clock",)
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        clock = self.get(node, "clock", attributes)
+        vector = isinstance(clock, Mapping) and set(clock) <= set(self.run.nodes)
+        return (vector or isinstance(clock, int)) and not {"delivered", "queue", "shown"} & attributes.keys()
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "cells", of="clock")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        change = self.change(step, "clock")
+        if change is None or step.kind == "start":
+            return None
+        node, (old, new) = step.node, change
+        labels = {flight.id: self.label(flight.message) for flight in step.sent}
+        if step.flight is None:
+            if not step.sent:
+                return [Beat(("{}'s clock goes to {}.", node, numbers(new)), ("Each event counts.",), [node])]
+            words: Words = "{} sends {} to {}.", node, self.text(step.sent[0].message), step.sent[0].receiver
+            why: Words = ("The message carries its clock: {}.", numbers(new))
+            return [Beat(words, why, [node, step.sent[0].receiver], labels=labels)]
+        stamp = self.get(node, "clock", step.flight.message)
+        labels[step.flight.id] = self.label(step.flight.message)
+        words = "{}'s clock goes to {}.", node, numbers(new)
+        return [Beat(words, self.because(node, old, stamp, new), [node, step.flight.sender], labels=labels)]
+
+    def because(self, node: str, old: Any, stamp: Any, new: Any) -> Words:
+        """How the new time comes about, where it follows the rule."""
+        if isinstance(old, int) and isinstance(stamp, int) and isinstance(new, int) and new > max(old, stamp):
+            return "It was {}, the message says {}: it must be greater than both.", old, stamp
+        if not isinstance(old, Mapping) or not isinstance(stamp, Mapping):
+            return ()
+        higher = {one: max(old.get(one, 0), stamp.get(one, 0)) for one in new}
+        if {one: count for one, count in new.items() if one != node} != {
+            one: higher[one] for one in higher if one != node
+        }:
+            return ()
+        return (
+            "Of {} and {} it takes the higher number in each place, and counts this event.",
+            numbers(old),
+            numbers(stamp),
+        )
+
+    def text(self, message: Mapping[str, Any]) -> str:
+        return f"“{short(message['text'], 16)}”" if "text" in message else "a message"
+
+    def label(self, message: Mapping[str, Any]) -> str:
+        stamp = next((message[name] for name in self.names["clock"] if name in message), None)
+        text = short(message.get("text", ""), 12)
+        return f"{text} {numbers(stamp)}".strip() if stamp is not None else text or message["$"]
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "{}'s clock goes to {}.": "{} 的时钟变为 {}。",
+    "Of {} and {} it takes the higher number in each place, and counts this event.": (
+        "它在每一位上取 {} 与 {} 中较大的数，并计入此事件。"
+    ),
+    "The message carries its clock: {}.": "消息带着它的时钟：{}。",
+    "It was {}, the message says {}: it must be greater than both.": "它原是 {}，消息说 {}：新值必须比两者都大。",
+    "Each event counts.": "每个事件都计数。",
+    "a message": "一条消息",
+}

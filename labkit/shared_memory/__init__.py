@@ -1,0 +1,91 @@
+"""Shared memory, at the grain of single reads and writes.
+
+A program is a class of processes that declares the objects they share, and awaits each operation on them::
+
+
+
+    class Peterson(Lock):
+        flag = Array(Register(False))
+        turn = Register(0)
+
+        async def acquire(self):
+            me, other = self.me, 1 - self.me
+            await self.flag[me].write(True)
+            await self.turn.write(other)
+            while await self.flag[other].read() and await self.turn.read() == other:
+                pass
+
+        async def release(self):
+            await self.flag[self.me].write(False)
+
+    search(Peterson, 2)             # every interleaving: does it hold, and if not, the shortest schedule that shows it
+    run_together(Peterson, 2)       # seen: a cluster of the processes and the memory
+    play(Peterson, 2, [0, 1, 1])    # by hand: process 0 takes a step, process 1 two
+"""
+
+from labkit.shared_memory.cluster import Memory, run_together
+from labkit.shared_memory.execution import Execution, play
+from labkit.shared_memory.model_checker import Counterexample, SearchResult, search
+from labkit.shared_memory.objects import (
+    Array,
+    CompareAndSwap,
+    FetchAndAdd,
+    MemoryStep,
+    Queue,
+    Register,
+    Regular,
+    Safe,
+    Swap,
+    TestAndSet,
+)
+from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, Process
+from labkit.shared_memory.programs import Consensus, Construction, Lock
+from labkit.shared_memory.properties import (
+    AGREEMENT,
+    MUTUAL_EXCLUSION,
+    NO_DEADLOCK,
+    NO_STARVATION,
+    VALIDITY,
+    WAIT_FREEDOM,
+    always,
+    atomic,
+    observed,
+    regular,
+)
+
+__all__ = [
+    "AGREEMENT",
+    "CRITICAL",
+    "EXITING",
+    "MUTUAL_EXCLUSION",
+    "NO_DEADLOCK",
+    "NO_STARVATION",
+    "REMAINDER",
+    "VALIDITY",
+    "WAIT_FREEDOM",
+    "Array",
+    "CompareAndSwap",
+    "Consensus",
+    "Construction",
+    "Counterexample",
+    "Execution",
+    "FetchAndAdd",
+    "Lock",
+    "Memory",
+    "MemoryStep",
+    "Process",
+    "Queue",
+    "Register",
+    "Regular",
+    "Safe",
+    "SearchResult",
+    "Swap",
+    "TestAndSet",
+    "always",
+    "atomic",
+    "observed",
+    "play",
+    "regular",
+    "run_together",
+    "search",
+]

@@ -1,0 +1,306 @@
+"""One run of a program by a schedule: which process takes a step, step by step.
+
+A schedule is a list, such as `[0, 1, 1, 0]`: process 0 takes a step, process 1 takes two, process 0 one more. Where a
+step has several outcomes (a read of a safe register while it is written), `(0, True)` says which. `("crash", 1)` is the
+end of process 1, and `("flush", 0)` lets the oldest write in the store buffer of process 0 reach the memory.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from labkit.errors import LabkitError
+from labkit.shared_memory.graph import FLUSH, STEP, Action, Graph
+from labkit.shared_memory.local_states import LocalStates, here
+from labkit.shared_memory.memory import MemoryModel, Move
+from labkit.shared_memory.objects import MemoryStep, name_of
+from labkit.shared_memory.process import CRASHED, CRITICAL, FAILED, REMAINDER, LocalState, Process
+from labkit.shared_memory.properties import Property
+
+
+class Row(NamedTuple):
+    """One step of a run: of which process, what it did, in words, and the memory and the phases after it."""
+
+    process: int
+    text: str
+    memory: dict[str, Any]
+    phases: tuple[str, ...]
+    kind: str = STEP
+    step: MemoryStep | None = None
+    begins: bool = True
+    ends: bool = True
+    result: Any = None
+
+
+@dataclass
+class Execution:
+    """What came of a schedule. `violation` is None, or (property, what is wrong, after how many steps)."""
+
+    program: type[Process]
+    n: int
+    schedule: list[Any]
+    options: dict[str, Any]
+    inputs: tuple[Any, ...]
+    first: dict[str, Any]
+    rows: list[Row]
+    locals: tuple[LocalState, ...]
+    memory: dict[str, Any]
+    steps: tuple[tuple[MemoryStep, ...], ...]  # of each process, up to the one that it is about to take
+    violation: tuple[str, str, int] | None = None
+    loop: int | None = field(default=None)  # the step from which on it goes in a circle
+
+    @property
+    def results(self) -> dict[int, Any]:
+        """What each process that is done has returned."""
+        return {me: local.result for me, local in enumerate(self.locals) if local.phase == "done"}
+
+    @property
+    def phases(self) -> list[str]:
+        """The phase of each process at the end."""
+        return [local.phase for local in self.locals]
+
+    def cluster(self, **options: Any) -> Any:
+        """The same run as a cluster: the processes and the memory as nodes. It has run; look at it with `view()`."""
+        from labkit.shared_memory.cluster import follow
+
+        return follow(self, **options)
+
+    def replay(self, **options: Any) -> Any:
+        """A recording of the run, to look at."""
+        from labkit.view import Replay
+
+        return Replay(self.document(), **options)
+
+    def document(self) -> dict[str, Any]:
+        """The recording as data; if a property is broken, it stops there and says so."""
+        from labkit.check import Violation
+        from labkit.explore.causes import picture
+
+        trace = self.cluster().trace
+        if self.violation is None:
+            return trace.document()  # type: ignore[no-any-return]
+        ids = tuple(f"p{me}" for me in range(self.n))
+        return picture(trace, Violation(*self.violation[:2], max(len(trace) - 1, 0), trace.now, ids))
+
+    def history(self, name: str) -> Any:
+        """The operations on one object, by its name, from beginning to end, as a `labkit.check.History`."""
+        from labkit.check import History
+
+        events = []
+        for number, row in enumerate(self.rows, 1):
+            if row.step is None or name_of(row.step.place) != name:
+                continue
+            event = {"process": f"p{row.process}", "f": row.step.op}
+            if row.step.args:
+                event["value"] = row.step.args[0]
+            if row.begins:
+                events.append(event | {"type": "invoke", "time": number - 0.35 * row.ends})
+            if row.ends:
+                value = {"value": row.result} if row.step.op == "read" else {}
+                events.append(event | value | {"type": "ok", "time": number + 0.35 * row.begins})
+        return History(events, independent=False)
+
+    def text(self) -> str:
+        """The run as a table, for a terminal."""
+        from labkit.shared_memory.display import run_text
+
+        return run_text(self)
+
+    def __repr__(self) -> str:
+        return self.text()
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        from labkit.shared_memory.display import run_html
+
+        return {"text/plain": self.text(), "text/html": run_html(self)}
+
+
+def item(action: Action) -> Any:
+    """An action as it stands in a schedule."""
+    if action.kind != STEP:
+        return (action.kind, action.process)
+    return (action.process, action.choice) if action.chosen else action.process
+
+
+def actions(schedule: Iterable[Any], n: int) -> list[Action]:
+    """A schedule, understood. Raises LabkitError, naming the step, if it is none."""
+    found = []
+    for number, entry in enumerate(schedule, 1):
+        match entry:
+            case bool():
+                action = None
+            case int():
+                action = Action(STEP, entry)
+            case ("crash" | "flush" as kind, int(me)):
+                action = Action(kind, me)
+            case (int(me), choice):
+                action = Action(STEP, me, True, tuple(choice) if isinstance(choice, list) else choice)
+            case _:
+                action = None
+        if action is None or not 0 <= action.process < n:
+            raise LabkitError(
+                f"step {number} of the schedule is {entry!r}: write the number of the process that takes it, "
+                f"0 to {n - 1}; (0, value) if the step has several outcomes; or ('crash', 0)"
+            )
+        found.append(action)
+    return found
+
+
+def play(
+    program: type[Process],
+    n: int,
+    schedule: Sequence[Any],
+    *,
+    inputs: Sequence[Any] | None = None,
+    rounds: Any = ...,
+    buffered: bool = False,
+    properties: Iterable[Property] | None = None,
+) -> Execution:
+    """Run a program by a schedule. The options are those of `search`. Raises LabkitError if a step cannot be taken."""
+    check_program(program, n)
+    rounds, properties = rounds_of(program, rounds), properties_of(program, properties)
+    given = tuple(program.inputs[me % len(program.inputs)] for me in range(n))
+    if inputs is not None:
+        (given,) = inputs_of(program, n, inputs)
+    table = LocalStates(program.__name__, here(program, n, rounds))
+    graph = Graph(MemoryModel(program, n, buffered=buffered), table, [given], properties, crashes=n)
+    return execute(graph, 0, schedule, program, {"rounds": rounds, "buffered": buffered})
+
+
+def execute(
+    graph: Graph, start: int, schedule: Sequence[Any], program: type[Process], options: dict[str, Any]
+) -> Execution:
+    """The run that takes the steps of a schedule through a graph of states, from one of them on."""
+    number, rows, wrong = start, list[Row](), graph.wrong(start)
+    steps = [[step] if (step := graph.step_of(start, me)) else [] for me in range(graph.n)]
+    violation = None if wrong is None else (wrong.property, wrong.message, 0)
+    for place, action in enumerate(actions(schedule, graph.n), 1):
+        try:
+            row, number = _take(graph, number, action)
+        except LabkitError as why:
+            raise LabkitError(f"step {place} of the schedule: {why}") from None
+        rows.append(row)
+        following = graph.step_of(number, action.process)
+        if row.ends and row.step is not None and following is not None:
+            steps[action.process].append(following)
+        if violation is None and (wrong := graph.wrong(number)):
+            violation = (wrong.property, wrong.message, place)
+    first, last = graph.moment(start), graph.moment(number)
+    return Execution(
+        program, graph.n, list(schedule), options, graph.given(start), first.memory, rows, last.locals, last.memory,
+        tuple(map(tuple, steps)), violation,
+    )  # fmt: skip
+
+
+def _take(graph: Graph, number: int, action: Action) -> tuple[Row, int]:
+    """Take a step: what happens, and the state after it. Raises LabkitError if nobody can take it."""
+    me, memory = action.process, graph.memories[graph.states[number][0]]
+    before = graph.moment(number).locals[me]
+    if action.kind != STEP:
+        graph.expand(number)
+        to = next((to for one, to in graph.after(number) if one[:2] == action[:2]), None)
+        if to is not None:
+            text = "crashes"
+            if action.kind == FLUSH:
+                place, value = memory.buffers[me][0]
+                text = f"its {name_of(graph.space.places[place])} ← {value!r} reaches memory"
+            return _row(graph, to, me, text, action.kind), to
+        if action.kind == FLUSH:
+            raise LabkitError(f"the store buffer of p{me} is empty")
+    if before.step is None:
+        what = {CRASHED: "has crashed", FAILED: f"has failed with {before.error}"}.get(before.phase, "is done")
+        raise LabkitError(f"p{me} {what}, so it takes no step")
+    found = graph.outcome(number, action)
+    if found is None:
+        moves = graph.space.moves(memory, me, before.step)
+        if not moves:
+            raise LabkitError(f"p{me} waits for its store buffer to empty")
+        may = ", ".join(repr(move.choice) for move in moves if move.chosen) or "only one outcome"
+        raise LabkitError(f"{before.step} has no outcome {action.choice!r} ({may})")
+    move, to = found
+    begins, put_off = memory.under_way[me] is None, memory.buffers[me] != move.memory.buffers[me]
+    row = _row(graph, to, me, told(before, move, begins, graph.moment(to).locals[me], put_off))
+    return row._replace(step=before.step, begins=begins, ends=move.done, result=move.result), to
+
+
+def _row(graph: Graph, number: int, me: int, text: str, kind: str = STEP) -> Row:
+    moment = graph.moment(number)
+    return Row(me, text, moment.memory, tuple(moment.phases), kind)
+
+
+def told(local: LocalState, move: Move, began: bool, after: LocalState, put_off: bool = False) -> str:
+    """A step in words."""
+    assert local.step is not None
+    text = step_words(local.step, move, began)
+    if put_off:
+        text += " (into its buffer)"
+    for mark in after.marks:
+        if isinstance(mark, str):
+            text += f"; {mark}"
+    if after.phase == CRITICAL and local.phase != CRITICAL:
+        text += "; enters"
+    if after.phase == "done" and move.done:
+        text += f"; returns {after.result!r}" if after.result is not None else "; is done"
+    if after.phase == FAILED:
+        text += f"; raises {after.error}"
+    return text
+
+
+def step_words(step: MemoryStep, move: Move, began: bool) -> str:
+    """An operation and what came of it: `turn ← 1`, `turn → 1`, `lock.test_and_set() → False`."""
+    if step.place is None:
+        return {CRITICAL: "leaves", REMAINDER: "tries", "step": "goes on"}.get(step.op, step.op)
+    name = name_of(step.place)
+    if not move.done:
+        return f"begins to {'read' if step.op == 'read' else 'write'} {name}" + (
+            f" ← {step.args[0]!r}" if step.op == "write" else ""
+        )
+    if step.op == "read":
+        return f"{name} → {move.result!r}"
+    if step.op == "write":
+        ended = "" if began else f", ends ({move.choice!r} is there)" if move.chosen else ", ends"
+        return f"{name} ← {step.args[0]!r}{ended}"
+    return f"{step} → {move.result!r}" if move.result is not None else str(step)
+
+
+# --- what may be asked for
+
+
+def check_program(program: Any, n: Any) -> None:
+    """Raises LabkitError if this is not a program, or not a number of processes."""
+    if not (isinstance(program, type) and issubclass(program, Process)):
+        raise LabkitError(f"{program!r} is not a program: pass a class of processes, such as a subclass of Lock")
+    if not isinstance(n, int) or isinstance(n, bool) or not 1 <= n <= 10:
+        raise LabkitError(f"{n!r} processes: give a number from 1 to 10")
+
+
+def rounds_of(program: type[Process], rounds: Any) -> int | None:
+    """How often each process does its work."""
+    if rounds is ...:
+        return program.rounds
+    if rounds is not None and (not isinstance(rounds, int) or rounds < 1):
+        raise LabkitError(f"rounds={rounds!r}: how often each process does its work, one or more, or None for ever")
+    return rounds
+
+
+def properties_of(program: type[Process], properties: Iterable[Property] | None) -> tuple[Property, ...]:
+    """What must hold: as given, or as the program says."""
+    asked = tuple(program.properties if properties is None else properties)
+    for one in asked:
+        if not isinstance(one, Property):
+            raise LabkitError(
+                f"{one!r} is not a property: use those of labkit.shared_memory, or make one with always(name, check)"
+            )
+    return asked
+
+
+def inputs_of(program: type[Process], n: int, inputs: Sequence[Any] | None) -> list[tuple[Any, ...]]:
+    """All assignments of inputs to processes."""
+    if inputs is None:
+        return list(itertools.product(program.inputs, repeat=n))
+    if len(inputs) != n:
+        raise LabkitError(f"inputs={inputs!r}: one for each of the {n} processes")
+    return [tuple(inputs)]

@@ -1,0 +1,55 @@
+"""What a story says: a template and the values that go into it, so that a page can say it in another language."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Any
+
+from labkit.engine.descriptions import brief
+
+Words = tuple[Any, ...]  # the template, then its values: strings, numbers, or lists of strings
+_HOLE = re.compile(r"\{\}|\(s\)")
+NAMED = 5  # of a longer list, the first ones are named and the others counted
+
+
+def say(words: Sequence[Any]) -> str:
+    """The words in English: `say(("{} needs {} more vote(s).", "n1", 2))` is "n1 needs 2 more votes."
+
+    "{}" takes the next value, and "(s)" is an s unless the number before it is 1.
+    """
+    if not words:
+        return ""
+    values = iter(words[1:])
+    last: Any = None
+
+    def next_value(hole: re.Match[str]) -> str:
+        nonlocal last
+        if hole[0] == "(s)":
+            return "" if last == 1 else "s"
+        last = next(values)
+        return together(last) if isinstance(last, list | tuple) else str(last)
+
+    return _HOLE.sub(next_value, words[0])
+
+
+def together(names: Sequence[str]) -> str:
+    """Several names: "n1, n2 and n3"."""
+    names = list(map(str, names))
+    if len(names) > NAMED + 1:
+        names = [*names[:NAMED], f"{len(names) - NAMED} others"]
+    return " and ".join(part for part in (", ".join(names[:-1]), *names[-1:]) if part)
+
+
+def duration(seconds: float) -> str:
+    """A span of virtual time: "163 ms", "1.2 s"."""
+    return f"{seconds * 1000:.0f} ms" if seconds < 0.9995 else f"{seconds:.3g} s"
+
+
+def short(value: Any, length: int = 24) -> str:
+    """A value as a caption or a label can hold it."""
+    if value is None:
+        return "None"
+    if isinstance(value, float):
+        return f"{value:.4g}"
+    return brief(value, length)

@@ -1,0 +1,95 @@
+"""What learners write in the unit "Welcome": a villager who keeps telling a rumour, and Ada, who waits for Bob."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from labkit import Cluster, Trace
+from labkit.authoring import CourseStep, Part
+from labkit.check import Violation, events, no_errors
+
+LONG = 3600.0  # seconds after which nobody hopes any more
+
+
+def spread(cluster: Cluster) -> None:
+    """Five seconds of a village in which six messages in ten get lost; in some villages nine."""
+    cluster.link(loss=0.6 if cluster.seed <= 6 else 0.9)
+    cluster.run(5.0)
+
+
+def everybody_hears(trace: Trace) -> Violation | None:
+    """In the end everybody has heard the rumour, and from somebody else."""
+    told = {"n1"}
+    heard: dict[str, Any] = {}
+    for event in events(trace, "deliver", "state"):
+        node = str(event.node)
+        if event.kind == "deliver":
+            told.add(node)
+        elif "heard" in event.data:
+            heard[node] = event.data["heard"]
+            if heard[node] and node not in told:
+                return Violation.at(
+                    event, "Everybody hears it", f"{node} knows the rumour, and nobody has told it", node
+                )
+    deaf = [node for node in trace.nodes if not heard.get(node)]
+    if not deaf:
+        return None
+    hint = "Whoever knows it must tell it again, and again"
+    return Violation.at_end(
+        trace, "Everybody hears it", f"{' and '.join(deaf)} never heard the rumour", *deaf, hint=hint
+    )
+
+
+def spoken(trace: Trace) -> str:
+    """How long it took, and at what price."""
+    times = [event.time for event in events(trace, "state") if event.data.get("heard")]
+    sent = [event.time for event in events(trace, "send")]
+    said = f"All five have heard it after {times[-1]:.1f} s. They sent {len(sent):,} messages in five seconds"
+    if sent[-1] < trace.now - 1:
+        return f"{said}, and then fell silent. How did they know that everybody had heard it?"
+    return f"{said}, and they are still talking. How could they know when to stop?"
+
+
+def patience(find: Callable[[str], Any]) -> str:
+    """Whether Ada gives Bob up when he has crashed, and what that costs when he has not."""
+
+    def ada(trouble: Callable[[Cluster], Any], seconds: float = LONG) -> list[tuple[float, str]]:
+        cluster = Cluster(nodes={"ada": find("Ada"), "bob": find("Bob")}, seed=1)
+        trouble(cluster)
+        cluster.run(seconds)
+        error = next(cluster.trace.select("error"), None)
+        assert error is None, f"Ada stopped with an error: {error and error.data['error']}"
+        states = cluster.trace.select("state", node="ada")
+        return [(event.time, event.data["thinks"]) for event in states if "thinks" in event.data]
+
+    well = ada(lambda cluster: None)
+    assert not well or well[-1][1] != "dead" or "alive" not in dict(well).values(), (
+        'Bob has answered, and Ada thought "alive". Then her time was up, and she thought "dead" all the same. Look at '
+        "what she thinks before you change it"
+    )
+    assert well and well[-1][1] == "alive", (
+        f"Bob is well and has answered, and in the end Ada thinks {well[-1][1] if well else 'nothing'!r}. When his "
+        'Answer comes, set self.thinks to "alive"'
+    )
+    dead = [time for time, thinks in ada(lambda cluster: cluster.crash("bob")) if thinks == "dead"]
+    assert dead, 'Bob has crashed, and an hour later Ada still hopes. At some point, set self.thinks to "dead"'
+    slow = ada(lambda cluster: cluster.slow("bob", dead[0] * 1.02), dead[0] * 3 + 1)
+    answered = next((time for time, thinks in slow if thinks == "alive"), None)
+    came = f"his answer came after {answered:.2f} s" if answered else "his answer was on its way"
+    return (
+        f"After {dead[0]:g} s Ada gives Bob up. In another run he had not crashed at all. He was busy, and {came}. "
+        "Until she gave up, Ada had seen exactly the same in both runs. Try a longer time, if you like!"
+    )
+
+
+STEPS = (
+    CourseStep(
+        "rumour",
+        ("Chatterbox",),
+        Part("rumour", "Everybody hears the rumour", 1, spread, (no_errors, everybody_hears)),
+        spoken,
+        seeds=range(1, 13),
+    ),
+    CourseStep("patience", ("Ada",), patience),
+)

@@ -1,0 +1,97 @@
+"""How the picture tells of remote calls: what is asked again, and whether it is done once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+
+
+class Calls(Narrator):
+    """Clients that ask until they have an answer, and a server that must not do the same thing twice."""
+
+    names = {"data": ("store.data",)}
+    needs = ("data",)
+    minor = ("store.answers", "store.done", "number", "waiting")
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._asked: dict[tuple[str, Any], int] = {}  # by client and number, how often
+        self._done: set[tuple[str, str, Any]] = set()  # by server, client and number
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        """A server by its store; and whoever runs beside one."""
+        return super().knows(node, attributes) or any(
+            super(Calls, self).knows(*each) for each in self.run.state.items()
+        )
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return "number" in message and message["$"] in ("Request", "Reply")
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "cells", of="data")
+
+    def said(self, message: Mapping[str, Any]) -> str:
+        command = message.get("command")
+        if not isinstance(command, Mapping):
+            return f"request {short(message.get('number'), 8)}"
+        values = [short(value, 8) for name, value in command.items() if name != "$"]
+        return f"{command.get('$', '')}({', '.join(values)})"
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        if step.kind in ("start", "crash", "invoke", "ok"):
+            return None
+        node, heard = step.node, step.flight
+        if heard is not None and heard.name == "Request":
+            return [self.serve(step)]
+        asks = [flight for flight in step.sent if flight.name == "Request"]
+        if not asks:
+            return [] if heard is not None and heard.name == "Reply" else None
+        request = asks[0]
+        call = node, request.message["number"]
+        self._asked[call] = self._asked.get(call, 0) + 1
+        labels = {request.id: self.said(request.message)}
+        if self._asked[call] == 1:
+            words: Words = "{} asks {}: {}.", node, request.receiver, self.said(request.message)
+            return [Beat(words, (), [node, request.receiver], labels=labels)]
+        why: Words = ("It has no answer yet: the request or the reply is lost, or only late.",)
+        return [Beat(("{} asks again.", node), why, [node, request.receiver], labels=labels)]
+
+    def serve(self, step: Step) -> Beat:
+        """A request has arrived, maybe not for the first time."""
+        node, flight = step.node, step.flight
+        assert flight is not None
+        call, said = (node, flight.sender, flight.message["number"]), self.said(flight.message)
+        labels = {flight.id: said} | {answer.id: "done" for answer in step.sent}
+        before = call in self._done
+        if step.sent or self.change(step, "data"):
+            self._done.add(call)
+        if self.change(step, "data"):
+            if before:
+                words: Words = "{} does it again: {}!", node, said
+                return Beat(words, ("It has done the same request before.",), [node], HEADLINE, labels=labels)
+            return Beat(("{} does it: {}.", node, said), (), [node, flight.sender], labels=labels)
+        if before:
+            words = "{} doesn't do it again.", node
+            why: Words = ("It has seen this request before.",)
+            if step.sent:
+                why = ("It has seen this request before. It only repeats its answer.",)
+            return Beat(words, why, [node, flight.sender], labels=labels)
+        return aside(labels)[0]
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "It has no answer yet: the request or the reply is lost, or only late.": (
+        "它还没有得到回答：请求或回答丢失了，或只是迟到。"
+    ),
+    "{} asks {}: {}.": "{} 请求 {}：{}。",
+    "{} doesn't do it again.": "{} 不再重复执行。",
+    "{} asks again.": "{} 再次请求。",
+    "{} does it again: {}!": "{} 又执行了一次：{}！",
+    "{} does it: {}.": "{} 执行：{}。",
+    "It has seen this request before.": "这个请求它已经见过。",
+    "It has done the same request before.": "同一个请求它已经执行过。",
+    "It has seen this request before. It only repeats its answer.": "这个请求它已经见过，只重复回答。",
+}

@@ -1,0 +1,99 @@
+"""How the picture tells of a primary and its backup: who serves, and that the backup does everything first."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, duration, short
+
+
+class Views(Narrator):
+    """A service that decides who is the primary and who the backup."""
+
+    names = {"primary": ("primary",), "backup": ("backup",), "number": ("number", "view", "view_number")}
+    needs = ("primary", "backup", "number")
+    minor = ("acknowledged", "members", "boots", "heard", "asked", "boot", "number")
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "text", of="primary")
+
+    def name_of(self, message: Mapping[str, Any]) -> str | None:
+        return "" if message["$"].lower() == "view" else None
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        primary = self.change(step, "primary")
+        if step.kind == "start" or not (primary or self.change(step, "backup")):
+            return None
+        node, now, backup = step.node, self.get(step.node, "primary"), self.get(step.node, "backup")
+        old = primary[0] if primary else None
+        if now is None:
+            return [Beat(("Nobody is the primary now.",), (), [node], HEADLINE)]
+        why: Words = ("{} decides who serves.", node)
+        heard = self.run.heard.get((node, old)) if old else None
+        if heard is not None and heard < step.time:
+            why = ("{} hasn't heard from {} for {}.", node, old, duration(step.time - heard))
+        if not primary:
+            words: Words = "{} becomes the backup of {}.", backup, now
+            return [Beat(words if backup else ("{} has no backup now.", now), why, [now, backup or now])]
+        words = "{} becomes the primary.", now
+        if backup:
+            words = "{} becomes the primary, {} its backup.", now, backup
+        ask = {"words": ["Who will be the primary?"], "answer": [now], "from": step.time}
+        return [Beat(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now), ask=ask)]
+
+
+class Copies(Narrator):
+    """The servers: the primary answers only what its backup has done too."""
+
+    names = {"role": ("role",), "backup": ("backup",), "view": ("view",), "store": ("store", "data", "value")}
+    needs = ("role", "backup", "view")
+
+    def __init__(self, run: Stage):
+        super().__init__(run)
+        self._asked: Words = ()
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "cells", of="store")
+
+    def wants(self, message: Mapping[str, Any]) -> bool:
+        return message["$"].lower() in ("forward", "copy", "done")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        node, sent = step.node, {flight.name.lower(): flight for flight in step.sent}
+        if step.kind == "start":
+            return None
+        if "copy" in sent:
+            copy = sent["copy"]
+            words, why = ("{} gives {} a copy of everything.", node, copy.receiver), ("Only then can it take over.",)
+            return [Beat(words, why, [node, copy.receiver], labels={copy.id: "everything"})]
+        if "forward" in sent:
+            copy = sent["forward"]
+            command = copy.message.get("request", {}).get("command", {})
+            said = f"{command['key']} = {short(command['value'], 8)}" if "value" in command else "do this"
+            words = "{} passes it on to {}.", node, copy.receiver
+            why = ("Only a backup that has everything can take over.",)
+            return [Beat(words, why, [node, copy.receiver], labels={copy.id: said})]
+        if "done" in sent:
+            return aside({sent["done"].id: "done"})
+        return () if self.change(step, "role") or self.change(step, "view") or self.change(step, "store") else None
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "{} decides who serves.": "{} 决定由谁服务。",
+    "{} becomes the primary.": "{} 成为主节点。",
+    "{} hasn't heard from {} for {}.": "{1} 已有 {3} 没有收到 {2} 的消息。",
+    "{} becomes the backup of {}.": "{} 成为 {} 的备份。",
+    "{} becomes the primary, {} its backup.": "{} 成为主节点，{} 成为备份。",
+    "Who will be the primary?": "谁会成为主节点？",
+    "do this": "执行这个",
+    "{} passes it on to {}.": "{} 转给 {}。",
+    "Only a backup that has everything can take over.": "只有拥有全部数据的备份才能接管。",
+    "{} gives {} a copy of everything.": "{} 把全部数据复制给 {}。",
+    "Only then can it take over.": "之后它才能接管。",
+    "Nobody is the primary now.": "现在没有主节点。",
+    "{} becomes the primary": "{} 成为主节点",
+    "{} has no backup now.": "{} 现在没有备份。",
+    "everything": "全部数据",
+}

@@ -1,0 +1,89 @@
+"""How the picture tells of ordered broadcast: what is held back, and what may be delivered."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from labkit.view.director import Beat, Narrator, Step, Words, aside, short
+
+
+def said(message: Any) -> str:
+    """A message by what it says."""
+    if isinstance(message, list) and message:
+        return said(message[-1])
+    if not isinstance(message, Mapping):
+        return f"“{short(message, 14)}”"
+    if "key" in message and "value" in message:
+        return f"{short(message['key'], 8)} = {short(message['value'], 10)}"
+    return f"“{short(message['text'], 14)}”" if "text" in message else str(message.get("$", "a message"))
+
+
+def first_new(change: tuple[Any, Any] | None) -> list[Any]:
+    """What was added to a list, or to the values of a dict."""
+    if change is None:
+        return []
+    old, new = (list(value.values()) if isinstance(value, Mapping) else value or [] for value in change)
+    return [item for item in new if item not in old]
+
+
+class Ordered(Narrator):
+    """A group in which everybody delivers messages in an order that makes sense."""
+
+    names = {
+        "delivered": ("delivered", "shown", "log"),
+        "delayed": ("delayed", "held", "pending", "buffer", "waiting", "queue"),
+    }
+    needs = ("delivered",)
+    minor = ("vt", "store", "numbered", "heard", "time", "relations")
+
+    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
+        return ("delivered" in attributes or "shown" in attributes) and "role" not in attributes
+
+    def name_of(self, message: Mapping[str, Any]) -> str | None:
+        return {"have": "“I have this much”", "acknowledge": "acknowledgements"}.get(message["$"].lower())
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        return self.shows(node, "log", of="delivered")
+
+    def tell(self, step: Step) -> Iterable[Beat] | None:
+        node = step.node
+        if step.kind in ("start", "crash", "invoke", "ok"):
+            return None
+        delivered, held = first_new(self.change(step, "delivered")), first_new(self.change(step, "delayed"))
+        labels = {flight.id: said(flight.message) for flight in step.sent if flight.receiver in self.run.nodes}
+        arrived = {} if step.flight is None else {step.flight.id: said(step.flight.message)}
+        texts = [said(message) for message in delivered or held]
+        if texts and texts[0] in labels.values():
+            own = step.flight is None or step.flight.sender not in self.run.nodes
+            said_so = ("{} says {}." if own else "{} passes {} on.", node, texts[0])
+            return [Beat(said_so, ("It tells all others.",), [node], labels=arrived | labels)]
+        if not delivered:
+            if not held:
+                return aside(labels) if step.changed else None
+            why: Words = (
+                ("It hasn't seen yet what comes before.",)
+                if self.name(node, "delayed", step.changed) != "queue"
+                else ()
+            )
+            words: Words = "{} holds {} back.", node, texts[0]
+            return [Beat(words, why, [node], labels=arrived | labels)]
+        words = "{} delivers {}.", node, texts
+        late = len(texts) > 1
+        why = ("What was held back may follow now.",) if late else ()
+        return [Beat(words, why, [node], labels=arrived, key=f"deliver {late}")]
+
+
+# The Chinese for each template above; {} stands for a value, in order or by number.
+ZH = {
+    "deliver {}": "交付 {}",
+    "{} delivers {}.": "{} 交付 {}。",
+    "a message": "一条消息",
+    "{} holds {} back.": "{} 暂不交付 {}。",
+    "What was held back may follow now.": "之前暂存的消息现在可以交付了。",
+    "“I have this much”": "“我已有这些”",
+    "{} says {}.": "{} 说 {}。",
+    "{} passes {} on.": "{} 转发 {}。",
+    "It hasn't seen yet what comes before.": "它还没有看到在此之前的消息。",
+    "It tells all others.": "它告诉所有其他节点。",
+}

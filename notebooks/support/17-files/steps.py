@@ -1,0 +1,119 @@
+"""What learners write in the unit "Files larger than any disk": where copies go, a reader, and some work to do."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable
+from contextlib import suppress
+from itertools import combinations
+from typing import Any
+
+from labkit import Cluster, Trace
+from labkit.authoring import CourseStep, Part
+from labkit.check import Violation, events, no_errors, show
+from labkit.protocols.gfs import Files
+
+from .poem import POEM
+
+SERVERS = ["n1", "n2", "n3", "n4", "n5"]
+PAGES = [(book, page) for book in range(10) for page in range(10)]
+
+
+def three_copies(find: Callable[[str], Any]) -> str:
+    """Whichever two disks die, every page is still there; and no disk has much more to hold than another."""
+    place = find("place")
+    places = {(book, page): list(place(book, page)) for book, page in PAGES}
+    for (book, page), servers in places.items():
+        if strange := [server for server in servers if server not in SERVERS]:
+            raise AssertionError(f"place({book}, {page}) returned {strange[0]!r}, and that's none of the servers")
+        if len(servers) > 3:
+            raise AssertionError(f"Page {page} of book {book} is on {len(servers)} servers. Three copies are enough")
+        for dead in combinations(SERVERS, 2):
+            if set(servers) <= set(dead):
+                raise AssertionError(
+                    f"Page {page} of book {book} is on {' and '.join(servers)}. If {' and '.join(dead)} die, it's gone"
+                )
+    load = Counter(server for servers in places.values() for server in servers)
+    full, empty = max(SERVERS, key=lambda server: load[server]), min(SERVERS, key=lambda server: load[server])
+    if load[full] > 2 * load[empty]:
+        raise AssertionError(f"{full} has to hold {load[full]} pages, and {empty} {load[empty]}. Share them evenly")
+    return "Any two of the five disks may die, and you can still read every book."
+
+
+def each_once(find: Callable[[str], Any]) -> str:
+    """The reader keeps one of each order, in the order in which they came."""
+    once = find("each_once")
+    lines = [f"order {number}" for number in (1, 2, 2, 4, 1, 3, 5, 4, 7, 6)]
+    found = list(once(list(lines)))
+    if found != list(dict.fromkeys(lines)):
+        raise AssertionError(
+            f"The file says {', '.join(lines)}. You return {', '.join(map(str, found))}. Keep the first of each, in "
+            "the order of the file"
+        )
+    return "Every order is made once, however often it's in the file."
+
+
+def count(cluster: Cluster) -> None:
+    """The poem is written, and then its words are counted."""
+    files = Files(cluster)
+    cluster.run(0.2)
+    files.write("jabberwocky.txt", POEM)
+    with suppress(TimeoutError):  # a mistake in map or reduce: what it was is in the trace
+        files.mapreduce("jabberwocky.txt", seconds=5.0)
+
+
+def words_counted(trace: Trace) -> Violation | None:
+    """Every word is there, with the right number."""
+    truth = Counter(re.findall(r"[\w'-]+", POEM.lower()))
+    for event in events(trace, "ok"):
+        if event.data.get("$") != "Result":
+            continue
+        found = event.data["found"]
+        for word, number in truth.most_common():
+            if found.get(word) != number:
+                says = f"you say {found[word]}" if word in found else "you don't have it"
+                what = f"“{word}” is {number} times in the poem, and {says}"
+                hint = "map gets a piece of the text, and yields a pair for each word: yield word, 1"
+                return Violation.at(event, "Words are counted", what, hint=hint)
+        if more := sorted(set(found) - set(truth)):
+            what = f"you have counted {show(more[0])}, which is no word of the poem"
+            return Violation.at(event, "Words are counted", what, hint="words(text) gives you the words")
+    return None
+
+
+def there_is_a_result(trace: Trace) -> Violation | None:
+    """The job ends."""
+    if any(event.data.get("$") == "Result" for event in events(trace, "ok")):
+        return None
+    hint = "reduce gets a word and the list of its values, and returns a number"
+    return Violation.at_end(trace, "The job ends", "after five seconds there is still no result", hint=hint)
+
+
+def counted(trace: Trace) -> str:
+    result = next(event for event in events(trace, "ok") if event.data.get("$") == "Result")
+    return f"Five servers have counted {len(result.data['found'])} different words, each in its own part of the poem."
+
+
+WORKERS = {"master": "Master", "coordinator": "Coordinator"} | dict.fromkeys(SERVERS, "Counting")
+
+STEPS = (
+    CourseStep("three copies", ("place",), three_copies),
+    CourseStep("each once", ("each_once",), each_once),
+    CourseStep(
+        "count the words",
+        ("Counting",),
+        Part(
+            "count the words",
+            "Every word is counted",
+            1,
+            count,
+            (words_counted, there_is_a_result),
+            (no_errors,),
+            cast=WORKERS,
+        ),
+        counted,
+        seeds=(1,),
+        shrinking=0,
+    ),
+)

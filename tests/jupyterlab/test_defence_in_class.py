@@ -1,0 +1,31 @@
+"""A defence from beginning to end: a student answers in JupyterLab, and the instructor marks the saved notebook."""
+
+import shutil
+from itertools import islice
+from pathlib import Path
+
+import nbformat
+from click.testing import CliRunner
+
+from labkit.cli import main
+from labkit.course.defence.questions import questions
+from tests.harness.lab import REPOSITORY, Lab
+from tests.protocols.tried import answers
+
+
+def test_the_sandbox_marks_the_questions_that_the_notebook_asked(lab: Lab, tmp_path: Path) -> None:
+    notebook = nbformat.read(REPOSITORY / "solutions" / "rpc.ipynb", as_version=4)
+    program = [cell for cell in notebook.cells if cell.metadata.get("labkit", {}).get("role") in ("given", "solution")]
+    notebook.cells = [*program, nbformat.v4.new_code_cell("from labkit.course import defend\ndefend('rpc', 'Tuesday')")]
+    nbformat.write(notebook, lab.root / "alice.ipynb")
+    page = lab.open("alice.ipynb")
+    lab.run_all(page)
+    trial = answers("rpc")
+    for number, question in enumerate(islice(questions(trial.exercise, trial.build(trial.solution), "tuesday"), 5), 1):
+        asked = page.locator(".labkit-question", has_text=f"{number} of 5.")
+        asked.get_by_role("button", name=question.answer, exact=True).click(timeout=90_000)
+    page.get_by_text("Save the notebook, and hand it in.").wait_for()
+    lab.save(page)
+    shutil.copy(lab.root / "alice.ipynb", tmp_path)
+    ran = CliRunner().invoke(main, ["defence", str(tmp_path), "tuesday", "--exercises", str(REPOSITORY / "exercises")])
+    assert ran.output == "alice\t5 of 5\n"

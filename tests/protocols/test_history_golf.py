@@ -1,0 +1,125 @@
+"""History golf: what the lab says about the shortest histories, and about the map, is true."""
+
+import re
+from itertools import product
+from pathlib import Path
+
+import nbformat
+import pytest
+from labkit.labs.history_golf.checks import exercise
+from labkit.labs.history_golf.display import SQUARES, show_map
+from labkit.labs.history_golf.given import histories
+
+from labkit.authoring.exercise import builder
+from labkit.check import History, consistent
+from labkit.check.litmus import MODELS
+from labkit.course.steps import find_step, take
+from labkit.view.history_editor import START
+
+UNIT = Path(__file__).parents[2] / "solutions" / "07-what-may-a-reader-see.ipynb"
+
+
+def shapes(count, done=()):
+    """Who does what to which key, up to the names of clients and keys. What overlaps matters to one model alone, which
+    it only makes more generous; so one operation after the other is enough."""
+    if len(done) == count:
+        yield done
+        return
+    for client, key, f in product(range(len({one[0] for one in done}) + 1), range(3), ("write", "read")):
+        if key <= len({one[1] for one in done}):
+            yield from shapes(count, (*done, (client, key, f)))
+
+
+def every(count):
+    """Every history of so many operations, in which each write has a value of its own."""
+    for shape in shapes(count):
+        values = [
+            [n] if f == "write" else [None, *(m for m, other in enumerate(shape[:n]) if other[1:] == (key, "write"))]
+            for n, (_, key, f) in enumerate(shape)
+        ]
+        for chosen in product(*values):
+            events = []
+            for (client, key, f), value in zip(shape, chosen, strict=True):
+                line = {"process": client, "key": key, "f": f, "value": value}
+                events += [{**line, "type": "invoke"}, {**line, "type": "ok"}]
+            yield History(events)
+
+
+def test_no_shorter_history_would_do():
+    def forbidden(history, models):
+        return {model for model in models if consistent(history, "kv", model).outcome == "violated"}
+
+    short = [forbidden(history, MODELS) for count in (1, 2, 3) for history in every(count)]
+    strong = {"linearizable", "sequential", "causal"}
+    assert strong | {"monotonic-reads"} in short
+    assert not any({"monotonic-writes"} <= found for found in short), "four operations for “order”"
+    assert {"linearizable", "sequential"} not in short, "four for “views”"
+    assert strong not in short, "four for “together”"
+    assert not any(forbidden(history, ["writes-follow-reads"]) for history in every(4)), "five for the last two"
+
+
+def test_our_histories_fill_the_map_and_nobody_can_fill_more():
+    assert show_map(histories).text == f"{SQUARES} of {SQUARES} squares filled"
+    result = exercise.evaluate(builder({"histories": histories}.get, "histories"), [0])
+    assert all("nobody can do it in fewer" in part.message for part in result.parts)
+
+
+@pytest.mark.parametrize("answer", [None, "Ann: W(x)1", [1, 2], ["Ann: W(x)1"] * 13, ["Ann: " + "W(x)1 " * 2000]])
+def test_what_is_no_list_of_small_histories_is_refused_in_words(answer):
+    result = exercise.evaluate(builder({"histories": answer}.get, "histories"), [0])
+    assert result.score == 0
+    assert any(
+        word in result.parts[0].message for word in ("is a list of texts", "keep the best 12", "make it smaller")
+    )
+
+
+def test_nothing_that_is_drawn_for_learners_plays_a_hole():
+    text = "\n".join(cell.source for cell in nbformat.read(UNIT, as_version=4).cells)
+    drawings = re.findall(r'draw_history\("""(.*?)"""\)', text, re.DOTALL)
+    assert drawings
+    result = exercise.evaluate(builder({"histories": [START, *drawings]}.get, "histories"), [0])
+    assert result.score == 0
+
+
+WRONG = {
+    "answers at once": ("fresh", "pass", "Ann had written pizza, and Tokyo says 'nothing'"),
+    "waits for something newer still": (
+        "fresh",
+        """
+    @on(Read)
+    async def read(self, msg, sender):
+        while self.times.get(msg.key, 0) <= msg.since:
+            await self.sleep(0.1)
+        return City.read(self, msg, sender)""",
+        "had no answer",
+    ),
+    "keeps what came last": ("agree", "pass", "Paris says sushi, and Tokyo pizza"),
+    "keeps what came first": (
+        "agree",
+        """
+    @on(Note)
+    def keep(self, note, sender):
+        if note.key not in self.notes:
+            City.keep(self, note, sender)""",
+        "Paris says pizza, and Tokyo sushi",
+    ),
+    "keeps the older note": (
+        "agree",
+        """
+    @on(Note)
+    def keep(self, note, sender):
+        if note.time < self.times.get(note.key, 1000):
+            City.keep(self, note, sender)""",
+        "was written later",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", WRONG)
+def test_a_wrong_city_is_told_what_its_customers_saw(name):
+    step, body, says = WRONG[name]
+    (given,) = [cell.source for cell in nbformat.read(UNIT, as_version=4).cells if cell.id == "city"]
+    notebook = {"__name__": "__main__"}
+    exec(given + "\n\nclass Patient(City):\n    pass", notebook)
+    exec(f"class {find_step(step).writes[0]}(City):\n    {body.strip()}", notebook)
+    assert says in take(find_step(step), notebook).text

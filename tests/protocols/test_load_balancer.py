@@ -1,0 +1,52 @@
+"""The exercise load-balancer: each part stands for itself, and a failure can be had again."""
+
+import pytest
+
+from labkit.course import check
+from labkit.errors import LabkitError
+from tests.protocols.tried import answers
+
+BALANCER = answers("load-balancer")
+TWO_OF = """def choose(self, msg, without=None):
+        if not msg.customer:
+            return min(self.random.sample(self.servers, 2), key=self.open.get)
+        return self.choose_by_name(msg, without)
+
+    def choose_by_name(self, msg, without=None):"""
+
+
+def judged(source, part, seeds=1, shrinking=2):
+    return BALANCER.judge(source, range(seeds), [part], shrinking=shrinking).parts[0]
+
+
+def test_a_part_is_won_by_who_masters_only_that():
+    """A balancer without baskets still spreads its orders."""
+    assert judged(BALANCER.wrong("a basket anywhere"), "spread").passed
+
+
+def test_taking_turns_loses_the_tail_and_two_choices_less():
+    two = BALANCER.solution.replace("def choose(self, msg, without=None):", TWO_OF)
+    assert judged(BALANCER.wrong("takes turns"), "tail", seeds=3).points < judged(two, "tail", seeds=3).points
+
+
+def test_a_failure_is_a_test_that_gives_the_same_violation_again():
+    failure = judged(BALANCER.wrong("no bound"), "sticky", shrinking=4).failure
+    with pytest.raises(AssertionError) as raised:
+        exec(failure.test, BALANCER.namespace(BALANCER.wrong("no bound")))
+    assert failure.message in str(raised.value)
+    exec(failure.test, BALANCER.namespace(BALANCER.solution))  # without the bug it passes
+
+
+def test_check_takes_the_classes_from_the_notebook():
+    namespace = {"check": check}
+    exec(BALANCER.given, namespace)
+    exec(BALANCER.solution, namespace)
+    exec("result = check('load-balancer', seed=3)", namespace)
+    assert namespace["result"].max == 10 and namespace["result"].score > 9
+
+
+def test_check_refuses_given_classes_that_were_changed():
+    namespace = BALANCER.namespace(BALANCER.solution) | {"check": check}
+    exec("class Server(Server):\n    def work(self):\n        pass", namespace)
+    with pytest.raises(LabkitError, match="Server is not as the exercise gives it"):
+        exec("check('load-balancer', part='spread', seeds=1)", namespace)

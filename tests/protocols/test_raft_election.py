@@ -1,0 +1,130 @@
+"""The exercise raft-election: a failure can be had again, and `check` explains itself."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from labkit import Cluster, Fault, Faults, LabkitError, Node
+from labkit.authoring.result_view import result_text
+from labkit.course import check, load
+from labkit.protocols.raft import RaftElection as Reference
+from labkit.protocols.raft.invariants import election_safety
+from tests.protocols.tried import answers
+
+RAFT = answers("raft-election")
+HANDLERS = RAFT.node(RAFT.solution)
+FORGETFUL = RAFT.node(RAFT.wrong("forgets its term and vote in a crash"))
+FICKLE = RAFT.node(RAFT.wrong("votes twice in a term"))
+
+
+def judged(program, seeds=4):
+    return load("raft-election").evaluate(lambda **options: Cluster(program, **options), range(seeds))
+
+
+def memory(program):
+    exercise = load("raft-election")
+    part = next(part for part in exercise.parts if part.name == "memory")
+    return replace(exercise, parts=(part,)).evaluate(lambda **options: Cluster(program, **options), range(10)).parts[0]
+
+
+def test_the_protocol_of_the_notebook_gets_full_marks():
+    result = judged(Reference)
+    assert (result.score, result.max) == (10, 10), result_text(result)
+
+
+def test_a_failure_is_a_test_that_gives_the_same_violation_again():
+    failure = memory(FORGETFUL).failure
+    with pytest.raises(AssertionError) as raised:
+        exec(failure.test, {"Raft": FORGETFUL, "__name__": "__main__"})
+    assert failure.message in str(raised.value)
+    exec(failure.test, {"Raft": HANDLERS, "__name__": "__main__"})  # without the bug it passes
+    marks = failure.document["marks"]
+    assert marks[0]["label"] == failure.message
+    assert marks[0]["seq"] == len(failure.document["events"]["time"]) - 1
+
+
+def test_a_failure_is_made_small():
+    failure = memory(FORGETFUL).failure
+    assert len([fault for fault in failure.faults if fault.action == "restart"]) <= 1
+    assert len(failure.steps) <= min(8, failure.before)
+    assert any("restarts" in what for _, _, what, fault in failure.steps if fault)
+
+
+def test_a_mistake_has_one_picture_though_it_loses_many_parts():
+    first, *others = [part for part in judged(FORGETFUL, seeds=6).parts if not part.passed]
+    assert first.failure is not None and others
+    assert all("That is the mistake from above" in part.message for part in others)
+
+
+def test_a_failure_is_announced_before_any_further_run():
+    trial, made, heard = answers("raft-election"), [], []
+    build = trial.build(trial.wrong("never times out"))
+
+    def counted(**options):
+        made.append(options["seed"])
+        return build(**options)
+
+    trial.only(["quiet"]).evaluate(counted, alert=lambda violation: heard.append((violation.property, len(made))))
+    assert heard[0] == ("A leader in time", 1) and len(made) > 1
+
+
+def test_results_are_the_same_every_time_and_are_plain_data():
+    first, second = judged(FICKLE, seeds=5), judged(FICKLE, seeds=5)
+    assert first.to_json() == second.to_json()
+    json.dumps(first.to_json())
+    bundle = first._repr_mimebundle_()
+    assert "0 of 10 points" in bundle["text/plain"]
+    assert bundle["text/html"].count("<iframe") == 1, "the first cause has a picture, the rest is folded"
+    assert len(bundle["text/html"]) < 250_000
+
+
+def test_check_takes_the_class_from_the_notebook():
+    namespace = {"check": check, "Raft": HANDLERS}
+    exec("result = check('raft-election', seeds=2)", namespace)
+    assert namespace["result"].score == 10
+    exec("result = check('raft-election', part='memory', seeds=2)", namespace)
+    assert [part.name for part in namespace["result"].parts] == ["memory"]
+    exec("result = check('raft-election', part='quiet', seed=7)", namespace)
+    assert namespace["result"].parts[0].message == "held in 1 run"
+    with pytest.raises(LabkitError, match="has no part 'memories'; its parts are quiet, succession"):
+        exec("check('raft-election', part='memories')", namespace)
+
+
+def test_who_does_not_wait_for_the_leader_is_told_so_in_a_few_steps():
+    (part,) = RAFT.judge(RAFT.wrong("does not wait for the leader"), range(2), ["quiet"], shrinking=60).parts
+    assert "ms ago, and stood for election all the same" in part.message
+    assert "begins anew" in part.failure.hint and "begins anew" not in part.message, (
+        "the cure comes when it is asked for"
+    )
+    assert len(part.failure.steps) <= 12
+    exec(part.failure.test, RAFT.namespace(RAFT.solution))  # the reference answer passes
+
+
+@pytest.mark.parametrize(
+    ("call", "words"),
+    [
+        ("check('raft-election')", "has no class Raft"),
+        ("check('raft')", "there is no exercise 'raft'; there are: bully, failure-detector"),
+        ("Raft = Node; check('raft-election', seeds=0)", "seeds=0"),
+    ],
+)
+def test_check_explains_what_is_missing(call, words):
+    with pytest.raises(LabkitError, match=words):
+        exec(call, {"check": check, "Node": Node})
+
+
+def test_two_leaders_after_a_power_cut_are_found():
+    cluster = Cluster(FORGETFUL, size=5, seed=7)
+    cluster.run(until=lambda c: any(node.role == "leader" for node in c.nodes.values()))
+    old = next(node.id for node in cluster.nodes.values() if node.role == "leader")
+    others = [id for id in cluster.ids if id != old]
+    cluster.partition(others)
+    for id in others:
+        cluster.restart(id)
+    cluster.run(1.0)
+    violation = election_safety(cluster.trace)
+    assert violation is not None
+    assert old in violation.nodes
+    assert cluster.faults == Faults(cluster.faults)
+    assert all(isinstance(fault, Fault) for fault in cluster.faults)
