@@ -12,10 +12,10 @@ from rich.table import Table
 
 from bench.peers import bare
 from labkit.authoring.exercise import Part
-from labkit.authoring.mutation import Trial
+from labkit.authoring.mutation import MutationSuite
 from labkit.engine.faults import Faults
 from labkit.explore.experiment import Experiment, Plan
-from tests.protocols.tried import search, tried_exercises, tried_protocols
+from tests.harness.suites import LABS, PROTOCOLS, lab_suite, protocol_suite, search
 
 TARGET_SECONDS, TARGET_STEPS = 20.0, 30
 
@@ -53,27 +53,27 @@ def main() -> None:
             json.dump(rows, file, indent=1)
 
 
-def mistakes(only: str) -> Iterator[tuple[Trial, str, str]]:
+def mistakes(only: str) -> Iterator[tuple[MutationSuite, str, str]]:
     """Every mistake, with a part that it loses. Those that no single run can show are left out."""
-    for tried in [*tried_protocols(), *tried_exercises()]:
-        for name, mistake in tried.mistakes.items():
+    for suite in [*map(protocol_suite, PROTOCOLS), *map(lab_suite, LABS)]:
+        for name, mistake in suite.mutants.items():
             part = next(iter(mistake.loses))
-            if only not in f"{tried.exercise.name} {name}" or not isinstance(tried.part(part), Part):
+            if only not in f"{suite.exercise.name} {name}" or not isinstance(suite.part(part), Part):
                 continue
-            if tried.run(tried.wrong(name), part, mistake.seed).violation is not None:
-                yield tried, name, part
+            if suite.run(suite.wrong(name), part, mistake.seed).violation is not None:
+                yield suite, name, part
 
 
 def wrong(options: Any) -> Iterator[dict[str, Any]]:
     """Search for each mistake. Seconds are those until the run that shows it; shrinking comes after."""
-    for tried, name, part in mistakes(options.only):
+    for suite, name, part in mistakes(options.only):
         report = search(
-            tried, tried.wrong(name), part, seconds=options.seconds, strategy=options.strategy, workers=options.workers,
+            suite, suite.wrong(name), part, seconds=options.seconds, strategy=options.strategy, workers=options.workers,
             seed=options.seed,
         )  # fmt: skip
         finding = report.finding
         yield {
-            "exercise": tried.exercise.name,
+            "exercise": suite.exercise.name,
             "mistake": name,
             "strategy": report.strategy,
             "runs": report.runs if finding is None else finding.number + 1,
@@ -87,16 +87,16 @@ def wrong(options: Any) -> Iterator[dict[str, Any]]:
 def correct(options: Any) -> Iterator[dict[str, Any]]:
     """Search the reference protocols, where there is nothing to be found. A protocol's runs are shared out among its
     parts."""
-    for tried in tried_protocols():
-        parts = tried.exercise.parts if options.only in tried.exercise.name else ()
+    for suite in map(protocol_suite, PROTOCOLS):
+        parts = suite.exercise.parts if options.only in suite.exercise.name else ()
         for part in parts:
             report = search(
-                tried, tried.solution, part.name, runs=-(-options.correct // len(parts)), strategy=options.strategy,
+                suite, suite.solution, part.name, runs=-(-options.correct // len(parts)), strategy=options.strategy,
                 workers=options.workers, seed=options.seed,
             )  # fmt: skip
             finding = report.finding
             yield {
-                "exercise": tried.exercise.name,
+                "exercise": suite.exercise.name,
                 "part": part.name,
                 "runs": report.runs,
                 "seconds": report.seconds,

@@ -65,7 +65,7 @@ def graded(programs: Mapping[str, tuple[str, str]]) -> tuple[dict[str, Any], flo
 def grade(exercise: str, wrong: int) -> tuple[float, list[float]]:
     """Processor seconds for the right answer, and for so many wrong ones, spread evenly over the list of mistakes."""
     trial = of_exercise(ROOT / "solutions" / f"{exercise}.ipynb")
-    names, programs = list(trial.mistakes), {"right": (exercise, trial.solution)}
+    names, programs = list(trial.mutants), {"right": (exercise, trial.solution)}
     for number in range(wrong):
         programs[f"wrong-{number}"] = exercise, str(trial.wrong(names[int((number + 0.5) * len(names) / wrong)]))
     grades, _ = graded(programs)
@@ -79,8 +79,8 @@ def mixed_class(labs: Sequence[str], size: int) -> dict[str, tuple[str, str]]:
         solved = ROOT / "solutions" / f"{lab}.ipynb"
         trial = of_exercise(solved)
         choices = {
-            "right": list(trial.right.values()),
-            "mistake": [str(trial.wrong(name)) for name in trial.mistakes],
+            "right": list(trial.correct.values()),
+            "mistake": [str(trial.wrong(name)) for name in trial.mutants],
             "cheat": [str(trial.wrong(name)) for name in trial.cheats],
             "untouched": [stub(solved)],
         }

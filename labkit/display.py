@@ -78,7 +78,7 @@ def pictures() -> Any:
     return labkit.view
 
 
-class Shown:
+class Displayable:
     """What shows itself in a cell, as text and as HTML: by `labkit.view.stills`, or by methods `_as_text` and
     `_as_html` of its own."""
 

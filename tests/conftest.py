@@ -6,6 +6,7 @@ The browser and the server last for the session and are shared, so the tests tha
 import os
 import signal
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from hypothesis import settings
@@ -18,6 +19,9 @@ from tests.harness.loops import no_running_loop
 
 # A shell has the tests that it runs in the background ignore Ctrl-C, and so would all that they start.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+
+# Tests use the stock course wherever they run; `monkeypatch` gives a test another one, or none.
+os.environ["LABKIT_COURSE"] = str(Path(__file__).parents[1])
 
 IN_CI = os.environ.get("CI", "").lower() in {"1", "true", "yes"}
 

@@ -27,7 +27,7 @@ class Arrival(NamedTuple):
 class Call:
     """What a customer asked of a client, and how it went."""
 
-    customer: str
+    user: str
     client: str
     command: dict[str, Any]
     invoked: float
@@ -64,7 +64,7 @@ class Call:
 
     def __str__(self) -> str:
         fields = ", ".join(str(value) for name, value in self.command.items() if name != "$")
-        return f"{self.customer}'s {self.command['$']}({fields})"
+        return f"{self.user}'s {self.command['$']}({fields})"
 
 
 def is_request(message: Any) -> bool:

@@ -10,7 +10,7 @@ from typing import Any
 
 from labkit import Trace
 from labkit.authoring import plain
-from labkit.check import Specification, Violation, Weather, answers_linearizable, events
+from labkit.check import Specification, StablePeriod, Violation, answers_linearizable, events
 
 from .diagnose import impossible, unanswered, with_advice
 from .observations import SERVER, Calls, is_request
@@ -59,7 +59,7 @@ def linearizable(trace: Trace) -> Violation | None:
     for event in calls.follow():
         if event.seq == found.seq:
             break
-    last = next(call for call in reversed(calls.all) if call.customer == event.node)
+    last = next(call for call in reversed(calls.all) if call.user == event.node)
     message, hint = with_advice(impossible(last, calls) or found.message)
     return replace(found, property="What customers are told", message=message, hint=hint)
 
@@ -77,9 +77,9 @@ def answered(trace: Trace) -> Violation | None:
                 if event.time > call.invoked + LONG and not any(crash >= call.invoked for crash in calls.crashes):
                     what, hint = with_advice(f"{call} has no answer: {unanswered(call, calls, event.time)}")
                     return Violation.at(event, name, what, call.client, hint=hint)
-    calm = Weather.at_end(trace).calm_since()
-    for call in calls.waiting() if calm is not None else ():
-        if trace.now >= max(calm or 0, call.invoked) + PATIENCE:
+    stable_from = StablePeriod.at_end(trace).stable_since()
+    for call in calls.waiting() if stable_from is not None else ():
+        if trace.now >= max(stable_from or 0, call.invoked) + PATIENCE:
             what, hint = with_advice(f"{call} has no answer: {unanswered(call, calls, trace.now)}")
             return Violation.at_end(trace, name, what, call.client, hint=hint)
     return None

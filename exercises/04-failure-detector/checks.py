@@ -20,7 +20,7 @@ QUICK = 3.0  # seconds within which a crash is seen before the network becomes s
 SLOW = 6.0  # s: when it does, for good,
 LEARNT = 25.0  # from when on nobody should still be surprised,
 VERY_SLOW = 25.0  # and how long a crash may then go unseen
-STORM = 1_500  # messages for each member: nobody needs as many, and a run ends there
+NEMESIS = 1_500  # messages for each member: nobody needs as many, and a run ends there
 
 
 def in_order(cluster: Cluster) -> None:
@@ -29,7 +29,7 @@ def in_order(cluster: Cluster) -> None:
 
 def flooded(cluster: Cluster) -> bool:
     """Whether there has been a storm of messages. Time stands still from then on."""
-    return len(cluster.trace) >= 4 * STORM * len(cluster.ids)
+    return len(cluster.trace) >= 4 * NEMESIS * len(cluster.ids)
 
 
 def until(cluster: Cluster, time: float) -> None:
@@ -40,10 +40,10 @@ def until(cluster: Cluster, time: float) -> None:
 
 def dead(cluster: Cluster) -> None:
     """Two members of six crash, at random moments. The network is in order."""
-    draw = random.Random(f"dead/{cluster.seed}")
+    rng = random.Random(f"dead/{cluster.seed}")
     in_order(cluster)
-    for victim in draw.sample(cluster.ids, 2):
-        until(cluster, cluster.now + draw.uniform(2.0, 4.0))
+    for victim in rng.sample(cluster.ids, 2):
+        until(cluster, cluster.now + rng.uniform(2.0, 4.0))
         cluster.crash(victim)
     until(cluster, cluster.now + SOON + 1)
 
@@ -51,13 +51,13 @@ def dead(cluster: Cluster) -> None:
 def slow(cluster: Cluster) -> None:
     """A member crashes. Then the network becomes slow for good: again and again nothing arrives for some seconds, more
     than anybody should have waited before, and then everything. Long after, another member crashes."""
-    draw = random.Random(f"slow/{cluster.seed}")
+    rng = random.Random(f"slow/{cluster.seed}")
     in_order(cluster)
-    first, second = draw.sample(cluster.ids, 2)
-    until(cluster, draw.uniform(2.0, 2.5))
+    first, second = rng.sample(cluster.ids, 2)
+    until(cluster, rng.uniform(2.0, 2.5))
     cluster.crash(first)
     until(cluster, SLOW)
-    gap = draw.choice([4.0, 5.0, 6.0])
+    gap = rng.choice([4.0, 5.0, 6.0])
     while cluster.now < LEARNT + 4 * gap + VERY_SLOW and not flooded(cluster):
         cluster.link(clog=True)
         until(cluster, cluster.now + gap)
@@ -69,22 +69,22 @@ def slow(cluster: Cluster) -> None:
 
 def few(cluster: Cluster) -> None:
     """Twenty members, two of which crash. One message in twenty is lost."""
-    draw = random.Random(f"few/{cluster.seed}")
+    rng = random.Random(f"few/{cluster.seed}")
     in_order(cluster)
     cluster.link(loss=0.05)
-    until(cluster, draw.uniform(6.0, 8.0))
-    for victim in draw.sample(cluster.ids, 2):
+    until(cluster, rng.uniform(6.0, 8.0))
+    for victim in rng.sample(cluster.ids, 2):
         cluster.crash(victim)
     until(cluster, 16.0)
 
 
 def link(cluster: Cluster) -> None:
     """One link is cut, in one direction or both; later somebody crashes."""
-    draw = random.Random(f"link/{cluster.seed}")
+    rng = random.Random(f"link/{cluster.seed}")
     in_order(cluster)
-    one, other, victim = draw.sample(cluster.ids, 3)
-    until(cluster, draw.uniform(1.0, 3.0))
-    cluster.link(one, other, cut=True, one_way=draw.random() < 0.5)
+    one, other, victim = rng.sample(cluster.ids, 3)
+    until(cluster, rng.uniform(1.0, 3.0))
+    cluster.link(one, other, cut=True, one_way=rng.random() < 0.5)
     until(cluster, 12.0)
     cluster.crash(victim)
     until(cluster, 12.0 + SOON + 1)
@@ -93,16 +93,16 @@ def link(cluster: Cluster) -> None:
 def back(cluster: Cluster) -> None:
     """A member crashes, comes back, and crashes again; another is restarted at once. What is said on one link while the
     first is down arrives twelve seconds late, among what is said then."""
-    draw = random.Random(f"back/{cluster.seed}")
+    rng = random.Random(f"back/{cluster.seed}")
     in_order(cluster)
-    victim, one, other, quick = draw.sample(cluster.ids, 4)
-    until(cluster, draw.uniform(2.5, 3.5))
+    victim, one, other, quick = rng.sample(cluster.ids, 4)
+    until(cluster, rng.uniform(2.5, 3.5))
     cluster.link(one, other, latency=12.0, one_way=True)
     cluster.crash(victim)
     until(cluster, 12.0)
     cluster.link(one, other, latency=(0.005, LONGEST), one_way=True)
     cluster.restart(victim)
-    until(cluster, draw.uniform(20.0, 21.0))
+    until(cluster, rng.uniform(20.0, 21.0))
     cluster.restart(quick)
     until(cluster, 24.0)
     cluster.crash(victim)
@@ -133,8 +133,8 @@ asks_others = partial(
     hint="Only one link is bad, and others reach it well: ask them before you suspect, or listen to them",
 )
 not_again = partial(seldom, most=3, hint="What was said of its last life is old news, whenever it comes")
-calm = partial(no_storm, each=STORM)
-ALWAYS = (no_errors, calm, tells)
+stable_from = partial(no_storm, each=NEMESIS)
+ALWAYS = (no_errors, stable_from, tells)
 
 exercise = Exercise(
     title="A failure detector",

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from labkit import Cluster
 from labkit.authoring import Exercise, Part, drive
-from labkit.authoring.key_value import customer
+from labkit.authoring.key_value import key_value_client
 from labkit.check import no_errors
 
 from .observations import SERVICE, ToldView, present_view
@@ -25,13 +25,13 @@ from .rules import (
 )
 
 SERVERS = ("n1", "n2", "n3")
-CUSTOMERS = {"ann": "client1", "bob": "client2", "eve": "client1", "joe": "client2"}
+USERS = {"ann": "client1", "bob": "client2", "eve": "client1", "joe": "client2"}
 TROUBLE = 6.0  # seconds, after which nobody comes back any more: the primary dies for good, if not sooner,
 LATEST = 1.8  # seconds later at the latest,
 REST = 3.2  # and after so many more seconds everybody must have been served
 
 
-class Strike(NamedTuple):
+class Injection(NamedTuple):
     """Something that happens to a server of the present view, and how long it takes.
 
     place: 0 for the primary, 1 for its backup. early: it happens before the primary has acknowledged the view.
@@ -60,11 +60,11 @@ with_a_friend = partial(cut_off, friends=True)
 BLINK = 0.01  # seconds: a restart that nobody notices
 
 RESTARTS = (
-    Strike(crash, 0, BLINK), Strike(crash, 0, BLINK), Strike(crash, 1, BLINK), Strike(crash, 1, 0.6)
+    Injection(crash, 0, BLINK), Injection(crash, 0, BLINK), Injection(crash, 1, BLINK), Injection(crash, 1, 0.6)
 )  # fmt: skip
-APART = (Strike(cut_off, 0, 1.0), Strike(with_a_friend, 0, 1.0), Strike(with_a_friend, 1, 0.1))
+APART = (Injection(cut_off, 0, 1.0), Injection(with_a_friend, 0, 1.0), Injection(with_a_friend, 1, 0.1))
 WORST = (
-    Strike(cut_off, 0, 0.6, early=True), Strike(crash, 0, BLINK), Strike(crash, 1, BLINK), Strike(cut_off, 0, 0.6)
+    Injection(cut_off, 0, 0.6, early=True), Injection(crash, 0, BLINK), Injection(crash, 1, BLINK), Injection(cut_off, 0, 0.6)
 )  # fmt: skip
 
 
@@ -74,11 +74,11 @@ class Trouble:
     Nothing can save a store whose only copy is lost. So a primary crashes only when its backup has all the data.
     """
 
-    def __init__(self, cluster: Cluster, strikes: Sequence[Strike], until: float = TROUBLE):
+    def __init__(self, cluster: Cluster, injections: Sequence[Injection], until: float = TROUBLE):
         self.cluster, self.until = cluster, until
-        self.draw = random.Random(f"{cluster.seed}/trouble")
-        self.strikes = self.draw.sample(strikes, len(strikes))
-        self.due = self.draw.uniform(0.3, 0.6) if strikes else until
+        self.rng = random.Random(f"{cluster.seed}/trouble")
+        self.injections = self.rng.sample(injections, len(injections))
+        self.due = self.rng.uniform(0.3, 0.6) if injections else until
         self.out: dict[str, float] = {}  # server: when it comes back
         self.dead: dict[str, float] = {}  # server: when it died for good
 
@@ -91,26 +91,26 @@ class Trouble:
                 self.cluster.heal()
             else:
                 self.cluster.restart(server)
-            self.due = now + self.draw.uniform(0.5, 0.8)
+            self.due = now + self.rng.uniform(0.5, 0.8)
         if self.out or len(self.dead) == 2:
             return
         view = present_view(self.cluster.trace)
         complete = view is not None and bool(view.primary and view.backup)
-        if now >= self.until or (now >= self.due and not self.strikes):
+        if now >= self.until or (now >= self.due and not self.injections):
             self._end(view if complete else None)
         elif view is not None and complete:
-            self._strike(view)
+            self._inject(view)
 
-    def _strike(self, view: ToldView) -> None:
+    def _inject(self, view: ToldView) -> None:
         """Strike if the moment is right for something that is still to come."""
         early = not view.acknowledged
         if (early and view.number == 1) or (not early and self.cluster.now < self.due):
             return
-        strike = next((one for one in self.strikes if one.early == early), None)
-        if strike is not None:
-            self.strikes.remove(strike)
-            strike.do(self.cluster, view, strike.place)
-            self.out[view.members[strike.place]] = self.cluster.now + strike.seconds
+        inject = next((one for one in self.injections if one.early == early), None)
+        if inject is not None:
+            self.injections.remove(inject)
+            inject.do(self.cluster, view, inject.place)
+            self.out[view.members[inject.place]] = self.cluster.now + inject.seconds
 
     def _end(self, view: ToldView | None) -> None:
         """Let the primary die, and then the backup that its successor has, or is about to get."""
@@ -173,7 +173,7 @@ def one_dies(cluster: Cluster) -> None:
 def restarts(cluster: Cluster) -> None:
     """One server after the other crashes and comes back, while messages between servers and clients get lost."""
     for one in SERVERS:
-        for other in (*SERVERS, *dict.fromkeys(CUSTOMERS.values())):
+        for other in (*SERVERS, *dict.fromkeys(USERS.values())):
             if one != other:
                 cluster.link(one, other, loss=0.08, duplicate=0.1)
     _served(cluster, RESTARTS)
@@ -186,18 +186,18 @@ def apart(cluster: Cluster) -> None:
 
 
 def _served(
-    cluster: Cluster, strikes: Sequence[Strike], until: float = TROUBLE, readers: Sequence[str] = ("joe",)
+    cluster: Cluster, injections: Sequence[Injection], until: float = TROUBLE, readers: Sequence[str] = ("joe",)
 ) -> None:
     """Customers at work, until all of them have been served after the last server died, or have waited too long."""
-    trouble = Trouble(cluster, strikes, until)
-    clients = [cluster.client(name) for name in CUSTOMERS]
+    trouble = Trouble(cluster, injections, until)
+    clients = [cluster.client(name) for name in USERS]
 
     def step() -> bool:
         trouble.step()
-        calm = max(trouble.dead.values()) + 0.3 if len(trouble.dead) == 2 else math.inf
-        return all(any((one.completed or 0.0) > calm for one in client.operations[-2:]) for client in clients)
+        stable_from = max(trouble.dead.values()) + 0.3 if len(trouble.dead) == 2 else math.inf
+        return all(any((one.completed or 0.0) > stable_from for one in client.operations[-2:]) for client in clients)
 
-    programs = {name: customer(cluster, name, client, readers) for name, client in CUSTOMERS.items()}
+    programs = {name: key_value_client(cluster, name, client, readers) for name, client in USERS.items()}
     drive(cluster, programs, until + LATEST + REST, step)
 
 
@@ -209,9 +209,9 @@ exercise = Exercise(
     (
         Part("views", "The view service replaces a server that fails", 3, views,
              (no_errors, views_are_sound, servers_are_replaced),
-             cast={SERVICE: "ViewService", **dict.fromkeys(SERVERS, "Member")}),
-        Part("dies", "The primary dies, and nothing is lost", 2, one_dies, (*STORE, asks_seldom), cast=ALL),
-        Part("restarts", "One server after another restarts, on a bad network", 3, restarts, STORE, cast=ALL),
-        Part("apart", "An old primary doesn't know that it has been replaced", 3, apart, STORE, cast=ALL),
+             roles={SERVICE: "ViewService", **dict.fromkeys(SERVERS, "Member")}),
+        Part("dies", "The primary dies, and nothing is lost", 2, one_dies, (*STORE, asks_seldom), roles=ALL),
+        Part("restarts", "One server after another restarts, on a bad network", 3, restarts, STORE, roles=ALL),
+        Part("apart", "An old primary doesn't know that it has been replaced", 3, apart, STORE, roles=ALL),
     ),
 )  # fmt: skip

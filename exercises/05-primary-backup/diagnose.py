@@ -15,7 +15,7 @@ EARLY = "said so before its backup had it"
 
 def why(trace: Trace, found: Violation) -> str:
     """The cause of a violation of linearizability; if none can be told, what doesn't fit."""
-    story = Story(trace)
+    story = Diagnosis(trace)
     told = [answer for answer in story.told if answer.seq <= found.seq]
     lost = next(filter(None, (_lost(story, answer, told) for answer in told)), "")
     if lost.endswith(EARLY):
@@ -27,7 +27,7 @@ def why(trace: Trace, found: Violation) -> str:
     return lost or early or _other_past(story, told) or found.message
 
 
-def _other_past(story: Story, told: list[Event]) -> str:
+def _other_past(story: Diagnosis, told: list[Event]) -> str:
     """Whether two servers have answered with the same words, in different orders."""
     for one, other in combinations(told, 2):
         old, new = (str(answer.data.get("answer")).split() for answer in (one, other))
@@ -50,7 +50,7 @@ def _done_twice(told: Event) -> str:
     )
 
 
-def _replaced(story: Story, told: Event) -> str:
+def _replaced(story: Diagnosis, told: Event) -> str:
     """Whether this comes from an old primary."""
     said = story.reply(told)
     view = story.newer_view(said) if said else None
@@ -66,7 +66,7 @@ def _replaced(story: Story, told: Event) -> str:
     return f"{what}. It can't know that by itself: a primary must ask its backup before every answer, even to a Get"
 
 
-def _began_anew(story: Story, told: Event) -> str:
+def _began_anew(story: Diagnosis, told: Event) -> str:
     """Whether this comes from a primary that has restarted."""
     said = story.reply(told)
     view = story.own_view(said) if said else None
@@ -75,7 +75,7 @@ def _began_anew(story: Story, told: Event) -> str:
     return f"{said.node} has restarted and lost all its data, and answers {told.node} as if it were still the primary"
 
 
-def _lost(story: Story, told: Event, before: list[Event]) -> str:
+def _lost(story: Diagnosis, told: Event, before: list[Event]) -> str:
     """Whether something that had been saved is missing from this answer, and why."""
     saved = story.missing(told, before)
     if saved is None:
@@ -99,7 +99,7 @@ def _lost(story: Story, told: Event, before: list[Event]) -> str:
     return what
 
 
-def _too_early(story: Story, saved: Event) -> str:
+def _too_early(story: Diagnosis, saved: Event) -> str:
     """Whether a primary with a backup said that something is saved, and hadn't heard from its backup."""
     first, wish = story.reply(saved), story.asked[saved.node, saved.id].data
     view = story.own_view(first) if first and wish["$"] != "Get" else None
@@ -108,7 +108,7 @@ def _too_early(story: Story, saved: Event) -> str:
     return f"{saved.node} was told that “{wish['value'].strip()}” is saved. {first.node} {EARLY}"
 
 
-class Story(Answers):
+class Diagnosis(Answers):
     """Finds out who had a part in an answer."""
 
     def __init__(self, trace: Trace):

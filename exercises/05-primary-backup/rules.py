@@ -10,7 +10,7 @@ from labkit.authoring import plain
 from labkit.authoring.key_value import unlike_one_store
 from labkit.check import Violation, events
 
-from .diagnose import Story, why
+from .diagnose import Diagnosis, why
 from .observations import SERVICE, ToldView, ViewLog, view_log
 
 SILENT = 0.5  # seconds without a ping, after which a server should not be chosen: twice what the lab asks for
@@ -201,7 +201,7 @@ def keeps_apart(trace: Trace) -> Violation | None:
 
 def acknowledges_when_safe(trace: Trace) -> Violation | None:
     """A primary acknowledges a view only when its backup has all the data: it must have asked, at least."""
-    story = Story(trace)
+    story = Diagnosis(trace)
     heard: dict[
         tuple[str | None, int], Event | None
     ] = {}  # server, view: when it heard that it is the primary, with a backup

@@ -15,28 +15,28 @@ from .rules import all_shown, all_talk, causes_first, exact_stamps, right_compar
 
 TEXTS = 5  # that each friend types
 TALK = 2.5  # seconds until everybody has typed them
-CALM = 2.5  # seconds: longer than any message takes
+STABLE = 2.5  # seconds: longer than any message takes
 LOOK = 0.01  # seconds between two looks at the screen
 QUESTIONS = 16  # about pairs of stamps
 
 
 def friend(cluster: Cluster, name: str, member: str) -> Program:
     """Types five texts: after a while, or at once when something new on the screen calls for an answer."""
-    draw, seen = client_random(cluster, name), 0
+    rng, seen = client_random(cluster, name), 0
     for number in range(1, TEXTS + 1):
-        ready = cluster.now + draw.uniform(0.05, 0.4)
+        ready = cluster.now + rng.uniform(0.05, 0.4)
         while cluster.now < ready:
             yield LOOK
             shown = len(getattr(cluster.nodes[member], "shown", ())) if cluster.up(member) else seen
-            if shown > seen and draw.random() < 0.3:
+            if shown > seen and rng.random() < 0.3:
                 break
             seen = shown
         yield member, request(cluster, "Say", text=f"{member}.{number}"), LOOK
 
 
-def chat(cluster: Cluster, strikes: Sequence[tuple[float, Callable[[], None]]] = (), seconds: float = TALK) -> None:
+def chat(cluster: Cluster, injections: Sequence[tuple[float, Callable[[], None]]] = (), seconds: float = TALK) -> None:
     """Let a friend of each member type, for so many seconds, while faults strike at their times."""
-    coming = sorted(strikes, key=lambda strike: strike[0])
+    coming = sorted(injections, key=lambda inject: inject[0])
 
     def step() -> None:
         while coming and coming[0][0] <= cluster.now:
@@ -51,64 +51,64 @@ def in_step(cluster: Cluster) -> None:
     """All messages take equally long: nothing ever has to wait for its causes."""
     cluster.link(latency=0.020)
     chat(cluster)
-    cluster.advance(TALK + CALM)
+    cluster.advance(TALK + STABLE)
 
 
 def questions(cluster: Cluster) -> None:
     """Members are asked how two stamps relate: equal ones, ordered ones, and any."""
-    draw = random.Random(f"compare/{cluster.seed}")
+    rng = random.Random(f"compare/{cluster.seed}")
     cluster.advance(cluster.now)
 
     def stamps() -> dict[str, dict[str, int]]:
-        one = {id: draw.randint(0, 3) for id in cluster.ids}
-        later = {id: count + draw.choice([0, 0, 1, 2]) for id, count in one.items()}
-        other = draw.choice([dict(one), later, {id: draw.randint(0, 3) for id in cluster.ids}])
-        return dict(zip(draw.sample(["one", "other"], 2), (one, other), strict=True))
+        one = {id: rng.randint(0, 3) for id in cluster.ids}
+        later = {id: count + rng.choice([0, 0, 1, 2]) for id, count in one.items()}
+        other = rng.choice([dict(one), later, {id: rng.randint(0, 3) for id in cluster.ids}])
+        return dict(zip(rng.sample(["one", "other"], 2), (one, other), strict=True))
 
     def asks() -> Program:
         for _ in range(QUESTIONS):
-            yield draw.choice(cluster.ids), request(cluster, "Compare", **stamps()), 1.0
+            yield rng.choice(cluster.ids), request(cluster, "Compare", **stamps()), 1.0
 
     drive(cluster, {"c1": asks()}, QUESTIONS * 1.1)
 
 
 def overtaking(cluster: Cluster) -> None:
     """Messages overtake one another, and one member is far away from another."""
-    draw = random.Random(f"overtaking/{cluster.seed}")
-    cluster.link(latency=(0.005, draw.choice([0.1, 0.4])), reorder=draw.choice([0.0, 0.3]))
-    here, there = draw.sample(cluster.ids, 2)
+    rng = random.Random(f"overtaking/{cluster.seed}")
+    cluster.link(latency=(0.005, rng.choice([0.1, 0.4])), reorder=rng.choice([0.0, 0.3]))
+    here, there = rng.sample(cluster.ids, 2)
     cluster.link(here, there, one_way=True, latency=(0.4, 0.8))
     chat(cluster)
-    cluster.advance(TALK + 2 * CALM)
+    cluster.advance(TALK + 2 * STABLE)
 
 
 def trouble(cluster: Cluster) -> None:
     """Copies of messages, a link that holds everything for a while, and a member that joins late."""
-    draw = random.Random(f"trouble/{cluster.seed}")
+    rng = random.Random(f"trouble/{cluster.seed}")
     cluster.link(latency=(0.005, 0.2), reorder=0.2)
-    copies = draw.choice([0.1, 0.4])
+    copies = rng.choice([0.1, 0.4])
     for number, one in enumerate(cluster.ids):
         for other in cluster.ids[number + 1 :]:
             cluster.link(one, other, duplicate=copies)  # a friend types everything once
-    late, here, there = draw.choice(cluster.ids), *draw.sample(cluster.ids, 2)
+    late, here, there = rng.choice(cluster.ids), *rng.sample(cluster.ids, 2)
     cluster.pause(late)
     cluster.link(here, there, one_way=True, clog=True)
-    joins = draw.uniform(0.3, 1.0)
-    chat(cluster, [(joins, lambda: cluster.resume(late)), (joins + draw.uniform(0.1, 0.6), cluster.heal)])
-    cluster.advance(TALK + 2 * CALM)
+    joins = rng.uniform(0.3, 1.0)
+    chat(cluster, [(joins, lambda: cluster.resume(late)), (joins + rng.uniform(0.1, 0.6), cluster.heal)])
+    cluster.advance(TALK + 2 * STABLE)
 
 
 def reboots(cluster: Cluster) -> None:
     """Members are restarted while messages wait. Nothing is lost on the way."""
-    draw = random.Random(f"reboots/{cluster.seed}")
+    rng = random.Random(f"reboots/{cluster.seed}")
     cluster.link(latency=(0.005, 0.4), reorder=0.2)
-    times = [0.3 * number + draw.uniform(0.1, 0.3) for number in range(1, 6)]
-    chat(cluster, [(time, partial(cluster.restart, draw.choice(cluster.ids))) for time in times])
-    cluster.advance(TALK + 2 * CALM)
+    times = [0.3 * number + rng.uniform(0.1, 0.3) for number in range(1, 6)]
+    chat(cluster, [(time, partial(cluster.restart, rng.choice(cluster.ids))) for time in times])
+    cluster.advance(TALK + 2 * STABLE)
 
 
 ONCE = (no_errors, said_at_once, causes_first, shown_once, all_shown)
-GUARDS = (partial(all_talk, texts=TEXTS, seconds=TALK + CALM),)
+GUARDS = (partial(all_talk, texts=TEXTS, seconds=TALK + STABLE),)
 
 exercise = Exercise(
     title="Vector clocks and causal broadcast",

@@ -7,7 +7,7 @@ from functools import cache
 from typing import Any
 
 from labkit import LabkitError
-from labkit.authoring import Build, Exercise, SearchedPart, SearchVerdict, Wrong, shown
+from labkit.authoring import Build, Exercise, ModelCheckedPart, SearchVerdict, WrongAnswer, shown
 from labkit.check import MODELS, VIOLATED, History, judged
 
 HISTORIES, OPERATIONS = 12, 12  # at most: whoever needs more is guessing
@@ -62,7 +62,7 @@ def hole(allowed: tuple[str, ...], forbidden: tuple[str, ...], fewest: int) -> A
     def play(build: Build, seeds: Sequence[int]) -> SearchVerdict:
         try:
             histories = drawn(shown(build, "histories").get("answer"))
-        except (LabkitError, Wrong) as error:
+        except (LabkitError, WrongAnswer) as error:
             return SearchVerdict(False, str(error))
         best: int | None = None
         closest, why = len(MODELS) + 1, "There is no history yet"
@@ -97,7 +97,7 @@ exercise = Exercise(
     title="History golf",
     nodes=("histories",),
     parts=tuple(
-        SearchedPart(name, title, 1, hole(allowed, forbidden, fewest))
+        ModelCheckedPart(name, title, 1, hole(allowed, forbidden, fewest))
         for name, title, allowed, forbidden, fewest in (
             ("clock", "Sequential, but not linearizable", ("sequential",), ("linearizable",), 2),
             ("own", "Monotonic reads, but not read your writes", ("monotonic-reads",), ("read-your-writes",), 2),

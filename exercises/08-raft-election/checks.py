@@ -30,7 +30,7 @@ from .rules import (
     waits_for_the_leader,
 )
 
-CALM = 1.5  # seconds: several election timeouts of at most 0.3 s
+STABLE = 1.5  # seconds: several election timeouts of at most 0.3 s
 LATE = 1.6  # seconds: longer than anybody could refuse to vote after a restart, and still elect a leader in time
 
 
@@ -51,40 +51,40 @@ def leaders(cluster: Cluster) -> list[str]:
 def quiet(cluster: Cluster) -> None:
     """Nothing goes wrong. But one of the three is not there, and on the second day neither is who led on the first: so
     nobody can know beforehand who will lead, or count on five servers."""
-    draw = random.Random(f"quiet/{cluster.seed}")
-    cluster.crash(draw.choice(cluster.ids))
-    cluster.advance(CALM + 1.5)
+    rng = random.Random(f"quiet/{cluster.seed}")
+    cluster.crash(rng.choice(cluster.ids))
+    cluster.advance(STABLE + 1.5)
     led = leaders(cluster)[:1]
     for id in cluster.ids:
         (cluster.crash if id in led else cluster.restart)(id)
-    cluster.advance(cluster.now + CALM + 1.5)
+    cluster.advance(cluster.now + STABLE + 1.5)
 
 
 def chaos(cluster: Cluster) -> None:
     """Somebody is elected. Then there are losses, partitions, crashes and restarts at random; then calm."""
-    draw = random.Random(f"chaos/{cluster.seed}")
-    until(cluster, "leader", CALM + 0.1)  # nobody can wait until it's all over
+    rng = random.Random(f"chaos/{cluster.seed}")
+    until(cluster, "leader", STABLE + 0.1)  # nobody can wait until it's all over
     if cluster.seed % 4 == 2:
         echoes(cluster)
     latency = (0.005, 0.4) if cluster.seed % 2 else None  # so slow that votes of an old term arrive in a new one
     cluster.link(
         latency=latency,
-        loss=draw.choice([0.0, 0.1, 0.3]),
-        duplicate=draw.choice([0.0, 0.2]),
-        reorder=draw.choice([0.0, 0.2]),
+        loss=rng.choice([0.0, 0.1, 0.3]),
+        duplicate=rng.choice([0.0, 0.2]),
+        reorder=rng.choice([0.0, 0.2]),
     )
-    for _ in range(draw.randint(4, 9)):
-        cluster.advance(cluster.now + draw.uniform(0.1, 0.5))
-        strike = draw.choice(["crash", "crash leader", "restart", "partition", "heal"])
-        node = draw.choice(cluster.ids)
-        if strike == "crash":
+    for _ in range(rng.randint(4, 9)):
+        cluster.advance(cluster.now + rng.uniform(0.1, 0.5))
+        inject = rng.choice(["crash", "crash leader", "restart", "partition", "heal"])
+        node = rng.choice(cluster.ids)
+        if inject == "crash":
             cluster.crash(node)
-        elif strike == "crash leader":
+        elif inject == "crash leader":
             cluster.crash((leaders(cluster) or [node])[0])
-        elif strike == "restart":
+        elif inject == "restart":
             cluster.restart(node)
-        elif strike == "partition":
-            cluster.partition(set(draw.sample(cluster.ids, draw.randint(1, 2))))
+        elif inject == "partition":
+            cluster.partition(set(rng.sample(cluster.ids, rng.randint(1, 2))))
         else:
             cluster.heal()
     cluster.link(latency=None, loss=0.0, duplicate=0.0, reorder=0.0)
@@ -106,14 +106,14 @@ def echoes(cluster: Cluster) -> None:
 
 def reboots(cluster: Cluster) -> None:
     """Everybody is restarted in the middle of elections: who has voted must remember it."""
-    draw = random.Random(f"reboots/{cluster.seed}")
+    rng = random.Random(f"reboots/{cluster.seed}")
     late_request(cluster, 0.3)
-    cluster.advance(cluster.now + CALM)  # long enough that nobody has just come up
+    cluster.advance(cluster.now + STABLE)  # long enough that nobody has just come up
     late_request(cluster, LATE)
     cluster.link(loss=0.2)
     for _ in range(12):
-        cluster.advance(cluster.now + draw.uniform(0.02, 0.2))
-        cluster.restart(draw.choice(cluster.ids))
+        cluster.advance(cluster.now + rng.uniform(0.02, 0.2))
+        cluster.restart(rng.choice(cluster.ids))
     cluster.link(loss=0.0)
     lose_the_leader(cluster)
 
@@ -149,27 +149,27 @@ def until(cluster: Cluster, role: str, seconds: float = 0.4) -> None:
 
 def lose_the_leader(cluster: Cluster) -> None:
     """Calm; then the leader crashes for good, and calm again."""
-    cluster.advance(cluster.now + CALM + 0.5)
+    cluster.advance(cluster.now + STABLE + 0.5)
     for leader in leaders(cluster):
         cluster.crash(leader)
-    cluster.advance(cluster.now + CALM + 0.1)
+    cluster.advance(cluster.now + STABLE + 0.1)
 
 
 def minority(cluster: Cluster) -> None:
     """Two of five are cut off, the leader among them, and come back; so often that somebody is elected twice."""
-    cluster.advance(CALM)
-    draw = random.Random(f"minority/{cluster.seed}")
-    for calm in (CALM, 0.4, 0.4, 0.4, 0.4, CALM):
+    cluster.advance(STABLE)
+    rng = random.Random(f"minority/{cluster.seed}")
+    for stable_from in (STABLE, 0.4, 0.4, 0.4, 0.4, STABLE):
         first = (leaders(cluster) or [cluster.ids[0]])[0]
-        cluster.partition({first, draw.choice([id for id in cluster.ids if id != first])})
-        cluster.advance(cluster.now + calm + 0.3)
+        cluster.partition({first, rng.choice([id for id in cluster.ids if id != first])})
+        cluster.advance(cluster.now + stable_from + 0.3)
         cluster.heal()
-        cluster.advance(cluster.now + calm + 0.3)
+        cluster.advance(cluster.now + stable_from + 0.3)
 
 
 def successions(cluster: Cluster) -> None:
     """The leader crashes, and the next one too; then both come back."""
-    cluster.advance(CALM + 0.2)
+    cluster.advance(STABLE + 0.2)
     crashed = []
     for _ in range(2):
         leader = leaders(cluster)
@@ -177,13 +177,13 @@ def successions(cluster: Cluster) -> None:
             return
         crashed.append(leader[0])
         cluster.crash(leader[0])
-        cluster.advance(cluster.now + CALM + 0.2)
+        cluster.advance(cluster.now + STABLE + 0.2)
     for node in crashed:
         cluster.restart(node)
-    cluster.advance(cluster.now + CALM + 0.2)
+    cluster.advance(cluster.now + STABLE + 0.2)
 
 
-progress = partial(leader_within, seconds=CALM)
+progress = partial(leader_within, seconds=STABLE)
 STANDING = (
     waits_for_the_leader,
     leaders_do_not_stand,

@@ -23,16 +23,16 @@ from labkit.protocols.raft.invariants import (
 from ..raft_election.rules import steps_down, waits_for_the_leader
 from . import rules
 
-CALM = 3.0  # seconds to elect a leader: a bare majority with an old log in it may need ten tries
+STABLE = 3.0  # seconds to elect a leader: a bare majority with an old log in it may need ten tries
 PATIENCE = 0.4  # seconds, after which a customer proposes another command
 STEP = 0.01  # seconds between two looks
 
 
-class Customers:
+class Workload:
     """They propose commands to whoever leads, one after the other, and look who applies them."""
 
     def __init__(self, cluster: Cluster, part: str):
-        self.cluster, self.draw = cluster, random.Random(f"{part}/{cluster.seed}")
+        self.cluster, self.rng = cluster, random.Random(f"{part}/{cluster.seed}")
         self.number, self._read = 0, 0
         self.shown: dict[str, dict[str, Any]] = {}  # running server: its public attributes
 
@@ -56,7 +56,7 @@ class Customers:
 
     def elected(self, *others: str | None) -> str:
         """Wait until somebody leads who is none of these. If nobody does, name somebody: the rules will tell."""
-        end = self.cluster.now + CALM
+        end = self.cluster.now + STABLE
         while not (leader := self.leader(*others)) and self.cluster.now < end:
             self.wait(STEP)
         return leader or next(id for id in self.cluster.ids if id not in others)
@@ -80,7 +80,7 @@ class Customers:
     def agree(self, commands: int = 1, *, without: tuple[str | None, ...] = ()) -> None:
         """Let all running servers but these apply so many commands, one after the other; or wait in vain."""
         for _ in range(commands):
-            command, due, end = "", 0.0, self.cluster.now + CALM + 0.1
+            command, due, end = "", 0.0, self.cluster.now + STABLE + 0.1
             while self.cluster.now < end:
                 leader = self.leader(*without)
                 if self.cluster.now >= due and leader is not None:
@@ -93,7 +93,7 @@ class Customers:
     def others(self, *servers: str | None) -> list[str]:
         """All servers but these, in an order of their own."""
         left = [id for id in self.cluster.ids if id not in servers]
-        return self.draw.sample(left, len(left))
+        return self.rng.sample(left, len(left))
 
     def back(self) -> None:
         """Everything is repaired, and everybody there."""
@@ -106,184 +106,184 @@ class Customers:
 
 def quiet(cluster: Cluster) -> None:
     """Nothing goes wrong. Commands come one after the other, and sometimes two at once; and then none any more."""
-    customers = Customers(cluster, "quiet")
-    customers.elected()
-    customers.wait(0.1)
+    workload = Workload(cluster, "quiet")
+    workload.elected()
+    workload.wait(0.1)
     for _ in range(4):
-        customers.agree(2)
-        customers.propose(customers.others(customers.leader())[0])  # which doesn't lead
+        workload.agree(2)
+        workload.propose(workload.others(workload.leader())[0])  # which doesn't lead
         for _ in range(2):
-            customers.propose(customers.elected())
-            customers.wait(0.01)
-    customers.wait(1.2)
+            workload.propose(workload.elected())
+            workload.wait(0.01)
+    workload.wait(1.2)
 
 
 def followers(cluster: Cluster) -> None:
     """Two followers of three servers crash, so that the leader has no majority; then they come back."""
-    customers = Customers(cluster, "followers")
-    leader = customers.elected()
-    customers.agree(2)
-    first, second = customers.others(leader)
+    workload = Workload(cluster, "followers")
+    leader = workload.elected()
+    workload.agree(2)
+    first, second = workload.others(leader)
     cluster.crash(first)
-    customers.agree(2)
+    workload.agree(2)
     cluster.crash(second)
     for _ in range(2):
-        customers.propose(leader)
-        customers.wait(0.3)
+        workload.propose(leader)
+        workload.wait(0.3)
     cluster.restart(second)
-    customers.agree(2)
+    workload.agree(2)
     cluster.restart(first)
-    customers.agree(2)
+    workload.agree(2)
 
 
 def leaders(cluster: Cluster) -> None:
     """The leader crashes at work, for good, and so does the next one. Each time somebody has just missed something."""
-    customers = Customers(cluster, "leaders")
-    customers.elected()
+    workload = Workload(cluster, "leaders")
+    workload.elected()
     for _ in range(2):
-        customers.agree(2)
-        leader = customers.elected()
-        late = next((id for id in customers.others(leader) if cluster.up(id)), leader)
+        workload.agree(2)
+        leader = workload.elected()
+        late = next((id for id in workload.others(leader) if cluster.up(id)), leader)
         cluster.partition({late})
-        customers.agree(1, without=(late,))
-        for _ in range(customers.draw.randint(0, 2)):
-            customers.propose(leader)
-            customers.wait(customers.draw.uniform(0, 0.03))
-        customers.wait(customers.draw.choice([0.0, 0.3]))
+        workload.agree(1, without=(late,))
+        for _ in range(workload.rng.randint(0, 2)):
+            workload.propose(leader)
+            workload.wait(workload.rng.uniform(0, 0.03))
+        workload.wait(workload.rng.choice([0.0, 0.3]))
         cluster.crash(leader)
         cluster.heal()
-        customers.elected(leader)
-    customers.agree(3)
+        workload.elected(leader)
+    workload.agree(3)
 
 
 def comeback(cluster: Cluster) -> None:
     """A leader is cut off with a friend, and takes more commands than the others agree on meanwhile. Then both are
     back, the friend after some elections of its own; and the next leader is cut off."""
-    customers = Customers(cluster, "comeback")
+    workload = Workload(cluster, "comeback")
     for _ in range(2):
-        leader = customers.elected()
-        customers.agree(1)
-        friend = customers.others(leader)[0]
+        leader = workload.elected()
+        workload.agree(1)
+        friend = workload.others(leader)[0]
         cluster.partition({leader, friend})
-        for _ in range(customers.draw.randint(3, 6)):
-            customers.propose(leader)
-            customers.wait(0.01)
-        customers.elected(leader, friend)
-        customers.agree(customers.draw.randint(0, 2), without=(leader, friend))
-        if customers.draw.random() < 0.7:
+        for _ in range(workload.rng.randint(3, 6)):
+            workload.propose(leader)
+            workload.wait(0.01)
+        workload.elected(leader, friend)
+        workload.agree(workload.rng.randint(0, 2), without=(leader, friend))
+        if workload.rng.random() < 0.7:
             cluster.partition({leader}, {friend})
-            customers.wait(customers.draw.uniform(0.4, 0.8))
+            workload.wait(workload.rng.uniform(0.4, 0.8))
         cluster.heal()
-        customers.wait(0.1)
-        customers.agree(2)
+        workload.wait(0.1)
+        workload.agree(2)
 
 
 def repair(cluster: Cluster) -> None:
     """Two servers have many entries of a leader that was cut off, where the others have agreed on as many."""
-    customers = Customers(cluster, "repair")
-    leader = customers.elected()
-    customers.agree(2)
-    friend = customers.others(leader)[0]
+    workload = Workload(cluster, "repair")
+    leader = workload.elected()
+    workload.agree(2)
+    friend = workload.others(leader)[0]
     cluster.partition({leader, friend})
-    _many(customers, leader)
-    second = customers.elected(leader, friend)
-    _many(customers, second)
+    _many(workload, leader)
+    second = workload.elected(leader, friend)
+    _many(workload, second)
     cluster.partition({second})  # the new leader goes on alone, too,
-    _many(customers, second, 5)
-    third = customers.elected(leader, friend, second)
+    _many(workload, second, 5)
+    third = workload.elected(leader, friend, second)
     cluster.partition({third, leader, friend})  # and the next one has nobody but those two
-    customers.wait(0.7)
+    workload.wait(0.7)
     cluster.heal()
-    customers.agree(2)
+    workload.agree(2)
 
 
-def _many(customers: Customers, leader: str, commands: int = 20) -> None:
+def _many(workload: Workload, leader: str, commands: int = 20) -> None:
     for _ in range(commands):
-        customers.propose(leader)
-        customers.wait(0.01)
+        workload.propose(leader)
+        workload.wait(0.01)
 
 
 def restarts(cluster: Cluster) -> None:
     """Everybody restarts, at once or one after the other, in the middle of work."""
-    customers = Customers(cluster, "restarts")
-    customers.elected()
+    workload = Workload(cluster, "restarts")
+    workload.elected()
     for _ in range(3):
-        customers.agree(2)
-        for _ in range(customers.draw.randint(0, 2)):
-            customers.propose(customers.elected())
-            customers.wait(customers.draw.uniform(0, 0.04))
-        pause = customers.draw.choice([0.0, 0.0, 0.05])
-        for id in customers.others():
+        workload.agree(2)
+        for _ in range(workload.rng.randint(0, 2)):
+            workload.propose(workload.elected())
+            workload.wait(workload.rng.uniform(0, 0.04))
+        pause = workload.rng.choice([0.0, 0.0, 0.05])
+        for id in workload.others():
             cluster.restart(id)
-            customers.wait(pause)
-    customers.agree(2)
+            workload.wait(pause)
+    workload.agree(2)
 
 
 def figure_8(cluster: Cluster) -> None:
     """The schedule of Figure 8: a leader's entry reaches one other server; the leader is back, and copies it to a
     majority; and then the one that has another entry there comes back."""
-    customers = Customers(cluster, "figure 8")
-    customers.agree(1)
+    workload = Workload(cluster, "figure 8")
+    workload.agree(1)
     for _ in range(2):
-        first = customers.elected()
-        second, third, fourth, fifth = customers.others(first)
+        first = workload.elected()
+        second, third, fourth, fifth = workload.others(first)
         cluster.partition({first, second})
-        customers.propose(first)
-        customers.wait(0.06)
-        other = customers.elected(first, second)
+        workload.propose(first)
+        workload.wait(0.06)
+        other = workload.elected(first, second)
         cluster.partition({other})
-        customers.propose(other)
-        customers.wait(0.03)
+        workload.propose(other)
+        workload.wait(0.03)
         rest = [id for id in (third, fourth, fifth) if id != other]
         cluster.partition({first, second, rest[0]})
-        customers.elected(other)
-        customers.wait(customers.draw.uniform(0.02, 0.12))
+        workload.elected(other)
+        workload.wait(workload.rng.uniform(0.02, 0.12))
         cluster.partition({other, *rest})
-        customers.elected(first, second)
-        customers.wait(0.1)
+        workload.elected(first, second)
+        workload.wait(0.1)
         cluster.heal()
-        customers.agree(1)
-    _churn(customers, 1.2, {"loss": 0.1, "reorder": 0.2})
+        workload.agree(1)
+    _churn(workload, 1.2, {"loss": 0.1, "reorder": 0.2})
 
 
 def churn(cluster: Cluster) -> None:
     """Servers crash, are cut off and come back, leaders above all, while messages get lost, doubled and overtaken. In
     between, there is work to do, at a time that nobody knows: so it doesn't help to wait for better times."""
-    customers = Customers(cluster, "churn")
-    customers.elected()
+    workload = Workload(cluster, "churn")
+    workload.elected()
     links: list[dict[str, Any]] = [{}, {"loss": 0.1}, {"loss": 0.2, "duplicate": 0.2}, {"latency": (0.005, 0.15)}]
-    first = customers.draw.uniform(0.7, 1.8)
+    first = workload.rng.uniform(0.7, 1.8)
     for seconds in (first, 2.5 - first):
-        _churn(customers, seconds, customers.draw.choice(links))
+        _churn(workload, seconds, workload.rng.choice(links))
 
 
-def _churn(customers: Customers, seconds: float, links: dict[str, Any]) -> None:
+def _churn(workload: Workload, seconds: float, links: dict[str, Any]) -> None:
     """For so many seconds, everything goes wrong; then nothing any more, and all agree."""
-    cluster, draw = customers.cluster, customers.draw
+    cluster, rng = workload.cluster, workload.rng
     cluster.link(**links)
-    end, strike = cluster.now + seconds, cluster.now + 0.3
+    end, inject = cluster.now + seconds, cluster.now + 0.3
     while cluster.now < end:
-        if draw.random() < 0.3:
-            customers.propose(customers.leader() or draw.choice(cluster.ids))
-        if cluster.now >= strike:
-            strike = cluster.now + draw.uniform(0.05, 0.4)
-            _strike(customers)
-        customers.wait(0.02)
-    customers.back()
-    customers.agree(2)
+        if rng.random() < 0.3:
+            workload.propose(workload.leader() or rng.choice(cluster.ids))
+        if cluster.now >= inject:
+            inject = cluster.now + rng.uniform(0.05, 0.4)
+            _inject(workload)
+        workload.wait(0.02)
+    workload.back()
+    workload.agree(2)
 
 
-def _strike(customers: Customers) -> None:
-    cluster, draw = customers.cluster, customers.draw
-    victim = draw.choice([customers.leader(), *cluster.ids]) or cluster.ids[0]
-    strikes: list[Callable[[], Any]] = [
+def _inject(workload: Workload) -> None:
+    cluster, rng = workload.cluster, workload.rng
+    victim = rng.choice([workload.leader(), *cluster.ids]) or cluster.ids[0]
+    injections: list[Callable[[], Any]] = [
         lambda: cluster.crash(victim),
         lambda: cluster.restart(victim),
-        lambda: cluster.restart(draw.choice(cluster.ids)),
-        lambda: cluster.partition({victim, *draw.sample(cluster.ids, draw.randint(0, 1))}),
+        lambda: cluster.restart(rng.choice(cluster.ids)),
+        lambda: cluster.partition({victim, *rng.sample(cluster.ids, rng.randint(0, 1))}),
         cluster.heal,
     ]
-    draw.choice(strikes)()
+    rng.choice(injections)()
 
 
 STATE = (rules.shows_its_state,)
@@ -310,8 +310,8 @@ DISKS = (*STATE, rules.if_shown(rules.remembers_its_log), *VOTES[1:])
 HARM = (log_matching, leader_completeness, committed_entries_stay)
 PROGRESS: tuple[Property, ...] = (
     rules.if_shown(rules.leaders_take_commands),
-    rules.customers_get_on,
-    partial(leader_within, seconds=CALM),
+    rules.clients_make_progress,
+    partial(leader_within, seconds=STABLE),
     rules.if_shown(rules.applied_everywhere),
 )
 CHEAP = (rules.if_shown(rules.each_entry_once), rules.few_when_idle)

@@ -12,7 +12,7 @@ from functools import wraps
 from typing import Any, NamedTuple
 
 from labkit import Event, Trace
-from labkit.check import Moment, Violation, events, moments_of, read_once, show
+from labkit.check import ClusterState, Violation, events, moments_of, read_once, show
 from labkit.protocols.raft.invariants import DEPOSED, DISTURBANCES, led_between
 
 ATTRIBUTES = {"role": str, "term": int, "log": list, "commit_index": int, "applied": list}
@@ -431,7 +431,7 @@ def _in_the_log(trace: Trace, node: str, command: Any) -> bool:
     return any(entry.get("command") == command for log in logs for entry in (log or ())[-20:])
 
 
-def customers_get_on(trace: Trace) -> Violation | None:
+def clients_make_progress(trace: Trace) -> Violation | None:
     """Progress: while customers go on proposing commands and nothing disturbs the servers, all servers that can talk
     apply something new, whoever leads."""
     asked: list[float] = []
@@ -466,7 +466,7 @@ def _in_vain(trace: Trace, event: Event, asked: list[float], behind: list[str]) 
 
 def applied_everywhere(trace: Trace) -> Violation | None:
     """Progress: when a leader has accepted a command and nothing disturbs it, all who can hear it apply the command."""
-    moment, since = Moment(), 0.0
+    moment, since = ClusterState(), 0.0
     waiting: dict[tuple[str, int, int], Event] = {}  # leader, term and index: when it accepted a command
     for event in events(trace, "send", "state", *DISTURBANCES):
         while waiting and event.time > max(since, next(iter(waiting.values())).time) + SOON:
@@ -484,7 +484,7 @@ def applied_everywhere(trace: Trace) -> Violation | None:
     return None
 
 
-def _behind(moment: Moment, trace: Trace, leader: str, index: int, accepted: Event) -> Violation | None:
+def _behind(moment: ClusterState, trace: Trace, leader: str, index: int, accepted: Event) -> Violation | None:
     """Who hasn't applied an entry that the leader has had for long, and what that server lacks."""
     majority = moment.majority(trace.nodes)
     if leader not in majority:

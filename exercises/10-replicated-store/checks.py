@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.authoring import Exercise, Measure, Part, drive
-from labkit.authoring.key_value import customer
+from labkit.authoring.key_value import key_value_client
 from labkit.check import no_errors
 
 from .diagnose import SERVERS
@@ -26,7 +26,7 @@ from .rules import (
 )
 
 CLIENTS = ("client1", "client2")
-CUSTOMERS = {"ann": "client1", "bob": "client2", "eve": "client1", "joe": "client2"}
+USERS = {"ann": "client1", "bob": "client2", "eve": "client1", "joe": "client2"}
 MOMENT = 0.05  # seconds between two looks at customers and troubles
 LONGEST = 6.0  # seconds in which all troubles are over
 
@@ -45,24 +45,25 @@ def serving(cluster: Cluster) -> str:
 def serve(cluster: Cluster, troubles: Troubles, longest: float = LONGEST) -> None:
     """Customers at work while there is trouble, and until all of them have been served after it; or have waited too
     long."""
-    clients = [cluster.client(name) for name in CUSTOMERS]
-    due, calm = 0.0, 0.0
+    clients = [cluster.client(name) for name in USERS]
+    due, stable_from = 0.0, 0.0
 
     def step() -> bool:
-        nonlocal due, calm
-        while not calm and cluster.now >= due:
+        nonlocal due, stable_from
+        while not stable_from and cluster.now >= due:
             pause = next(troubles, None)
             if pause is None:
-                calm = cluster.now
+                stable_from = cluster.now
             else:
                 due = cluster.now + pause
-        if calm and cluster.now > calm + 2 * PATIENCE:  # for the request that was open, and for one more
+        if stable_from and cluster.now > stable_from + 2 * PATIENCE:  # for the request that was open, and for one more
             return True
-        return bool(calm) and all(
-            any(one.invoked > calm and one.outcome == "ok" for one in client.operations[-2:]) for client in clients
+        return bool(stable_from) and all(
+            any(one.invoked > stable_from and one.outcome == "ok" for one in client.operations[-2:])
+            for client in clients
         )
 
-    programs = {name: customer(cluster, name, client) for name, client in CUSTOMERS.items()}
+    programs = {name: key_value_client(cluster, name, client) for name, client in USERS.items()}
     drive(cluster, programs, longest + PATIENCE, step, every=MOMENT)
 
 
@@ -70,7 +71,7 @@ def served_again(cluster: Cluster, patience: float = PATIENCE) -> Troubles:
     """Wait until somebody who asks from now on has an answer; or until it has taken too long, as `served` will say. So
     nobody can sit the troubles out."""
     since = cluster.now
-    clients = [cluster.client(name) for name in CUSTOMERS]
+    clients = [cluster.client(name) for name in USERS]
     while cluster.now < since + patience + MOMENT and not any(
         one.invoked > since and one.outcome == "ok" for client in clients for one in client.operations[-2:]
     ):
@@ -87,12 +88,12 @@ def quiet(cluster: Cluster) -> None:
 def crashes(cluster: Cluster) -> None:
     """The server that answers crashes, and the next one too. Both stay dead. The last answers before each crash get
     lost, so clients ask again for what is done already."""
-    draw = random.Random(f"{cluster.seed}/crashes")
+    rng = random.Random(f"{cluster.seed}/crashes")
 
     def troubles() -> Troubles:
         for _ in range(2):
             yield from served_again(cluster)
-            yield draw.uniform(0.1, 0.3)
+            yield rng.uniform(0.1, 0.3)
             cluster.partition(SERVERS, CLIENTS, one_way=True)
             yield 0.25
             cluster.crash(serving(cluster))
@@ -103,43 +104,43 @@ def crashes(cluster: Cluster) -> None:
 
 def apart(cluster: Cluster) -> None:
     """The leader is cut off from the majority, with a client, and goes on; then the next one, which dies in the end."""
-    draw = random.Random(f"{cluster.seed}/apart")
+    rng = random.Random(f"{cluster.seed}/apart")
 
     def troubles() -> Troubles:
         for _ in range(2):
             yield from served_again(cluster)
-            yield draw.uniform(0.2, 0.5)
-            cut_off(cluster, serving(cluster), draw)
-            yield draw.choice([0.6, 0.9, 1.2])
+            yield rng.uniform(0.2, 0.5)
+            cut_off(cluster, serving(cluster), rng)
+            yield rng.choice([0.6, 0.9, 1.2])
             cluster.heal()
-            yield draw.uniform(0.2, 0.4)
+            yield rng.uniform(0.2, 0.4)
         cluster.crash(serving(cluster))
 
     serve(cluster, troubles())
 
 
-def cut_off(cluster: Cluster, server: str, draw: random.Random) -> None:
+def cut_off(cluster: Cluster, server: str, rng: random.Random) -> None:
     """This server reaches Joe's client, and maybe one other server. The clients may still reach everybody."""
-    few = {server, *draw.choice([(), (draw.choice([one for one in SERVERS if one != server]),)])}
-    client = CUSTOMERS["joe"]  # who only reads, and so notices if the server answers by itself
-    bridges = draw.choice([(), (client,), CLIENTS])
+    few = {server, *rng.choice([(), (rng.choice([one for one in SERVERS if one != server]),)])}
+    client = USERS["joe"]  # who only reads, and so notices if the server answers by itself
+    bridges = rng.choice([(), (client,), CLIENTS])
     rest = {*SERVERS, *CLIENTS} - few - {client}
     cluster.partition({*few, client, *bridges}, {*rest, *bridges})
 
 
 def restarts(cluster: Cluster) -> None:
     """The power fails, and everybody restarts. Then the leader dies for good."""
-    draw = random.Random(f"{cluster.seed}/restarts")
+    rng = random.Random(f"{cluster.seed}/restarts")
 
     def troubles() -> Troubles:
-        yield draw.uniform(0.7, 1.0)
+        yield rng.uniform(0.7, 1.0)
         for server in SERVERS:
             cluster.crash(server)
-        for server in draw.sample(SERVERS, len(SERVERS)):
-            yield draw.choice([0.0, 0.0, 0.05])
+        for server in rng.sample(SERVERS, len(SERVERS)):
+            yield rng.choice([0.0, 0.0, 0.05])
             cluster.restart(server)
         yield from served_again(cluster)
-        yield draw.uniform(0, 0.3)
+        yield rng.uniform(0, 0.3)
         cluster.crash(serving(cluster))
 
     serve(cluster, troubles())
@@ -148,27 +149,27 @@ def restarts(cluster: Cluster) -> None:
 def everything(cluster: Cluster) -> None:
     """Messages get lost, come twice and overtake each other; servers crash, restart, or are cut off. Then all is
     well again, but the leader dies, and everybody must be served."""
-    draw = random.Random(f"{cluster.seed}/everything")
+    rng = random.Random(f"{cluster.seed}/everything")
 
     def links(**settings: Any) -> None:
         for number, one in enumerate(SERVERS):
             for other in (*SERVERS[number + 1 :], *CLIENTS):
                 cluster.link(one, other, **settings)
 
-    strikes: list[Callable[[], object]] = [
-        lambda: cut_off(cluster, serving(cluster), draw),
+    injections: list[Callable[[], object]] = [
+        lambda: cut_off(cluster, serving(cluster), rng),
         lambda: cluster.crash(serving(cluster)),
         lambda: cluster.restart(serving(cluster)),
-        lambda: cluster.restart(draw.choice(SERVERS)),
+        lambda: cluster.restart(rng.choice(SERVERS)),
     ]
 
     def troubles() -> Troubles:
         yield from served_again(cluster)
-        links(loss=draw.choice([0.05, 0.15]), duplicate=0.1, reorder=0.1)
+        links(loss=rng.choice([0.05, 0.15]), duplicate=0.1, reorder=0.1)
         for patience in (PATIENCE, LOSSY_PATIENCE, LOSSY_PATIENCE):
             yield from served_again(cluster, patience)
-            draw.choice(strikes)()
-            yield draw.uniform(0.1, 0.6)
+            rng.choice(injections)()
+            yield rng.uniform(0.1, 0.6)
         cluster.heal()
         links(loss=0.0, duplicate=0.0, reorder=0.0)
         for server in SERVERS:
@@ -180,7 +181,7 @@ def everything(cluster: Cluster) -> None:
     serve(cluster, troubles(), LONGEST + 2 * LOSSY_PATIENCE)
 
 
-CAST = dict.fromkeys(SERVERS, "Server") | dict.fromkeys(CLIENTS, "Clerk")
+ROLES = dict.fromkeys(SERVERS, "Server") | dict.fromkeys(CLIENTS, "Clerk")
 STORE = (no_errors, answers_are_replies, answers_what_was_asked, saved_on_a_majority, one_store, served, clients_apart)
 COST = Measure("messages for each request", "messages", messages_per_request, reference=17.0, full=1.75)
 
@@ -188,12 +189,12 @@ exercise = Exercise(
     "Your store on Raft", ("Server", "Clerk"),
     (
         Part("quiet", "Two servers are down, and three serve many customers", 2, quiet, (*STORE, seldom_in_vain),
-             cast=CAST, measure=COST),
-        Part("crashes", "The leader dies, and the next one too", 3, crashes, STORE, cast=CAST),
-        Part("apart", "A leader is cut off, and doesn't know that it has been replaced", 3, apart, STORE, cast=CAST,
+             roles=ROLES, measure=COST),
+        Part("crashes", "The leader dies, and the next one too", 3, crashes, STORE, roles=ROLES),
+        Part("apart", "A leader is cut off, and doesn't know that it has been replaced", 3, apart, STORE, roles=ROLES,
              runs=10),
-        Part("restarts", "The power fails, and everybody restarts", 2, restarts, STORE, cast=CAST),
-        Part("everything", "All of that, on a bad network", 2, everything, STORE, cast=CAST),
+        Part("restarts", "The power fails, and everybody restarts", 2, restarts, STORE, roles=ROLES),
+        Part("everything", "All of that, on a bad network", 2, everything, STORE, roles=ROLES),
     ),
     budget=120.0,
 )  # fmt: skip

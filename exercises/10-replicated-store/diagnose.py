@@ -92,7 +92,7 @@ def requests(trace: Trace) -> dict[tuple[str | None, int | None], Key]:
     return found
 
 
-class Story(Answers):
+class Diagnosis(Answers):
     """What customers were told, beside what the log says."""
 
     def __init__(self, trace: Trace):
@@ -133,14 +133,14 @@ class Story(Answers):
 
 def why(trace: Trace, found: Violation) -> str:
     """The cause of a violation of linearizability; if none can be told, what doesn't fit."""
-    story = Story(trace)
+    story = Diagnosis(trace)
     told = [(answer, reply) for answer in story.told if answer.seq <= found.seq and (reply := story.reply(answer))]
     told.sort(key=lambda one: one[0].seq != found.seq)  # first the answer at which the picture stops
     causes = [_wrong(story, *one) for one in told] + [_alone(story, *one) for one in reversed(told)]
     return next(filter(None, causes), found.message)
 
 
-def _wrong(story: Story, told: Event, reply: Event) -> str:
+def _wrong(story: Diagnosis, told: Event, reply: Event) -> str:
     """What is wrong with an answer; "" if it is what the log gives."""
     wish, answer = story.asked[told.node, told.id].data, str(told.data.get("answer"))
     if told.data["number"] != story.key(told)[1] or (wish["$"] == "Append" and wish["value"] not in answer):
@@ -171,7 +171,7 @@ def _done_twice(told: Event) -> str:
     )
 
 
-def _too_soon(story: Story, told: Event, reply: Event, place: int) -> str:
+def _too_soon(story: Diagnosis, told: Event, reply: Event, place: int) -> str:
     """Whether the answer shows something that comes later in the log, or never."""
     for word in str(told.data.get("answer")).split():
         later = story.written(word)
@@ -188,7 +188,7 @@ def _too_soon(story: Story, told: Event, reply: Event, place: int) -> str:
     return ""
 
 
-def _left_out(story: Story, told: Event, reply: Event, right: str) -> str:
+def _left_out(story: Diagnosis, told: Event, reply: Event, right: str) -> str:
     """What the answer lacks that comes earlier in the log; or what stands there in another order."""
     answer, expected = str(told.data.get("answer")).split(), right.split()
     word = next((word for word in expected if word not in answer), None)
@@ -207,7 +207,7 @@ def _left_out(story: Story, told: Event, reply: Event, right: str) -> str:
     )
 
 
-def _alone(story: Story, told: Event, reply: Event, saved: Event | None = None) -> str:
+def _alone(story: Diagnosis, told: Event, reply: Event, saved: Event | None = None) -> str:
     """Whether a server answered a Get from what it had, without asking anybody. `saved` is missing from it."""
     wish = story.asked[told.node, told.id].data
     if wish["$"] != "Get" or not story.at_once(told, reply):

@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit import Event, Trace
 from labkit.authoring.key_value import unlike_one_store
-from labkit.check import Moment, Violation, events, moments_of
+from labkit.check import ClusterState, Violation, events, moments_of
 
 from .diagnose import ANOTHERS, SERVERS, Heard, stuck, why
 
@@ -87,7 +87,7 @@ def served(trace: Trace) -> Violation | None:
     return _unserved(trace, late, patience) if late else None
 
 
-def _patience(groups: Any, moment: Moment) -> float:
+def _patience(groups: Any, moment: ClusterState) -> float:
     up = {server for server in SERVERS if server in moment.state}
     spare = any(len(up.intersection(group)) > MAJORITY for group in groups or [SERVERS])
     return PATIENCE if moment.clean or spare else LOSSY_PATIENCE
@@ -98,10 +98,10 @@ def _late(waiting: Any, able: set[str], since: float, then: float) -> Event | No
     return next((one for one in waiting if one.peer in able and max(since, one.time) < then), None)
 
 
-def _able(trace: Trace, groups: Any, moment: Moment) -> set[str]:
+def _able(trace: Trace, groups: Any, moment: ClusterState) -> set[str]:
     """The clients that reach a majority of servers which reach each other."""
     links = {pair: {**link, "loss": link.get("loss", 0) > LOST} for pair, link in moment.links.items()}
-    if not Moment(links=links).clean:
+    if not ClusterState(links=links).clean:
         return set()
     up = {server for server in SERVERS if server in moment.state}
     together = [set(group) for group in groups or [trace.nodes]]

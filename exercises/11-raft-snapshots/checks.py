@@ -10,18 +10,18 @@ from labkit import Cluster
 from labkit.authoring import Exercise, Measure, Part, Property, plan, until_sent
 from labkit.protocols.raft.invariants import leader_within
 
-from ..raft_log.checks import CALM, ELECTIONS, Customers
-from ..raft_log.rules import customers_get_on, leaders_take_commands
+from ..raft_log.checks import ELECTIONS, STABLE, Workload
+from ..raft_log.rules import clients_make_progress, leaders_take_commands
 from . import rules
 from .rules import MOST, applies_once
 
 
-class Chat(Customers):
+class Chat(Workload):
     """Customers who write one message after the other, however much goes wrong."""
 
     def write(self, messages: int, *, pause: float = 0.01, without: tuple[str, ...] = ()) -> None:
         """So many messages, one soon after the other."""
-        end = self.cluster.now + CALM
+        end = self.cluster.now + STABLE
         for _ in range(messages):
             while not (leader := self.leader(*without)) and self.cluster.now < end:
                 self.wait(pause)
@@ -30,7 +30,7 @@ class Chat(Customers):
 
     def crash_at_write(self, server: str, most: int = 6) -> None:
         """The server crashes soon, just before or after one of its next writes."""
-        when = (self.draw.choice(["write", "disk"]), server, self.draw.randint(1, most))
+        when = (self.rng.choice(["write", "disk"]), server, self.rng.randint(1, most))
         plan(self.cluster, 0.001, "crash", server, when=when)
 
     def crash_when_full(self, server: str) -> None:
@@ -52,7 +52,7 @@ class Chat(Customers):
 
     def rough(self) -> None:
         """From now on, the servers' messages get lost, come twice, and overtake each other."""
-        trouble = self.draw.choice(ROUGH)
+        trouble = self.rng.choice(ROUGH)
         for one, other in combinations(self.cluster.ids, 2):
             self.cluster.link(one, other, **trouble)
 
@@ -79,8 +79,8 @@ def restarts(cluster: Cluster) -> None:
     chat.elected()
     chat.write(MOST + 5)
     for _ in range(3):
-        chat.crash_when_full(chat.draw.choice(cluster.ids))
-        pause = chat.draw.choice([0.0, 0.0, 0.05])
+        chat.crash_when_full(chat.rng.choice(cluster.ids))
+        pause = chat.rng.choice([0.0, 0.0, 0.05])
         for id in chat.others():
             cluster.restart(id)
             chat.wait(pause)
@@ -92,9 +92,9 @@ def behind(cluster: Cluster) -> None:
     another one dies."""
     chat = Chat(cluster, "behind")
     chat.elected()
-    chat.write(chat.draw.randint(5, 25))
+    chat.write(chat.rng.randint(5, 25))
     away = chat.others(chat.leader())[0]
-    if chat.draw.random() < 0.5:
+    if chat.rng.random() < 0.5:
         cluster.crash(away)
     else:
         cluster.partition({away})
@@ -102,7 +102,7 @@ def behind(cluster: Cluster) -> None:
     chat.back()
     chat.write(10)
     chat.agree(1)
-    cluster.crash(chat.draw.choice(chat.others(away)))
+    cluster.crash(chat.rng.choice(chat.others(away)))
     chat.agree(2)
 
 
@@ -131,14 +131,14 @@ def churn(cluster: Cluster) -> None:
     chat = Chat(cluster, "churn")
     chat.elected()
     chat.rough()
-    rest = chat.draw.randrange(2, 7)
+    rest = chat.rng.randrange(2, 7)
     for number in range(9):
         if number == rest:  # so that nobody can wait until it's over
             chat.back()
             chat.agree(1)
             chat.rough()
-        victim = chat.draw.choice([chat.leader(), *cluster.ids]) or cluster.ids[0]
-        kind = chat.draw.choice(["crash", "write", "apart", "back", "back"])
+        victim = chat.rng.choice([chat.leader(), *cluster.ids]) or cluster.ids[0]
+        kind = chat.rng.choice(["crash", "write", "apart", "back", "back"])
         if kind == "crash":
             cluster.crash(victim)
         elif kind == "write":
@@ -148,7 +148,7 @@ def churn(cluster: Cluster) -> None:
         else:
             chat.back()
             chat.rough()
-        for _ in range(chat.draw.randint(5, 15)):
+        for _ in range(chat.rng.randint(5, 15)):
             chat.propose(chat.leader() or cluster.ids[0])
             chat.wait(0.015)
     chat.back()
@@ -173,12 +173,12 @@ LOG: tuple[Property, ...] = (
             rules.snapshots_are_needed,
             rules.stays_small,
             leaders_take_commands,
-            customers_get_on,
+            clients_make_progress,
             rules.everybody_gets_on,
         ),
     ),
     *ELECTIONS,
-    partial(leader_within, seconds=CALM),
+    partial(leader_within, seconds=STABLE),
 )
 
 COST = Measure("snapshots sent", "snapshots", rules.snapshots_sent, 1.35, 4.0, 60.0)

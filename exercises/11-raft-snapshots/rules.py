@@ -25,7 +25,7 @@ from typing import Any
 from msgspec import json
 
 from labkit import Event, Trace
-from labkit.check import Moment, Violation, events, moments_of, read_once, show
+from labkit.check import ClusterState, Violation, events, moments_of, read_once, show
 from labkit.protocols.raft.invariants import DISTURBANCES
 
 from ..raft_log import rules
@@ -531,7 +531,7 @@ def snapshots_sent(trace: Trace) -> float:
 
 def everybody_gets_on(trace: Trace) -> Violation | None:
     """Progress: when a leader has accepted a command and nothing disturbs it, all who can hear it apply the command."""
-    moment, since = Moment(), 0.0
+    moment, since = ClusterState(), 0.0
     waiting: dict[tuple[str, int, int], Event] = {}  # leader, term and index: when it accepted a command
     for event in events(trace, "send", "state", *DISTURBANCES):
         while waiting and event.time > max(since, next(iter(waiting.values())).time) + SOON:
@@ -550,7 +550,7 @@ def everybody_gets_on(trace: Trace) -> Violation | None:
     return None
 
 
-def _late(moment: Moment, trace: Trace, leader: str, index: int) -> tuple[str, str, str] | None:
+def _late(moment: ClusterState, trace: Trace, leader: str, index: int) -> tuple[str, str, str] | None:
     """Which server hasn't applied an entry that the leader has had for long, what it lacks, and a hint."""
     majority = moment.majority(trace.nodes)
     if leader not in majority:

@@ -18,14 +18,14 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from labkit import Cluster, LabkitError, Node, Trace, on
-from labkit.authoring import Build, Exercise, Measure, Part, SearchedPart, SearchVerdict, Wrong, shown
+from labkit.authoring import Build, Exercise, Measure, ModelCheckedPart, Part, SearchVerdict, WrongAnswer, shown
 from labkit.check import events
 from labkit.display import STYLE, Card
 from labkit.protocols.paxos import Accept, Accepted, Prepare, Promise
 from labkit.view import Replay
 
 from . import rules
-from .rules import CALM, Customers, listed
+from .rules import STABLE, Workload, listed
 
 ACCEPTORS = ("alpha", "beta", "gamma")
 PROPOSALS = {"ann": (1, "left"), "bob": (2, "right"), "cho": (3, "middle")}  # each has a number, and a wish
@@ -269,7 +269,7 @@ def chooses_two(name: str) -> Any:
             if not isinstance(answer, dict):
                 raise LabkitError('`schedules` is a dict of texts, such as {"crash": """\\nann asks alpha\\n"""}')
             broken, message, _ = judged(name, answer.get(name, ""))
-        except (LabkitError, Wrong) as error:
+        except (LabkitError, WrongAnswer) as error:
             return SearchVerdict(False, str(error))
         return SearchVerdict(broken, message)
 
@@ -282,121 +282,121 @@ DISTANCES = (0.005, 0.005, 0.05, 0.2)  # seconds between two servers, while they
 
 def alone(cluster: Cluster) -> None:
     """A group of one. It restarts now and then."""
-    customers = Customers(cluster, "alone")
+    workload = Workload(cluster, "alone")
     (server,) = cluster.ids
     for slot in (1, 2, 3):
-        customers.decide(slot, server, server)
-        if customers.draw.random() < 0.6:
+        workload.decide(slot, server, server)
+        if workload.rng.random() < 0.6:
             cluster.restart(server)
     for slot in (1, 2, 3):
-        customers.decide(slot, server)
+        workload.decide(slot, server)
 
 
 def competition(cluster: Cluster) -> None:
     """Several customers want different things for the same slot, at nearly the same time, while some messages take much
     longer than others; then others ask. In the end, two servers are gone."""
-    customers = Customers(cluster, "one")
-    draw = customers.draw
-    customers.late_proposal(1)
-    customers.late_answer(2)
+    workload = Workload(cluster, "one")
+    rng = workload.rng
+    workload.late_proposal(1)
+    workload.late_answer(2)
     for slot in (3, 4):
         for one, other in combinations(cluster.ids, 2):
-            cluster.link(one, other, latency=draw.choice(DISTANCES))
-        asked = [customers.ask(server, slot) for server in customers.some(3)]
-        customers.wait(draw.uniform(0.2, 0.8))
+            cluster.link(one, other, latency=rng.choice(DISTANCES))
+        asked = [workload.ask(server, slot) for server in workload.some(3)]
+        workload.wait(rng.uniform(0.2, 0.8))
         cluster.link(latency=None)
-        customers.until(asked)
-        customers.decide(slot, *customers.some(2))
-    customers.lose_two()
+        workload.until(asked)
+        workload.decide(slot, *workload.some(2))
+    workload.lose_two()
     for slot in (5, 6):
-        customers.compete(slot, customers.some(2), draw.choice([0.02, 0.1, 0.3]))
+        workload.compete(slot, workload.some(2), rng.choice([0.02, 0.1, 0.3]))
 
 
 def majorities(cluster: Cluster) -> None:
     """Servers crash until there is no majority, and come back; then the network splits, and one changes sides."""
-    customers = Customers(cluster, "majority")
-    first, second, third, fourth, fifth = customers.some(5)
-    customers.decide(1, first)
+    workload = Workload(cluster, "majority")
+    first, second, third, fourth, fifth = workload.some(5)
+    workload.decide(1, first)
     cluster.crash(second)
     cluster.crash(third)
-    customers.decide(2, first)
+    workload.decide(2, first)
     cluster.crash(fourth)
-    waiting = customers.ask(first, 3)
-    customers.wait(0.5)
+    waiting = workload.ask(first, 3)
+    workload.wait(0.5)
     cluster.restart(second)
     cluster.restart(fourth)
-    customers.until([waiting])
+    workload.until([waiting])
     cluster.restart(third)
-    customers.decide(3, second, third)
+    workload.decide(3, second, third)
     cluster.partition({first, second})
-    waiting = customers.ask(first, 4)
-    customers.wait(customers.draw.choice([0.1, 0.4]))
-    customers.decide(4, third)
+    waiting = workload.ask(first, 4)
+    workload.wait(workload.rng.choice([0.1, 0.4]))
+    workload.decide(4, third)
     cluster.partition({first, second, third})  # which changes sides
-    customers.until([waiting])
-    customers.decide(5, second)
-    waiting = customers.ask(fourth, 6)
-    customers.wait(0.5)
+    workload.until([waiting])
+    workload.decide(5, second)
+    waiting = workload.ask(fourth, 6)
+    workload.wait(0.5)
     cluster.heal()
-    customers.until([waiting])
-    customers.decide(5, fourth, fifth)
-    customers.decide(6, first)
+    workload.until([waiting])
+    workload.decide(5, fourth, fifth)
+    workload.decide(6, first)
 
 
 def log(cluster: Cluster) -> None:
     """Two dozen decisions, eight in a row asked of the same server, and not always in order. What is old is
     forgotten. Two servers aren't there."""
-    customers = Customers(cluster, "log")
-    customers.lose_two()
-    servers = customers.some(2)
+    workload = Workload(cluster, "log")
+    workload.lose_two()
+    servers = workload.some(2)
     for first in (1, 9, 17):
         slots = list(range(first, first + 8))
-        if customers.draw.random() < 0.7:
-            customers.draw.shuffle(slots)
+        if workload.rng.random() < 0.7:
+            workload.rng.shuffle(slots)
         for slot in slots:
-            customers.decide(slot, servers[0])
+            workload.decide(slot, servers[0])
         servers.reverse()
-        customers.decide(customers.draw.choice(slots), servers[0])
-        customers.forget(first + 7)
+        workload.decide(workload.rng.choice(slots), servers[0])
+        workload.forget(first + 7)
 
 
 def churn(cluster: Cluster) -> None:
     """Everything goes wrong for some seconds: partitions that change all the time, crashes, also in the middle of a
     step, and messages that get lost, doubled and overtaken. Between two strikes there may be time enough to decide."""
-    customers = Customers(cluster, "churn")
-    draw, slot = customers.draw, 2
-    customers.forgotten_promise(1)
+    workload = Workload(cluster, "churn")
+    rng, slot = workload.rng, 2
+    workload.forgotten_promise(1)
     troubles: list[dict[str, Any]] = [{}, {"latency": SLOW}, {"loss": 0.1, "duplicate": 0.2}, {"reorder": 0.2}]
-    cluster.link(**draw.choice(troubles))
+    cluster.link(**rng.choice(troubles))
     for _ in range(10):
-        for server in customers.some(draw.randint(0, 2)):
+        for server in workload.some(rng.randint(0, 2)):
             if cluster.up(server):
-                customers.ask(server, max(1, slot - draw.choice([0, 0, 1])))
-                customers.wait(draw.uniform(0, 0.05))
-        _strike(customers)
-        customers.wait(draw.choice([0.02, 0.1, 0.3, CALM]))
-        slot += draw.randint(0, 1)
+                workload.ask(server, max(1, slot - rng.choice([0, 0, 1])))
+                workload.wait(rng.uniform(0, 0.05))
+        _inject(workload)
+        workload.wait(rng.choice([0.02, 0.1, 0.3, STABLE]))
+        slot += rng.randint(0, 1)
     cluster.heal()
     cluster.link(latency=None, loss=0.0, duplicate=0.0, reorder=0.0)
     for id in cluster.ids:
         if not cluster.up(id):
             cluster.restart(id)
     for old in range(1, slot + 1):
-        customers.compete(old, customers.some(2), 0.0)
+        workload.compete(old, workload.some(2), 0.0)
 
 
-def _strike(customers: Customers) -> None:
-    cluster, draw = customers.cluster, customers.draw
+def _inject(workload: Workload) -> None:
+    cluster, rng = workload.cluster, workload.rng
     down = [id for id in cluster.ids if not cluster.up(id)]
-    strikes: list[Callable[[], Any]] = [
-        lambda: cluster.crash(draw.choice(cluster.ids)) if len(down) < 2 else cluster.restart(down[0]),
-        lambda: cluster.restart(draw.choice(cluster.ids)),
-        lambda: list(map(cluster.restart, customers.some(3))),
-        lambda: cluster.partition(set(customers.some(2))),
-        lambda: cluster.partition(set(customers.some(2))),
+    injections: list[Callable[[], Any]] = [
+        lambda: cluster.crash(rng.choice(cluster.ids)) if len(down) < 2 else cluster.restart(down[0]),
+        lambda: cluster.restart(rng.choice(cluster.ids)),
+        lambda: list(map(cluster.restart, workload.some(3))),
+        lambda: cluster.partition(set(workload.some(2))),
+        lambda: cluster.partition(set(workload.some(2))),
         cluster.heal,
     ]
-    draw.choice(strikes)()
+    rng.choice(injections)()
 
 
 SAFE = (*rules.RULES, rules.told_the_same)
@@ -409,16 +409,16 @@ DATA = {"n1": "schedules"}
 exercise = Exercise(
     "Paxos", ("Paxos", "schedules"),
     (
-        SearchedPart("crash", "Break it: a promise that doesn't survive a crash", 1, chooses_two("crash"), DATA),
-        SearchedPart("first", "Break it: a proposer that takes the first value it hears of", 1, chooses_two("first"),
+        ModelCheckedPart("crash", "Break it: a promise that doesn't survive a crash", 1, chooses_two("crash"), DATA),
+        ModelCheckedPart("first", "Break it: a proposer that takes the first value it hears of", 1, chooses_two("first"),
                      DATA),
-        SearchedPart("uninvited", "Break it: an acceptor that lacks one line", 2, chooses_two("uninvited"), DATA),
-        Part("alone", "A group of one decides, and remembers", 1, alone, ALL, cast={"n1": "Paxos"}),
-        Part("one", "Several want different things, and all are told the same", 3, competition, ALL, cast=FIVE,
+        ModelCheckedPart("uninvited", "Break it: an acceptor that lacks one line", 2, chooses_two("uninvited"), DATA),
+        Part("alone", "A group of one decides, and remembers", 1, alone, ALL, roles={"n1": "Paxos"}),
+        Part("one", "Several want different things, and all are told the same", 3, competition, ALL, roles=FIVE,
              latency=SLOW, runs=20),
-        Part("majority", "A majority decides, a minority waits, and some change sides", 2, majorities, ALL, cast=FIVE),
+        Part("majority", "A majority decides, a minority waits, and some change sides", 2, majorities, ALL, roles=FIVE),
         Part("log", "A long log at few messages, in which what is old is forgotten", 2, log,
-             (*SAFE, rules.forgets, rules.answered), cast=FIVE, measure=COST),
-        Part("churn", "Whatever happens, all are told the same, and nobody waits for long", 3, churn, ALL, cast=FIVE),
+             (*SAFE, rules.forgets, rules.answered), roles=FIVE, measure=COST),
+        Part("churn", "Whatever happens, all are told the same, and nobody waits for long", 3, churn, ALL, roles=FIVE),
     ),
 )  # fmt: skip

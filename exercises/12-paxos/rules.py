@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 
 from labkit import Cluster, Event, LabkitError, Trace
 from labkit.authoring import CHANGING, request
-from labkit.check import Moment, Violation, events, read_once, show
+from labkit.check import ClusterState, Violation, events, read_once, show
 
 Reported = dict[int, tuple[int, Any]]  # slot: number and value of what was accepted there
 
@@ -339,7 +339,7 @@ def _contradicts(trace: Trace, slot: int, first: Event, event: Event) -> Violati
 
 def answered(trace: Trace) -> Violation | None:
     """Whoever asks a server that can talk to a majority has an answer in time."""
-    moment, since = Moment(), 0.0
+    moment, since = ClusterState(), 0.0
     waiting: dict[Question, Event] = {}
     for event in [*events(trace, "invoke", "ok", "info", *CHANGING, *DISTURBANCES), None]:
         now = trace.now if event is None else event.time
@@ -458,15 +458,15 @@ def messages_per_decision(trace: Trace) -> float:
     return sent / len(slots) if slots else float("inf")
 
 
-CALM = WAIT + 0.2  # seconds
+STABLE = WAIT + 0.2  # seconds
 LATE = 1.5  # seconds that messages take, unless the judge brings them sooner
 
 
-class Customers:
+class Workload:
     """They want something for a slot, and ask any server what was chosen. No two want the same."""
 
     def __init__(self, cluster: Cluster, part: str):
-        self.cluster, self.draw = cluster, random.Random(f"{part}/{cluster.seed}")
+        self.cluster, self.rng = cluster, random.Random(f"{part}/{cluster.seed}")
         self.number = 0
         self.gone: set[str] = set()
 
@@ -479,7 +479,7 @@ class Customers:
     def wait(self, seconds: float) -> None:
         self.cluster.advance(self.cluster.now + seconds)
 
-    def until(self, asked: Sequence[Any], seconds: float = CALM) -> None:
+    def until(self, asked: Sequence[Any], seconds: float = STABLE) -> None:
         """Run until all of these have an answer, or for so many seconds."""
         end = self.cluster.now + seconds
         while self.cluster.now < end and any(one.outcome == "pending" for one in asked):
@@ -511,12 +511,12 @@ class Customers:
         asked = []
         for server in servers:
             asked.append(self.ask(server, slot))
-            self.wait(self.draw.uniform(0, within / len(servers)))
+            self.wait(self.rng.uniform(0, within / len(servers)))
         self.until(asked)
 
     def some(self, count: int) -> list[str]:
         """Some servers, of those that aren't gone for good."""
-        return self.draw.sample([id for id in self.cluster.ids if id not in self.gone], count)
+        return self.rng.sample([id for id in self.cluster.ids if id not in self.gone], count)
 
     def lose_two(self) -> None:
         """Two servers crash for good. With a few seeds it's everybody's turn, so that nobody can count on anybody."""

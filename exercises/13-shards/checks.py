@@ -14,7 +14,7 @@ from labkit.check import no_errors
 from .observations import ADMIN, CONTROLLER, KEYS, SERVERS, SETTLED
 from .rules import asks_seldom, frees_memory, keeps_apart, one_store, owners_answer, remembers, served, shares_out
 
-CUSTOMERS = {"ann": "client1", "bob": "client2", "eve": "client3"}
+USERS = {"ann": "client1", "bob": "client2", "eve": "client3"}
 DOWN = 0.2  # seconds until a server that has crashed is up again
 LONGEST = 7.0  # seconds that a run may take
 MOMENT = 0.02  # seconds between two looks at customers
@@ -50,14 +50,14 @@ def serve(
             cluster.crash(leaves)
         stage = "settled"
 
-    def customer(name: str, client: str, last: Sequence[str]) -> Program:
-        draw = client_random(cluster, name)
+    def user(name: str, client: str, last: Sequence[str]) -> Program:
+        rng = client_random(cluster, name)
         for number in count(1):
-            yield draw.uniform(0, 0.15)
+            yield rng.uniform(0, 0.15)
             if stage != "moving":
                 break
-            key = KEYS[busy] if draw.random() < 0.5 else draw.choice(KEYS)
-            if draw.random() < 0.3:
+            key = KEYS[busy] if rng.random() < 0.5 else rng.choice(KEYS)
+            if rng.random() < 0.3:
                 yield client, request(cluster, "Get", key=key), 60.0
             else:
                 yield client, request(cluster, "Append", key=key, value=f"{name}{number} "), 60.0
@@ -75,29 +75,29 @@ def serve(
         return not programs
 
     programs: dict[str, Program] = {ADMIN: administrator()}
-    for number, (name, client) in enumerate(CUSTOMERS.items()):
-        programs[name] = customer(name, client, KEYS[number :: len(CUSTOMERS)])
+    for number, (name, client) in enumerate(USERS.items()):
+        programs[name] = user(name, client, KEYS[number :: len(USERS)])
     drive(cluster, programs, LONGEST, step, every=MOMENT)
 
 
 def shares(cluster: Cluster) -> None:
     """Servers join and leave, and busy shards are moved. Nobody holds any data yet."""
-    draw, joined = random.Random(f"{cluster.seed}/shares"), list[str]()
+    rng, joined = random.Random(f"{cluster.seed}/shares"), list[str]()
 
     def orders() -> Orders:
         for number in range(12):
             new = [server for server in ("n1", "n2", "n3", "n4") if server not in joined]
-            order = draw.choice(["Join", "Join", "Leave", "Move"]) if len(joined) > 1 else "Join"
+            order = rng.choice(["Join", "Join", "Leave", "Move"]) if len(joined) > 1 else "Join"
             if order == "Move":
-                yield from tell(cluster, "Move", shard=draw.randrange(10), to=draw.choice(joined))
+                yield from tell(cluster, "Move", shard=rng.randrange(10), to=rng.choice(joined))
             elif order == "Leave" or not new:
-                yield from tell(cluster, "Leave", server=joined.pop(draw.randrange(len(joined))))
+                yield from tell(cluster, "Leave", server=joined.pop(rng.randrange(len(joined))))
             else:
-                joined.append(draw.choice(new))
+                joined.append(rng.choice(new))
                 yield from tell(cluster, "Join", server=joined[-1])
             if number % 4 == 3:  # an answer got lost, and somebody asks for an old configuration
                 yield from tell(cluster, "Join", server=joined[0])
-                yield from tell(cluster, "GetConfig", number=draw.randint(1, 3))
+                yield from tell(cluster, "GetConfig", number=rng.randint(1, 3))
 
     programs = {ADMIN: orders()}
     drive(cluster, programs, LONGEST, lambda: not programs)
@@ -117,9 +117,9 @@ def one(cluster: Cluster) -> None:
 
 def moves(cluster: Cluster) -> None:
     """A third server joins that isn't switched on yet; or one leaves, and is switched off."""
-    draw = random.Random(f"{cluster.seed}/moves")
-    first, second, third = draw.sample(SERVERS, len(SERVERS))
-    late, busy = bool(cluster.seed % 2), draw.randrange(10)
+    rng = random.Random(f"{cluster.seed}/moves")
+    first, second, third = rng.sample(SERVERS, len(SERVERS))
+    late, busy = bool(cluster.seed % 2), rng.randrange(10)
 
     def orders() -> Orders:
         yield from tell(cluster, "Join", server=first)
@@ -148,7 +148,7 @@ def moves(cluster: Cluster) -> None:
 def slow_move(cluster: Cluster, shard: int, one: str, other: str, to: str) -> Orders:
     """A shard is slow on its way between two servers, and clients hear of the move late: they ask the old owner."""
     cluster.link(one, other, clog=True)
-    for client in CUSTOMERS.values():
+    for client in USERS.values():
         cluster.link(CONTROLLER, client, one_way=True, clog=True)
     yield from tell(cluster, "Move", shard=shard, to=to)
     yield 0.4
@@ -157,8 +157,8 @@ def slow_move(cluster: Cluster, shard: int, one: str, other: str, to: str) -> Or
 
 def between_two(cluster: Cluster, story: Callable[[Cluster, int, str, str], Orders]) -> None:
     """Two servers, the first of which has a busy shard. Then `story(cluster, shard, first, second)` happens."""
-    draw = random.Random(f"{cluster.seed}/two")
-    (first, second), busy = draw.sample(SERVERS, 2), draw.randrange(10)
+    rng = random.Random(f"{cluster.seed}/two")
+    (first, second), busy = rng.sample(SERVERS, 2), rng.randrange(10)
 
     def orders() -> Orders:
         for server in (first, second):
@@ -174,7 +174,7 @@ def unheard(cluster: Cluster, shard: int, first: str, second: str) -> Orders:
     """A shard moves there and back. The old owner's last answers get lost, so clients ask the new one again. What the
     new owner tells the old one gets lost, too, so the shard may come again when it is already in use."""
     for old, new in ((first, second), (second, first)):
-        for client in CUSTOMERS.values():
+        for client in USERS.values():
             cluster.link(old, client, one_way=True, cut=True)
         cluster.link(new, old, one_way=True, cut=True)
         yield 0.15
@@ -230,7 +230,7 @@ def both_crash(cluster: Cluster, shard: int, old: str, new: str) -> Orders:
 
 def just_taken(cluster: Cluster, shard: int, old: str, new: str) -> Orders:
     """The new owner restarts when it has the shard, and before any request has given it a reason to write."""
-    for client in CUSTOMERS.values():
+    for client in USERS.values():
         cluster.link(client, new, one_way=True, clog=True)
     yield from tell(cluster, "Move", shard=shard, to=new)
     yield 0.35
@@ -247,11 +247,11 @@ def half_written(cluster: Cluster, shard: int, old: str, new: str) -> Orders:
     yield DOWN
 
 
-def shuffle(cluster: Cluster, draw: random.Random, trouble: Callable[[], Orders]) -> None:
+def shuffle(cluster: Cluster, rng: random.Random, trouble: Callable[[], Orders]) -> None:
     """A shard goes to and fro between two servers. Then a third one joins, and the first one leaves. There is trouble
     at each of these orders."""
-    first, second, third = draw.sample(SERVERS, len(SERVERS))
-    busy = draw.randrange(10)
+    first, second, third = rng.sample(SERVERS, len(SERVERS))
+    busy = rng.randrange(10)
 
     def orders() -> Orders:
         yield from tell(cluster, "Join", server=first)
@@ -260,10 +260,10 @@ def shuffle(cluster: Cluster, draw: random.Random, trouble: Callable[[], Orders]
         for to in (first, second, first):
             yield from trouble()
             yield from tell(cluster, "Move", shard=busy, to=to)
-            yield draw.uniform(0.1, 0.4)
+            yield rng.uniform(0.1, 0.4)
         yield from trouble()
         yield from tell(cluster, "Join", server=third)
-        yield draw.uniform(0.1, 0.4)
+        yield rng.uniform(0.1, 0.4)
         yield from trouble()
         yield from tell(cluster, "Leave", server=first)
         yield 0.3
@@ -290,18 +290,18 @@ def crashes(cluster: Cluster) -> None:
     """Servers crash in the middle of a move, maybe between two writes."""
     if cluster.seed % 2:
         return worst_moments(cluster)
-    draw = random.Random(f"{cluster.seed}/crashes")
+    rng = random.Random(f"{cluster.seed}/crashes")
 
     def trouble() -> Orders:
-        strike(cluster, draw, draw.choice(SERVERS), draw.randint(1, 6))
+        inject(cluster, rng, rng.choice(SERVERS), rng.randint(1, 6))
         yield 0.0
 
-    shuffle(cluster, draw, trouble)
+    shuffle(cluster, rng, trouble)
 
 
 def controller(cluster: Cluster) -> None:
     """The controller crashes when it is told something, and what it said before comes much later."""
-    draw = random.Random(f"{cluster.seed}/controller")
+    rng = random.Random(f"{cluster.seed}/controller")
 
     def trouble() -> Orders:
         for latency in ((0.2, 0.5), None):
@@ -309,28 +309,28 @@ def controller(cluster: Cluster) -> None:
                 cluster.link(CONTROLLER, server, one_way=True, latency=latency)
             if latency:
                 yield 0.1
-        strike(cluster, draw, CONTROLLER, draw.randint(1, 3))
+        inject(cluster, rng, CONTROLLER, rng.randint(1, 3))
 
-    shuffle(cluster, draw, trouble)
+    shuffle(cluster, rng, trouble)
 
 
-def strike(cluster: Cluster, draw: random.Random, victim: str, number: int) -> None:
+def inject(cluster: Cluster, rng: random.Random, victim: str, number: int) -> None:
     """Let a node crash soon: as it sends something, or writes it to its disk, or hears of it."""
-    plan(cluster, 0.001, "crash", victim, when=(draw.choice(["send", "write", "deliver"]), victim, number))
+    plan(cluster, 0.001, "crash", victim, when=(rng.choice(["send", "write", "deliver"]), victim, number))
 
 
-CAST = {CONTROLLER: "Controller", **dict.fromkeys(SERVERS, "Server"), **dict.fromkeys(CUSTOMERS.values(), "Clerk")}
+ROLES = {CONTROLLER: "Controller", **dict.fromkeys(SERVERS, "Server"), **dict.fromkeys(USERS.values(), "Clerk")}
 STORE = (no_errors, remembers, shares_out, keeps_apart, one_store, served, owners_answer, frees_memory)
 
 exercise = Exercise(
     "A store that outgrows its server", ("Controller", "Server", "Clerk"),
     (
         Part("shares", "Everybody gets a fair share, and little has to move", 2, shares, (no_errors, shares_out),
-             cast={CONTROLLER: "Controller", **dict.fromkeys(("n1", "n2", "n3", "n4"), "Node")}, runs=8),
-        Part("one", "One server has everything, and restarts", 1, one, (*STORE, asks_seldom), cast=CAST, runs=8),
-        Part("moves", "Shards move while customers read and write", 3, moves, STORE, cast=CAST, runs=6),
-        Part("lost", "Messages get lost, come twice, and overtake each other", 3, lost, STORE, cast=CAST, runs=8),
-        Part("crashes", "Servers crash in the middle of a move", 3, crashes, STORE, cast=CAST, runs=8),
-        Part("controller", "The controller crashes, and its old answers come late", 2, controller, STORE, cast=CAST),
+             roles={CONTROLLER: "Controller", **dict.fromkeys(("n1", "n2", "n3", "n4"), "Node")}, runs=8),
+        Part("one", "One server has everything, and restarts", 1, one, (*STORE, asks_seldom), roles=ROLES, runs=8),
+        Part("moves", "Shards move while customers read and write", 3, moves, STORE, roles=ROLES, runs=6),
+        Part("lost", "Messages get lost, come twice, and overtake each other", 3, lost, STORE, roles=ROLES, runs=8),
+        Part("crashes", "Servers crash in the middle of a move", 3, crashes, STORE, roles=ROLES, runs=8),
+        Part("controller", "The controller crashes, and its old answers come late", 2, controller, STORE, roles=ROLES),
     ),
 )  # fmt: skip

@@ -16,10 +16,10 @@ LATELY = 0.6  # seconds before somebody's patience ends, in which to look for th
 
 def why(trace: Trace, found: Violation) -> str:
     """The cause of a violation of linearizability; if none can be told, what doesn't fit."""
-    return went_back(trace) or Story(trace).wrong(found.seq) or found.message
+    return went_back(trace) or Diagnosis(trace).wrong(found.seq) or found.message
 
 
-class Story:
+class Diagnosis:
     """What servers answered, beside who owned what, and what servers sent each other."""
 
     def __init__(self, trace: Trace):
@@ -176,7 +176,7 @@ def stuck(trace: Trace, asked: Event, when: float, stays: bool) -> str:
     """Where a request got stuck."""
     seen, shard = record(trace), shard_of(asked.data["key"])
     owner, _ = seen.owner(shard, when)
-    story = Story(trace)
+    story = Diagnosis(trace)
     lately = [
         event for event in story.seen
         if event.kind == "send" and event.node == asked.peer and event.data.get("$") == "Request"
@@ -260,7 +260,7 @@ def _nowhere(trace: Trace, when: float, asked: int) -> str:
                 "to be on a server's disk before the server confirms it, and stay there until the new owner has it"
             )
         to_itself = any(e.node == e.peer == server and time - LATELY < e.time < time for e in events(trace, "send"))
-        if to_itself and Story(trace).restarted(server, 0.0, time):
+        if to_itself and Diagnosis(trace).restarted(server, 0.0, time):
             return (
                 f"Nobody has shard {shard} any more. After a restart, {server} sent a message to itself, and dropped "
                 f"the shard at {time:.3f} s. Which configuration it's in, and what it still has to give away, belong "
@@ -285,13 +285,13 @@ def _still_there(trace: Trace, when: float, shard: int, old: str) -> str:
     what = f"{old} still has shard {shard}, which has belonged to {owner} for {when - since:.1f} s"
     cure = "Which configuration it's in, and what it still has to give away, belong on the disk, in one write"
     if not sent or sent[-1].time < when - LATELY:
-        if Story(trace).restarted(old, since, when):
+        if Diagnosis(trace).restarted(old, since, when):
             return f"{what}, and doesn't send it. {old} has restarted since. {cure}"
         return f"{what}, and doesn't send it. Messages get lost: send it until the new owner confirms"
     move = next(one.number for one in record(trace).configurations if one.told.time == since)
     for event, _, number in _changes(trace):
         too_soon = event.node == old and number > move and event.time <= sent[0].time
-        if too_soon and Story(trace).restarted(old, since, event.time):
+        if too_soon and Diagnosis(trace).restarted(old, since, event.time):
             return f"{what}. After a restart, it went on to configuration {number} before it had sent the shard. {cure}"
     return f"{what}. It sends {owner} a {sent[-1].data['$']} again and again. Why doesn't {owner} take it?"
 

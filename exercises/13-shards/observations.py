@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from labkit import Event, Trace
 from labkit.authoring import plain
-from labkit.check import DISTURBANCES, Moment, events, read_once
+from labkit.check import DISTURBANCES, ClusterState, events, read_once
 
 CONTROLLER = "controller"
 SERVERS = ("n1", "n2", "n3")
@@ -129,7 +129,7 @@ class Record:
 
     def quiet_since(self, time: float) -> float | None:
         """Since when nothing has happened to nodes and links; None if messages may get lost or come late."""
-        moment, last = Moment(), 0.0
+        moment, last = ClusterState(), 0.0
         for event in self.disturbed:
             if event.time <= time:
                 moment.apply(event)

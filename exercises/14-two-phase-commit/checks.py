@@ -19,9 +19,9 @@ from .observations import COORDINATOR, Changes
 from .rules import all_or_nothing, if_shown, shows_its_state
 
 BANKS = ("oslo", "rome", "lima")
-CUSTOMERS = ("ann", "bob", "eve")
+USERS = ("ann", "bob", "eve")
 COLLECTORS = ("dan", "kim")  # they let out flats
-CALM = 1.5  # seconds of peace, in which whatever is open must be settled; then one customer goes on alone
+STABLE = 1.5  # seconds of peace, in which whatever is open must be settled; then one customer goes on alone
 LAST = 1.3  # seconds for that: longer than anybody may wait
 PATIENCE = 1.2  # seconds that a customer waits for an answer
 
@@ -35,11 +35,11 @@ class Money:
     """Draws transfers. No account is ever changed by the same amount twice, so that each change has one cause."""
 
     def __init__(self, cluster: Cluster):
-        self.draw = random.Random(f"{cluster.seed}/money")
+        self.rng = random.Random(f"{cluster.seed}/money")
         self._used: set[int] = set()
 
     def _amount(self, least: int, most: int) -> int:
-        amount = self.draw.randint(least, most)
+        amount = self.rng.randint(least, most)
         while amount in self._used:
             amount += 1
         self._used.add(amount)
@@ -47,42 +47,42 @@ class Money:
 
     def transfer(self, payer: str, least: int = 5, most: int = 60, banks: int | None = None) -> Changes:
         """From an account of this customer to accounts of others, at other banks."""
-        home = BANKS[CUSTOMERS.index(payer)]
-        one = home if least > 5 or self.draw.random() < 0.7 else self.draw.choice(BANKS)
-        others = self.draw.sample([bank for bank in BANKS if bank != one], (banks or self.draw.choice([2, 2, 3])) - 1)
+        home = BANKS[USERS.index(payer)]
+        one = home if least > 5 or self.rng.random() < 0.7 else self.rng.choice(BANKS)
+        others = self.rng.sample([bank for bank in BANKS if bank != one], (banks or self.rng.choice([2, 2, 3])) - 1)
         paid = {bank: self._amount(least, most) for bank in others}
         while len(paid) > 1 and sum(paid.values()) in self._used:
             paid[others[0]] = self._amount(least, most)
         self._used.add(sum(paid.values()))
-        payees = [customer for customer in CUSTOMERS if customer != payer]
+        payees = [user for user in USERS if user != payer]
         return {one: {payer: -sum(paid.values())}} | {
-            bank: {self.draw.choice(payees): amount} for bank, amount in paid.items()
+            bank: {self.rng.choice(payees): amount} for bank, amount in paid.items()
         }
 
 
-def customer(cluster: Cluster, name: str, money: Money, until: float, pause: float) -> Program:
+def user(cluster: Cluster, name: str, money: Money, until: float, pause: float) -> Program:
     """Somebody who sends money, until this time."""
-    draw = client_random(cluster, name)
-    yield draw.uniform(0, pause)
+    rng = client_random(cluster, name)
+    yield rng.uniform(0, pause)
     while cluster.now < until:
         if cluster.up(COORDINATOR):
-            most = draw.choice([60, 60, 60, 700])
+            most = rng.choice([60, 60, 60, 700])
             yield COORDINATOR, request(cluster, "Transfer", changes=money.transfer(name, most=most)), PATIENCE
-        yield draw.uniform(0, pause)
+        yield rng.uniform(0, pause)
 
 
 def collector(cluster: Cluster, name: str, money: Money, until: float, pause: float) -> Program:
     """Somebody who takes money from others: first from the same account as all other collectors, at the same time."""
-    draw, first = client_random(cluster, name), CUSTOMERS[cluster.seed % len(CUSTOMERS)]
+    rng, first = client_random(cluster, name), USERS[cluster.seed % len(USERS)]
     yield COORDINATOR, request(cluster, "Transfer", changes=money.transfer(first, 260, 400, banks=2)), PATIENCE
     while cluster.now < until:
-        yield draw.uniform(0, pause)
+        yield rng.uniform(0, pause)
         if cluster.up(COORDINATOR):
-            changes = money.transfer(draw.choice(CUSTOMERS))
+            changes = money.transfer(rng.choice(USERS))
             yield COORDINATOR, request(cluster, "Transfer", changes=changes), PATIENCE
 
 
-def small_ones(cluster: Cluster, money: Money, begin: float, payers: Sequence[str] = CUSTOMERS) -> Program:
+def small_ones(cluster: Cluster, money: Money, begin: float, payers: Sequence[str] = USERS) -> Program:
     """From then on, small amounts go between all banks, one after the other, and nothing is in the way."""
     yield begin
     for payer in payers:
@@ -93,7 +93,7 @@ def small_ones(cluster: Cluster, money: Money, begin: float, payers: Sequence[st
 def work(cluster: Cluster, seconds: float, steps: Iterable[Planned] = (), pause: float = 0.3) -> None:
     """Customers at work for so long, while things happen at their times."""
     money = Money(cluster)
-    programs = {name: customer(cluster, name, money, seconds, pause) for name in CUSTOMERS}
+    programs = {name: user(cluster, name, money, seconds, pause) for name in USERS}
     programs |= {name: collector(cluster, name, money, seconds, pause) for name in COLLECTORS}
     run(cluster, money, programs, seconds, steps)
 
@@ -101,13 +101,13 @@ def work(cluster: Cluster, seconds: float, steps: Iterable[Planned] = (), pause:
 def run(cluster: Cluster, money: Money, programs: dict[str, Program], seconds: float, steps: Iterable[Planned]) -> None:
     """After so long, everything is repaired, and whatever is open can be settled. Then a few last transfers come."""
     planned: list[Planned] = [*steps, (seconds, partial(repair, cluster))]
-    programs["joe"] = small_ones(cluster, money, seconds + CALM)
+    programs["joe"] = small_ones(cluster, money, seconds + STABLE)
 
     def step() -> None:
         while planned and planned[0][0] <= cluster.now:
             planned.pop(0)[1]()
 
-    drive(cluster, programs, seconds + CALM + LAST, step, every=0.01)
+    drive(cluster, programs, seconds + STABLE + LAST, step, every=0.01)
 
 
 def repair(cluster: Cluster) -> None:
@@ -125,9 +125,9 @@ def quiet(cluster: Cluster) -> None:
 
 def silent(cluster: Cluster) -> None:
     """One bank after the other can't be reached for a while."""
-    draw = random.Random(f"{cluster.seed}/silent")
-    first, second = draw.sample(BANKS, 2)
-    begin = draw.uniform(0.2, 0.6)
+    rng = random.Random(f"{cluster.seed}/silent")
+    first, second = rng.sample(BANKS, 2)
+    begin = rng.uniform(0.2, 0.6)
     steps: list[Planned] = [
         (begin, lambda: cluster.partition({first})),
         (begin + 1.3, lambda: cluster.partition({second})),
@@ -146,9 +146,9 @@ def lost(cluster: Cluster) -> None:
 
 def late_copies(cluster: Cluster, seconds: float) -> Iterator[Planned]:
     """Of what the coordinator has just sent, a copy arrives much later."""
-    draw, time = random.Random(f"{cluster.seed}/copies"), 0.1
+    rng, time = random.Random(f"{cluster.seed}/copies"), 0.1
     while time < seconds - 0.5:
-        bank, late = draw.choice(BANKS), draw.uniform(0.1, 0.5)
+        bank, late = rng.choice(BANKS), rng.uniform(0.1, 0.5)
         yield time, partial(plan, cluster, 0.0, "duplicate", COORDINATOR, bank, seconds=late)
         time += 0.03
 
@@ -158,16 +158,16 @@ def crashes(cluster: Cluster, victims: Sequence[str], moments: Sequence[tuple[st
     be, and comes back.
 
     moments: at which events it does: of which kind, and how many of them."""
-    draw, money = random.Random(f"{cluster.seed}/crashes"), Money(cluster)
+    rng, money = random.Random(f"{cluster.seed}/crashes"), Money(cluster)
     steps: list[Planned] = []
     programs: dict[str, Program] = {}
     for number in range(ROUNDS):
-        begin, victim, (kind, place) = 0.05 + ROUND * number, draw.choice(victims), draw.choice(moments)
+        begin, victim, (kind, place) = 0.05 + ROUND * number, rng.choice(victims), rng.choice(moments)
         when = kind, victim, place
         steps.append((begin, partial(plan, cluster, 0.0, "crash", victim, when=when)))
-        steps.append((begin + draw.uniform(0.15, 0.4), partial(cluster.restart, victim)))
-        payer = CUSTOMERS[number % len(CUSTOMERS)]
-        programs[f"{payer}{number // len(CUSTOMERS) or ''}"] = small_ones(cluster, money, begin + 0.01, [payer])
+        steps.append((begin + rng.uniform(0.15, 0.4), partial(cluster.restart, victim)))
+        payer = USERS[number % len(USERS)]
+        programs[f"{payer}{number // len(USERS) or ''}"] = small_ones(cluster, money, begin + 0.01, [payer])
     run(cluster, money, programs, ROUND * ROUNDS, steps)
 
 
@@ -189,12 +189,12 @@ def coordinator_crashes(cluster: Cluster) -> None:
 
 def coordinator_gone(cluster: Cluster) -> None:
     """The coordinator crashes at any point, and stays away for long. The banks are alone."""
-    draw = random.Random(f"{cluster.seed}/gone")
+    rng = random.Random(f"{cluster.seed}/gone")
 
     def steps() -> Iterator[Planned]:
         time = 0.2
         for _ in range(2):
-            when = "send", COORDINATOR, draw.randint(1, 8)
+            when = "send", COORDINATOR, rng.randint(1, 8)
             yield time, partial(plan, cluster, 0.0, "crash", COORDINATOR, when=when)
             time += 1.6
             yield time, partial(cluster.restart, COORDINATOR)
@@ -208,7 +208,7 @@ def busy(cluster: Cluster) -> None:
     work(cluster, 1.6, pause=0.1)
 
 
-CAST = {COORDINATOR: "Coordinator", **dict.fromkeys(BANKS, "Participant")}
+ROLES = {COORDINATOR: "Coordinator", **dict.fromkeys(BANKS, "Participant")}
 RULES = (
     no_errors, shows_its_state, rules.served, if_shown(all_or_nothing), if_shown(rules.settled),
     if_shown(rules.willing),
@@ -220,15 +220,15 @@ TRIES = Measure("tries for each transfer that is done", "tries", rules.tries, 2.
 exercise = Exercise(
     "Money between banks", ("Coordinator", "Participant"),
     (
-        Part("quiet", "A transfer is done at all banks, or at none", 2, quiet, RULES, cast=CAST, measure=MESSAGES),
-        Part("silent", "A bank says nothing", 2, silent, RULES, cast=CAST),
-        Part("lost", "Messages get lost, come twice, and overtake each other", 2, lost, RULES, cast=CAST,
+        Part("quiet", "A transfer is done at all banks, or at none", 2, quiet, RULES, roles=ROLES, measure=MESSAGES),
+        Part("silent", "A bank says nothing", 2, silent, RULES, roles=ROLES),
+        Part("lost", "Messages get lost, come twice, and overtake each other", 2, lost, RULES, roles=ROLES,
              measure=TRIES),
-        Part("banks", "Banks crash at any point", 3, banks_crash, RULES, cast=CAST, runs=8),
-        Part("coordinator", "The coordinator crashes at any point", 3, coordinator_crashes, RULES, cast=CAST, runs=14),
+        Part("banks", "Banks crash at any point", 3, banks_crash, RULES, roles=ROLES, runs=8),
+        Part("coordinator", "The coordinator crashes at any point", 3, coordinator_crashes, RULES, roles=ROLES, runs=14),
         Part("alone", "The coordinator stays away, and the banks help each other", 3, coordinator_gone, RULES,
-             cast=CAST, runs=6),
-        Part("cost", "Few forced writes, and the coordinator forgets", 2, busy, (*RULES, rules.forgets), cast=CAST,
+             roles=ROLES, runs=6),
+        Part("cost", "Few forced writes, and the coordinator forgets", 2, busy, (*RULES, rules.forgets), roles=ROLES,
              measure=WRITES),
     ),
 )  # fmt: skip

@@ -133,9 +133,9 @@ class Transfers:
             return None if found is None else (found, message["committed"])
         return None
 
-    def asked_by(self, customer: str) -> Transaction | None:
+    def asked_by(self, user: str) -> Transaction | None:
         """What a customer asked last, under the name that the coordinator gave it. No two ask the same."""
-        changes = next((changes for name, changes in reversed(self.asked) if name == customer), None)
+        changes = next((changes for name, changes in reversed(self.asked) if name == user), None)
         return next((each for each in reversed(self.all.values()) if each.changes == changes), None)
 
     def change(self, bank: Bank, event: Event) -> dict[str, int]:

@@ -14,7 +14,7 @@ from typing import Any
 
 from labkit import Event, Trace
 from labkit.authoring import CHANGING, plain
-from labkit.check import DISTURBANCES, Moment, Violation, events, read_once
+from labkit.check import DISTURBANCES, ClusterState, Violation, events, read_once
 
 from .observations import COORDINATOR, Bank, Changes, Transaction, Transfers
 
@@ -270,11 +270,11 @@ LONG = 1.0  # seconds within reach of somebody who knows, after which nobody may
 FEW = 12  # transactions that a coordinator may remember in the end: several times as many as are open
 
 
-class Peace:
+class Connectivity:
     """Which nodes can talk to each other, and since when that hasn't changed."""
 
     def __init__(self) -> None:
-        self.moment, self.since = Moment(), 0.0
+        self.moment, self.since = ClusterState(), 0.0
 
     def apply(self, event: Event) -> None:
         if event.kind in CHANGING:
@@ -288,17 +288,17 @@ class Peace:
         if one not in up or other not in up or sides.get(one, -1) != sides.get(other, -1):
             return False
         links = {pair: settings for pair, settings in self.moment.links.items() if {*pair} <= {one, other, None}}
-        return Moment(links=links).clean
+        return ClusterState(links=links).clean
 
 
 def served(trace: Trace) -> Violation | None:
     """The coordinator answers, as long as it runs."""
     book, waiting = Transfers(trace), dict[str, Event]()
     for event in book.follow():
-        for customer, asked in waiting.items():
+        for user, asked in waiting.items():
             if event.time > asked.time + PATIENCE:
-                what = f"{customer} asked {PATIENCE:g} s ago, and the coordinator hasn't answered"
-                return Violation.at(event, "Everybody is answered", what, COORDINATOR, hint=_silent(book, customer))
+                what = f"{user} asked {PATIENCE:g} s ago, and the coordinator hasn't answered"
+                return Violation.at(event, "Everybody is answered", what, COORDINATOR, hint=_silent(book, user))
         if event.kind == "deliver" and event.data.get("$") == "Transfer" and event.node == COORDINATOR:
             waiting[str(event.peer)] = event
         elif event.kind == "crash" and event.node == COORDINATOR:
@@ -312,9 +312,9 @@ def served(trace: Trace) -> Violation | None:
     return None
 
 
-def _silent(book: Transfers, customer: str) -> str:
+def _silent(book: Transfers, user: str) -> str:
     """Why there may be no answer."""
-    found = book.asked_by(customer)
+    found = book.asked_by(user)
     if found is None:
         return "The coordinator hasn't asked any bank yet"
     silent = [bank for bank in found.missing() if bank not in found.no]
@@ -323,12 +323,12 @@ def _silent(book: Transfers, customer: str) -> str:
 
 def settled(trace: Trace) -> Violation | None:
     """Nobody stays in doubt while somebody who knows what was decided can be asked."""
-    book, peace = Transfers(trace), Peace()
+    book, connectivity = Transfers(trace), Connectivity()
     doubts: dict[str, dict[str, float]] = {bank: {} for bank in book.banks}  # transaction: since when
     sure: dict[tuple[str, str], float] = {}  # bank, transaction: since when it isn't in doubt any more
     for event in book.follow():
-        if event.time > peace.since + LONG:
-            for bank, name, other in _in_vain(book, peace, doubts, sure, event.time):
+        if event.time > connectivity.since + LONG:
+            for bank, name, other in _in_vain(book, connectivity, doubts, sure, event.time):
                 who = f"the {other}" if other == COORDINATOR else other
                 what = (
                     f"{bank} has been in doubt about transaction {name} for {LONG:g} s or more, and all that time it "
@@ -336,7 +336,7 @@ def settled(trace: Trace) -> Violation | None:
                 )
                 hint = _unasked(trace, (bank, other), name, who, event.time - LONG)
                 return Violation.at(event, "Nobody is in doubt for nothing", what, bank, other, hint=hint)
-        peace.apply(event)
+        connectivity.apply(event)
         if event.kind == "state" and event.node in doubts and "in_doubt" in event.data:
             bank, now = event.node, set(event.data["in_doubt"])
             for name in doubts[bank].keys() - now:
@@ -348,7 +348,11 @@ def settled(trace: Trace) -> Violation | None:
 
 
 def _in_vain(
-    book: Transfers, peace: Peace, doubts: dict[str, dict[str, float]], sure: dict[tuple[str, str], float], now: float
+    book: Transfers,
+    connectivity: Connectivity,
+    doubts: dict[str, dict[str, float]],
+    sure: dict[tuple[str, str], float],
+    now: float,
 ) -> Iterator[tuple[str, str, str]]:
     """Which banks have been in doubt for long, and whom they could have asked."""
     for bank, names in doubts.items():
@@ -357,7 +361,7 @@ def _in_vain(
                 continue
             for other in (COORDINATOR, *book.all[name].changes):
                 unsure = name in doubts.get(other, ()) or now <= sure.get((other, name), 0.0) + LONG
-                if other != bank and not unsure and peace.reach(bank, other):
+                if other != bank and not unsure and connectivity.reach(bank, other):
                     yield bank, name, other
 
 
@@ -371,32 +375,34 @@ def _unasked(trace: Trace, pair: tuple[str, str], name: str, who: str, since: fl
 
 def willing(trace: Trace) -> Violation | None:
     """A transfer is done if all banks are there, the money is too, and nobody else needs the accounts."""
-    book, peace = Transfers(trace), Peace()
+    book, connectivity = Transfers(trace), Connectivity()
     open_: dict[str, tuple[Changes, float]] = {}  # customer: what is under way, and when it ended
     free: dict[str, float] = {}  # customers whose transfer nothing speaks against, and when they asked
     for event in book.follow():
-        peace.apply(event)
-        customer = str(event.node)
+        connectivity.apply(event)
+        user = str(event.node)
         if event.kind == "invoke":
             changes = plain(event.data)["changes"]
             open_ = {one: each for one, each in open_.items() if event.time < each[1] + SETTLED}
-            others = [one for one, (theirs, _) in open_.items() if one != customer and _share(theirs, changes)]
+            others = [one for one, (theirs, _) in open_.items() if one != user and _share(theirs, changes)]
             free = {one: time for one, time in free.items() if one not in others}
-            there = event.time > peace.since + SETTLED and all(peace.reach(COORDINATOR, bank) for bank in changes)
+            there = event.time > connectivity.since + SETTLED and all(
+                connectivity.reach(COORDINATOR, bank) for bank in changes
+            )
             if there and not others and _can(book, changes):
-                free[customer] = event.time
-            open_[customer] = changes, math.inf
+                free[user] = event.time
+            open_[user] = changes, math.inf
         elif event.kind in DISTURBANCES:
             free.clear()
         elif event.kind in ("ok", "info"):
-            open_[customer] = open_[customer][0], event.time
-            asked = free.pop(customer, None)
+            open_[user] = open_[user][0], event.time
+            asked = free.pop(user, None)
             if asked is not None and event.kind == "ok" and not event.data.get("committed"):
                 what = (
-                    f"{customer}'s transfer of {asked:.2f} s was called off, though all banks were there, the money "
+                    f"{user}'s transfer of {asked:.2f} s was called off, though all banks were there, the money "
                     "was too, and nobody else needed the accounts"
                 )
-                hint = _refusal(book, customer)
+                hint = _refusal(book, user)
                 return Violation.at(event, "Nothing is refused without a reason", what, COORDINATOR, hint=hint)
     return None
 
@@ -417,8 +423,8 @@ def _can(book: Transfers, changes: Changes) -> bool:
     return True
 
 
-def _refusal(book: Transfers, customer: str) -> str:
-    found = book.asked_by(customer)
+def _refusal(book: Transfers, user: str) -> str:
+    found = book.asked_by(user)
     if found is None:
         return "The coordinator hasn't asked any bank"
     if found.no:

@@ -32,7 +32,7 @@ from .rules import (
     time_to_recover,
 )
 
-CUSTOMERS = ("ann", "bob", "eve")
+USERS = ("ann", "bob", "eve")
 SEATS = 4
 TRY = 1.0  # seconds after which a customer asks another server
 LONGEST = 20.0  # seconds that a run may take
@@ -40,17 +40,17 @@ LATENCY = (0.001, 0.01)  # all servers are in one building
 MOMENT = 0.02  # seconds between two looks at customers
 HANGS_UP = 0.001  # seconds, after which an impatient customer stops listening
 
-Story = Generator[Any, Any, None]  # what the administrator tells the controller, and what happens to the cluster
+Diagnosis = Generator[Any, Any, None]  # what the administrator tells the controller, and what happens to the cluster
 
 
-def tell(cluster: Cluster, order: str, **fields: Any) -> Story:
+def tell(cluster: Cluster, order: str, **fields: Any) -> Diagnosis:
     """The administrator asks until the controller answers."""
     while (yield CONTROLLER, request(cluster, order, **fields), 0.2).outcome != "ok":
         pass
 
 
 def serve(
-    cluster: Cluster, story: Story, most: int, guests: int = 0, busy: int | None = None, begin: float = 0.0
+    cluster: Cluster, story: Diagnosis, most: int, guests: int = 0, busy: int | None = None, begin: float = 0.0
 ) -> None:
     """Customers at work until the story is told. Then each looks at some of the keys. In the end, Dan wants something
     that one group has, and that group is all that's left; then something of another. So no group can lean on others.
@@ -71,7 +71,7 @@ def serve(
             repair(cluster)
             yield SETTLED / 2
         told = config(cluster)
-        first, draw = cluster.seed % len(told.servers), client_random(cluster, "dan")
+        first, rng = cluster.seed % len(told.servers), client_random(cluster, "dan")
         owning = [group for group in (*told.servers[first:], *told.servers[:first]) if group in told.owners]
         for serial, group in enumerate(owning[:2], 1):
             if stuck:
@@ -84,9 +84,9 @@ def serve(
             victim, key = leader(cluster, group), KEYS[told.owners.index(group)]
             cluster.crash(victim)
             others = [server for server in GROUPS[group] if server != victim]
-            yield from ask(draw, serial, [request(cluster, "Append", key=key, value=f"dan{serial} ")], others)
+            yield from ask(rng, serial, [request(cluster, "Append", key=key, value=f"dan{serial} ")], others)
 
-    def ask(draw: random.Random, serial: int, commands: list[Any], needed: Sequence[str] = ()) -> Program:
+    def ask(rng: random.Random, serial: int, commands: list[Any], needed: Sequence[str] = ()) -> Program:
         nonlocal stuck
         wish, since = request(cluster, "Transact", serial=serial, commands=commands), cluster.now
         while not stuck:
@@ -100,52 +100,52 @@ def serve(
             running = [server for server in SERVERS if server in cluster.ids and cluster.up(server)]
             if not running:
                 yield MOMENT
-            elif answered((yield draw.choice(running), wish, TRY)):
+            elif answered((yield rng.choice(running), wish, TRY)):
                 break
-            calm = max([since, *(fault.time for fault in cluster.faults)])
-            stuck = cluster.now > calm + PATIENCE  # as `served` will say
+            stable_from = max([since, *(fault.time for fault in cluster.faults)])
+            stuck = cluster.now > stable_from + PATIENCE  # as `served` will say
 
-    def customer(name: str, keys: list[str]) -> Program:
-        draw = client_random(cluster, name)
+    def user(name: str, keys: list[str]) -> Program:
+        rng = client_random(cluster, name)
         yield begin
         for serial in count(1):
-            yield draw.uniform(0, 0.1)
+            yield rng.uniform(0, 0.1)
             if not telling:
                 break
-            yield from ask(draw, serial, commands(cluster, draw, f"{name}{serial} ", most, busy))
+            yield from ask(rng, serial, commands(cluster, rng, f"{name}{serial} ", most, busy))
         for each in [keys] if most > 1 else [[key] for key in keys]:
-            yield from ask(draw, serial, [request(cluster, "Get", key=key) for key in each])
+            yield from ask(rng, serial, [request(cluster, "Get", key=key) for key in each])
             serial += 1
 
     def guest(name: str) -> Program:
-        draw = client_random(cluster, name)
-        yield begin + draw.uniform(0.1, 2.0)
-        server = draw.choice(SERVERS)
+        rng = client_random(cluster, name)
+        yield begin + rng.uniform(0.1, 2.0)
+        server = rng.choice(SERVERS)
         if cluster.up(server):
-            strike(cluster, server, draw.randint(2, 12))
+            strike(cluster, server, rng.randint(2, 12))
             yield (
                 server,
-                request(cluster, "Transact", serial=1, commands=commands(cluster, draw, f"{name} ", most)),
+                request(cluster, "Transact", serial=1, commands=commands(cluster, rng, f"{name} ", most)),
                 TRY,
             )
 
     programs: dict[str, Program] = {ADMIN: administrator(), "dan": dan()}
-    for number, name in enumerate(CUSTOMERS):
-        programs[name] = customer(name, list(KEYS[number :: len(CUSTOMERS)]))
+    for number, name in enumerate(USERS):
+        programs[name] = user(name, list(KEYS[number :: len(USERS)]))
     programs |= {f"guest{number}": guest(f"guest{number}") for number in range(1, guests + 1)}
     drive(cluster, programs, LONGEST, lambda: stuck or not programs, every=MOMENT)
 
 
-def commands(cluster: Cluster, draw: random.Random, word: str, most: int, busy: int | None = None) -> list[Any]:
+def commands(cluster: Cluster, rng: random.Random, word: str, most: int, busy: int | None = None) -> list[Any]:
     """What somebody wants: to read, to write the same word into several keys, or to claim a seat as well."""
-    keys = draw.sample(KEYS if most == 1 else KEYS[:8], draw.randint(min(2, most), most))
-    wish = draw.choice(["read", "write", "write", "claim", "claim"])
-    if busy is not None and draw.random() < 0.5:
+    keys = rng.sample(KEYS if most == 1 else KEYS[:8], rng.randint(min(2, most), most))
+    wish = rng.choice(["read", "write", "write", "claim", "claim"])
+    if busy is not None and rng.random() < 0.5:
         keys, wish = [KEYS[busy]], "write"
     if wish == "read":
         return [request(cluster, "Get", key=key) for key in keys]
     if wish == "claim":
-        seat = request(cluster, "Claim", key=f"seat{draw.randint(1, SEATS)}", value=word)
+        seat = request(cluster, "Claim", key=f"seat{rng.randint(1, SEATS)}", value=word)
         return [*(request(cluster, "Append", key=key, value=word) for key in keys[1:]), seat]
     return [request(cluster, "Append", key=key, value=word) for key in keys]
 
@@ -198,17 +198,17 @@ def strike(cluster: Cluster, victim: str, number: int) -> None:
 
 def one(cluster: Cluster) -> None:
     """One group has everything. Its leader crashes, and comes back."""
-    draw = random.Random(f"{cluster.seed}/one")
+    rng = random.Random(f"{cluster.seed}/one")
 
-    def story() -> Story:
+    def story() -> Diagnosis:
         yield from tell(cluster, "Join", server="a")
         for waits in (HANGS_UP, PATIENCE):
-            yield draw.uniform(0.4, 0.7)
+            yield rng.uniform(0.4, 0.7)
             repair(cluster)
             visit(cluster, "zoe", leader(cluster, "a"), 9, waits=waits)
             yield 0.1
             cluster.crash(leader(cluster, "a"))
-            yield draw.uniform(0.2, 0.6)
+            yield rng.uniform(0.2, 0.6)
         repair(cluster)
         rivals(cluster, leader(cluster, "a"))
         yield 0.3
@@ -216,7 +216,7 @@ def one(cluster: Cluster) -> None:
     serve(cluster, story(), most=3)
 
 
-def unconfirmed(cluster: Cluster, old: str, new: str, other: str) -> Story:
+def unconfirmed(cluster: Cluster, old: str, new: str, other: str) -> Diagnosis:
     """A shard moves. For a while its old owner doesn't hear that it has arrived, and another group doesn't hear that it
     has moved at all. Customers write to it by way of each, and one repeats what she had asked before the move."""
     shard = config(cluster).owners.index(old)
@@ -238,7 +238,7 @@ def unconfirmed(cluster: Cluster, old: str, new: str, other: str) -> Story:
     yield 0.1
 
 
-def joins_switched_off(cluster: Cluster, group: str, others: Sequence[str]) -> Story:
+def joins_switched_off(cluster: Cluster, group: str, others: Sequence[str]) -> Diagnosis:
     """A group joins before it is switched on, so its shards are on their way for a long time. Customers ask for shards
     that stay where they are. Then the leaders that were handing the others over restart."""
     before = config(cluster).owners
@@ -256,7 +256,7 @@ def joins_switched_off(cluster: Cluster, group: str, others: Sequence[str]) -> S
     repair(cluster)
 
 
-def long_wait(cluster: Cluster, move: bool) -> Story:
+def long_wait(cluster: Cluster, move: bool) -> Diagnosis:
     """A transaction needs two groups, and one of them is cut off. So the other has to keep its promise for a long time;
     with `move`, while it gives the shard away."""
     owners = config(cluster).owners
@@ -279,11 +279,11 @@ def long_wait(cluster: Cluster, move: bool) -> Story:
 def moves(cluster: Cluster) -> None:
     """A busy shard goes to and fro between two groups, and leaders crash in the middle of it. Then a third group joins,
     which is not switched on yet; and the first one leaves, and is switched off."""
-    draw = random.Random(f"{cluster.seed}/moves")
+    rng = random.Random(f"{cluster.seed}/moves")
     first, second, third = ("abcab"[cluster.seed % 3 + place] for place in range(3))
-    busy = draw.randrange(10)
+    busy = rng.randrange(10)
 
-    def story() -> Story:
+    def story() -> Diagnosis:
         yield from tell(cluster, "Join", server=first)
         yield 0.3
         yield from tell(cluster, "Join", server=second)
@@ -293,7 +293,7 @@ def moves(cluster: Cluster) -> None:
         for server in GROUPS[third]:  # it hears late of who owns what, and asks the wrong group
             cluster.link(CONTROLLER, server, latency=(0.1, 0.4))
         for old, new in ((second, first), (first, second)):
-            strike(cluster, leader(cluster, draw.choice([old, old, old, new])), draw.randint(15, 60))
+            strike(cluster, leader(cluster, rng.choice([old, old, old, new])), rng.randint(15, 60))
             yield from tell(cluster, "Move", shard=busy, to=new)
             if not cluster.scripted:  # of what the old owner sends, some comes again later
                 pair, times = (leader(cluster, old), leader(cluster, new)), range(15)
@@ -316,7 +316,7 @@ def moves(cluster: Cluster) -> None:
 def together(cluster: Cluster) -> None:
     """Shards stay where they are, and transactions need several of them. Coordinators crash halfway."""
 
-    def story() -> Story:
+    def story() -> Diagnosis:
         for group in GROUPS:
             yield from tell(cluster, "Join", server=group)
         yield 0.8
@@ -331,55 +331,55 @@ def together(cluster: Cluster) -> None:
 
 def everything(cluster: Cluster) -> None:
     """Transactions while shards move, messages are lost, and up to half of every group restarts."""
-    draw = random.Random(f"{cluster.seed}/everything")
-    joined = draw.sample(sorted(GROUPS), 2)
+    rng = random.Random(f"{cluster.seed}/everything")
+    joined = rng.sample(sorted(GROUPS), 2)
 
-    def change() -> Story:
+    def change() -> Diagnosis:
         """Groups come and go, and shards move."""
         away = [group for group in GROUPS if group not in joined]
-        if away and draw.random() < 0.7:
+        if away and rng.random() < 0.7:
             joined.append(away[0])
             yield from tell(cluster, "Join", server=away[0])
-        elif len(joined) > 1 and draw.random() < 0.3:
+        elif len(joined) > 1 and rng.random() < 0.3:
             yield from tell(cluster, "Leave", server=joined.pop(0))
         else:
-            yield from tell(cluster, "Move", shard=draw.randrange(10), to=draw.choice(joined))
+            yield from tell(cluster, "Move", shard=rng.randrange(10), to=rng.choice(joined))
 
-    def story() -> Story:
+    def story() -> Diagnosis:
         for group in joined:
             yield from tell(cluster, "Join", server=group)
         yield 0.7
         yield from long_wait(cluster, move=True)
         for _ in range(5):
-            cluster.link(loss=draw.choice([0.0, 0.05, 0.1]))
+            cluster.link(loss=rng.choice([0.0, 0.05, 0.1]))
             yield from change()
-            yield draw.uniform(0.0, 0.2)
+            yield rng.uniform(0.0, 0.2)
             for group in GROUPS:
-                if draw.random() < 0.5:
+                if rng.random() < 0.5:
                     cluster.crash(leader(cluster, group))
-            if draw.random() < 0.3:
+            if rng.random() < 0.3:
                 cluster.crash(CONTROLLER)
-            yield draw.uniform(0.1, 0.4)
+            yield rng.uniform(0.1, 0.4)
             repair(cluster)
-            yield draw.uniform(0.0, 0.3)
+            yield rng.uniform(0.0, 0.3)
 
     serve(cluster, story(), most=3, guests=5, begin=1.5)
 
 
 ONE = dict.fromkeys(GROUPS["a"], "Server") | {CONTROLLER: "Controller"}
-CAST = dict.fromkeys(SERVERS, "Server") | {CONTROLLER: "Controller"}
+ROLES = dict.fromkeys(SERVERS, "Server") | {CONTROLLER: "Controller"}
 STORE = (
     no_errors, shows_what_it_owns, answers_fit, refused_for_a_reason, one_owner, all_or_nothing, serializable, served,
 )  # fmt: skip
 RECOVERY = Measure("Time from a crash to the next answer", "s", time_to_recover, reference=0.47, full=3.0, none=6.0)
 COST = Measure("Commands in the logs for each transaction", "commands", commands_logged, 9.0, full=3.5, none=6.0)
 
-part = partial(Part, cast=CAST, latency=LATENCY, runs=3)  # runs are long, and nearly every one shows a mistake
+part = partial(Part, roles=ROLES, latency=LATENCY, runs=3)  # runs are long, and nearly every one shows a mistake
 
 exercise = Exercise(
     "The store that has everything", ("Server",),
     (
-        part("one", "One group has everything, and its leader crashes", 2, one, STORE, cast=ONE, measure=RECOVERY),
+        part("one", "One group has everything, and its leader crashes", 2, one, STORE, roles=ONE, measure=RECOVERY),
         part("moves", "Shards move from group to group", 4, moves, (*STORE, others_go_on)),
         part("together", "Transactions over several groups, and coordinators that crash", 4, together, STORE,
              measure=COST),

@@ -28,7 +28,7 @@ def by_itself(seen: Record, until: float) -> str:
 
 def twice(seen: Record, done: Transaction, key: str, until: float) -> str:
     """Why a word stands there twice."""
-    what = f"{done.customer} wrote “{done.word}” once, and now it stands in {key} twice"
+    what = f"{done.user} wrote “{done.word}” once, and now it stands in {key} twice"
     shard, asked = shard_of(key), {str(event.peer)[0] for event in seen.logged(done.word, done.asked, until)}
     groups = [group for group in seen.had(shard, done.asked, until) if group in asked]
     if len(groups) > 1:
@@ -44,9 +44,7 @@ def twice(seen: Record, done: Transaction, key: str, until: float) -> str:
 
 def halved(seen: Record, other: Transaction, there: str, missing: str, until: float) -> str:
     """Why a transaction shows in one key, and not in another."""
-    what = (
-        f"{other.customer} wrote “{other.word}” into {there} and {missing} in one transaction, and only {there} has it"
-    )
+    what = f"{other.user} wrote “{other.word}” into {there} and {missing} in one transaction, and only {there} has it"
     for key in (there, missing):
         if len(groups := seen.had(shard_of(key), other.asked, until)) > 1:
             return (
@@ -67,7 +65,7 @@ def lost(seen: Record, saved: Transaction, now: Transaction, key: str) -> str:
     """Why something is missing that was saved."""
     assert saved.told is not None and now.told is not None
     shard, end = shard_of(key), now.told.time
-    what = f"{saved.customer} was told that “{saved.word}” is in {key}, and {now.customer}'s next answer lacks it"
+    what = f"{saved.user} was told that “{saved.word}” is in {key}, and {now.user}'s next answer lacks it"
     groups = seen.had(shard, saved.asked, end)
     if not groups:
         return f"{what}. By what servers show as `owns`, no group had shard {shard} then. Who answered for it?"
@@ -124,20 +122,20 @@ def stuck(seen: Record, waiting: Transaction, now: float) -> str:
     others = [
         each for each in seen.transactions
         if each is not waiting and mine & {*each.shards} and (each.told is None or each.told.time > now)
-        and each.asked < now - 0.5 and seen.logged(each.customer, each.asked, now)
+        and each.asked < now - 0.5 and seen.logged(each.user, each.asked, now)
     ]  # fmt: skip
     if not seen.somebody_goes_on():
         for each in others:
             first = each.tries[0]
             if seen.crashed(first.peer, first.time, first.time + 0.3) and {*each.keys} & {*waiting.keys}:
                 return (
-                    f"{first.peer} was asked for a transaction of {each.customer}'s, and crashed halfway. What others "
+                    f"{first.peer} was asked for a transaction of {each.user}'s, and crashed halfway. What others "
                     "had promised it is still locked. Who goes on?"
                 )
     for each in others:
         if len(both := sorted(mine & {*each.shards})) > 1:
             return (
-                f"{each.customer} is waiting, too, and both need shards {both[0]} and {both[1]}. If each of them has "
+                f"{each.user} is waiting, too, and both need shards {both[0]} and {both[1]}. If each of them has "
                 "locked what the other needs next, they wait for ever. In which order do you lock?"
             )
     peer = str(waiting.tries[-1].peer)

@@ -23,7 +23,7 @@ SERVERS = tuple(server for group in GROUPS.values() for server in group)
 class Transaction:
     """What a customer wanted, all its tries together, and the first answer."""
 
-    customer: str
+    user: str
     serial: int
     commands: list[dict[str, Any]]
     tries: list[Event] = field(default_factory=list)
@@ -167,7 +167,7 @@ class Record:
                 crash
                 and each.told is None
                 and len(each.tries) == 1
-                and self.logged(each.customer, crash + 0.1, self.trace.now)
+                and self.logged(each.user, crash + 0.1, self.trace.now)
             ):
                 return True
         return False

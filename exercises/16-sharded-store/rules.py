@@ -52,12 +52,10 @@ def answers_fit(trace: Trace) -> Violation | None:
     for each in record(trace).answered:
         told: Any = each.told
         if told.data.get("$") != "Outcome":
-            what = f"{each.customer} asks for a transaction, and is told: {told.data.get('$')}"
+            what = f"{each.user} asks for a transaction, and is told: {told.data.get('$')}"
             return Violation.at(told, "Customers get Outcomes", what, told.peer, hint="The answer is an Outcome")
         if each.done and len(told.data["answers"]) != len(each.commands):
-            what = (
-                f"{each.customer} has given {len(each.commands)} commands, and gets {len(told.data['answers'])} answers"
-            )
+            what = f"{each.user} has given {len(each.commands)} commands, and gets {len(told.data['answers'])} answers"
             hint = "There is one answer for each command, in the same order"
             return Violation.at(told, "Customers get Outcomes", what, told.peer, hint=hint)
     return None
@@ -78,11 +76,11 @@ def refused_for_a_reason(trace: Trace) -> Violation | None:
         keys = [command["key"] for command in each.commands if command["$"] == "Claim"]
         if any(other is not each and other.asked < told.time for key in keys for other in claims[key]):
             continue
-        what = f"{each.customer}'s transaction {each.serial} is off, and nobody else had claimed any of its keys"
+        what = f"{each.user}'s transaction {each.serial} is off, and nobody else had claimed any of its keys"
         hint = "If a key is locked, a shard is moving, or a coordinator is slow, that's no reason to give up: ask again"
         if keys and len(each.tries) > 1:
             hint = (
-                f"{each.customer} had to ask {len(each.tries)} times. What if {keys[0]} was claimed at the first try, "
+                f"{each.user} had to ask {len(each.tries)} times. What if {keys[0]} was claimed at the first try, "
                 "and only the answer got lost?"
             )
         return Violation.at(told, "Nothing is refused without a reason", what, told.peer, hint=hint)
@@ -109,7 +107,7 @@ def all_or_nothing(trace: Trace) -> Violation | None:
                 holds = " ".join(read[command["key"]]) or "nothing"
                 return _wrong(
                     told,
-                    f"{each.customer}'s transaction {each.serial} is done, though it didn't get {command['key']}, "
+                    f"{each.user}'s transaction {each.serial} is done, though it didn't get {command['key']}, "
                     f"which holds {holds}. One no is enough to call it all off",
                 )
         for key, words in read.items():
@@ -120,7 +118,7 @@ def all_or_nothing(trace: Trace) -> Violation | None:
                 if other and other.told and not other.done and other.told.time < told.time:
                     return _wrong(
                         told,
-                        f"{other.customer}'s transaction {other.serial} was off, and still {key} holds its “{word}”. "
+                        f"{other.user}'s transaction {other.serial} was off, and still {key} holds its “{word}”. "
                         "Nobody may do anything before all have said yes",
                     )
                 saved_before = other is not None and other.done and other.told.time < each.asked  # type: ignore[union-attr]
@@ -183,10 +181,10 @@ def serializable(trace: Trace) -> Violation | None:
 def served(trace: Trace) -> Violation | None:
     """Progress: once nothing is in the way any more, everybody is answered."""
     seen = record(trace)
-    calm = max((event.time for event in seen.disturbed), default=0.0)
+    stable_from = max((event.time for event in seen.disturbed), default=0.0)
     for each in seen.transactions:
         until = trace.now if each.told is None else each.told.time
-        since = max(calm, each.asked)
+        since = max(stable_from, each.asked)
         if until > since + PATIENCE and each.tries[-1].time > since + PATIENCE / 2:
             if _hopeless(seen, each, since):
                 continue
@@ -195,12 +193,12 @@ def served(trace: Trace) -> Violation | None:
             why = "nothing was in the way"
             if group and not {*GROUPS[group]} <= up:
                 why = f"it only takes shard {shard}, whose group {group} has two servers that run"
-            what = f"{each.customer} has waited {until - since:.1f} s for an answer, and {why}"
+            what = f"{each.user} has waited {until - since:.1f} s for an answer, and {why}"
             at = next((event for event in events(trace) if event.time >= since + PATIENCE), None)
             hint = stuck(seen, each, since + PATIENCE)
             if at is None:
                 return Violation.at_end(trace, "Everybody is served", what, hint=hint)
-            return Violation.at(at, "Everybody is served", what, each.tries[-1].peer, each.customer, hint=hint)
+            return Violation.at(at, "Everybody is served", what, each.tries[-1].peer, each.user, hint=hint)
     return None
 
 
@@ -223,12 +221,12 @@ def others_go_on(trace: Trace) -> Violation | None:
             if start + SOON > until or not _nothing_in_the_way(seen, each, start):
                 continue
             what = (
-                f"{each.customer} has waited {SOON:g} s for an answer about shard {each.shards[0]}, which stays with "
+                f"{each.user} has waited {SOON:g} s for an answer about shard {each.shards[0]}, which stays with "
                 f"group {seen.decree(each.shards[0], start)[0]} all the time"
             )
             at = next(event for event in events(trace) if event.time >= start + SOON)
             hint = "Other shards are on their way, and that may take long. It's no reason to let everybody wait"
-            return Violation.at(at, "Others go on", what, asked.peer, each.customer, hint=hint)
+            return Violation.at(at, "Others go on", what, asked.peer, each.user, hint=hint)
     return None
 
 

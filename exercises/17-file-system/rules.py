@@ -147,7 +147,7 @@ def stored_three_times(trace: Trace) -> Violation | None:
     return None
 
 
-def customers_get_on(trace: Trace) -> Violation | None:
+def clients_make_progress(trace: Trace) -> Violation | None:
     """No customer tries for longer than a second to store or to read something, or to have it removed."""
     if steered(trace):
         return None
@@ -160,34 +160,34 @@ def customers_get_on(trace: Trace) -> Violation | None:
             since.setdefault(event.node, event.time)
         if request is None:
             continue
-        name, customer = request.data["$"], event.node
+        name, user = request.data["$"], event.node
         if event.kind == "ok" and name in ("Store", "Fetch", "Remove"):
-            since.pop(customer, None)
-        elif event.time - max(since.get(customer, event.time), master_back) > PATIENCE and MASTER in disks.up:
-            return _waits(event, request.data, since[customer], disks)
+            since.pop(user, None)
+        elif event.time - max(since.get(user, event.time), master_back) > PATIENCE and MASTER in disks.up:
+            return _waits(event, request.data, since[user], disks)
     return None
 
 
 def _waits(event: Event, request: dict[str, Any], since: float, disks: Disks) -> Violation:
-    customer, long = str(event.node), f"for {event.time - since:.1f} s"
+    user, long = str(event.node), f"for {event.time - since:.1f} s"
     name, hint = request["$"], ""
     if name in ("Find", "Fetch"):
         chunk = str(request["chunk"]) if name == "Fetch" else disks.place.get((request["file"], request["piece"]), "")
         having = disks.having(chunk)
         where = f"{listed(having)} {'have' if len(having) > 1 else 'has'} it" if having else "nobody has it"
         thing = "something" if name == "Fetch" else named((request["file"], request["piece"]))
-        what = f"{customer} has tried {long} to read {thing}, and {where}"
+        what = f"{user} has tried {long} to read {thing}, and {where}"
         hint = "Name only servers that live and have the chunk"
         if not having and (had := disks.had.get((chunk, disks.stored.get(chunk, "")))):
             hint = f"{listed(had)} had it. Did they forget it in a restart, or did the master tell them to drop it?"
     elif name == "Remove":
-        what = f"{customer} has asked {long} to remove “{request['file']}”, and nobody answers"
+        what = f"{user} has asked {long} to remove “{request['file']}”, and nobody answers"
     else:
         alive = disks.up - {MASTER}
         there = "and all servers have crashed"
         if alive:
             there = f"though {listed(alive)} {'are' if len(alive) > 1 else 'is'} there"
-        what = f"{customer} has tried {long} to store something, {there}"
+        what = f"{user} has tried {long} to store something, {there}"
         hint = "Does the master name servers that are down? And does every server in the chain answer?"
     return Violation.at(event, "Customers get on", what, event.peer, hint=hint)
 
@@ -195,14 +195,14 @@ def _waits(event: Event, request: dict[str, Any], since: float, disks: Disks) ->
 def _settled(trace: Trace) -> Iterator[tuple[Event, Disks]]:
     """The moments at which all should be well: some time after a machine was lost or came back, before the next one,
     and at the end."""
-    disks, calm = Disks(trace), False
+    disks, stable_from = Disks(trace), False
     last: Event | None = None
     for event in events(trace, "start", "crash", "state", "invoke", "ok", "info"):
-        if event.kind in ("start", "crash") and calm and last is not None:
+        if event.kind in ("start", "crash") and stable_from and last is not None:
             yield last, disks
         disks.apply(event)
-        calm, last = event.time - disks.disturbed > HEALED, event
-    if calm and last is not None:
+        stable_from, last = event.time - disks.disturbed > HEALED, event
+    if stable_from and last is not None:
         yield last, disks
 
 
@@ -220,8 +220,8 @@ def grows_back(trace: Trace) -> Violation | None:
             what = f"{event.time - disks.disturbed:.1f} s after the last trouble, {named(place)} {where}"
             hint = "Who notices that a copy is lost? The next server may go at any moment"
             texts = {server: disks.chunks[server][chunk] for server in sorted(running) if chunk in disks.chunks[server]}
-            if spoilt := [server for server, text in texts.items() if (chunk, text) not in disks.sent]:
-                what, hint = f"{what}. {spoilt[0]} keeps a spoilt copy", CHECKSUM
+            if corrupted := [server for server, text in texts.items() if (chunk, text) not in disks.sent]:
+                what, hint = f"{what}. {corrupted[0]} keeps a spoilt copy", CHECKSUM
             elif having and len(running) > len(having):
                 hint += f". {min(running - set(having))} could take one"
             return Violation.at(event, "Lost copies grow back", what, *having, hint=hint)

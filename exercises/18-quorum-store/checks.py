@@ -28,7 +28,7 @@ from .observations import SERVERS
 from .rules import keeps_apart, messages_per_operation, one_copy, served
 
 CLIENTS = ("client1", "client2", "client3")
-CAST = dict.fromkeys(SERVERS, "Server") | dict.fromkeys(CLIENTS, "Client")
+ROLES = dict.fromkeys(SERVERS, "Server") | dict.fromkeys(CLIENTS, "Client")
 PEOPLE = dict(zip(("Ann", "Bob", "Eve"), CLIENTS, strict=True))  # each at a client
 FOREVER = 60.0  # seconds that a customer waits
 TOO_LONG = 5.5  # seconds without an answer, after which a run has shown enough
@@ -36,7 +36,7 @@ TOO_LONG = 5.5  # seconds without an answer, after which a run has shown enough
 Wish = tuple[str, Message, float]
 
 
-class Customers:
+class Workload:
     """Customers who write and read. Each value is written once, so that it is known who wrote it."""
 
     def __init__(self, cluster: Cluster, patience: float = FOREVER):
@@ -56,9 +56,9 @@ class Outages:
 
     def __init__(self, cluster: Cluster, up: tuple[float, float], down: tuple[float, float]):
         self.cluster, self.up, self.down = cluster, up, down
-        self.draw = random.Random(f"{cluster.seed}/outages")
-        self.turns = cycle(self.draw.sample(SERVERS, len(SERVERS)))
-        self.victim, self.due = "", self.draw.uniform(*up)
+        self.rng = random.Random(f"{cluster.seed}/outages")
+        self.turns = cycle(self.rng.sample(SERVERS, len(SERVERS)))
+        self.victim, self.due = "", self.rng.uniform(*up)
 
     def step(self) -> None:
         """Do what is due. To be called again and again."""
@@ -66,9 +66,9 @@ class Outages:
             return
         if self.victim:
             self.cluster.restart(self.victim)
-            self.victim, self.due = "", self.cluster.now + self.draw.uniform(*self.up)
+            self.victim, self.due = "", self.cluster.now + self.rng.uniform(*self.up)
         else:
-            self.victim, self.due = next(self.turns), self.cluster.now + self.draw.uniform(*self.down)
+            self.victim, self.due = next(self.turns), self.cluster.now + self.rng.uniform(*self.down)
             self.cluster.crash(self.victim)
 
 
@@ -100,7 +100,7 @@ def network(cluster: Cluster, **settings: Any) -> None:
 
 def one_dies(cluster: Cluster) -> None:
     """Ann writes at one client, and reads at another. One of the servers dies, and stays dead."""
-    ask = Customers(cluster)
+    ask = Workload(cluster)
 
     def ann() -> Program:
         for number in range(8):
@@ -114,21 +114,21 @@ def one_dies(cluster: Cluster) -> None:
 
 def last_write(cluster: Cluster) -> None:
     """Ann is the only one who writes. Servers restart, and messages get lost, doubled and late."""
-    ask, draw = Customers(cluster), random.Random(f"last/{cluster.seed}")
-    if cluster.seed % 2 and not until_done(cluster, {"Ann": old_answers(cluster, ask, *draw.sample(SERVERS, 3))}):
+    ask, rng = Workload(cluster), random.Random(f"last/{cluster.seed}")
+    if cluster.seed % 2 and not until_done(cluster, {"Ann": old_answers(cluster, ask, *rng.sample(SERVERS, 3))}):
         return
     network(cluster, latency=(0.005, 0.09), loss=0.1, duplicate=0.1, reorder=0.2)
 
     def ann() -> Program:
         for _ in range(10):
             yield ask.write("Ann", "client1")
-            for _ in range(draw.randint(0, 3)):
-                yield ask.read(draw.choice(CLIENTS))
+            for _ in range(rng.randint(0, 3)):
+                yield ask.read(rng.choice(CLIENTS))
 
     until_done(cluster, {"Ann": ann()}, Outages(cluster, (0.05, 0.4), (0.02, 0.3)).step)
 
 
-def old_answers(cluster: Cluster, ask: Customers, behind: str, late: str, third: str) -> Program:
+def old_answers(cluster: Cluster, ask: Workload, behind: str, late: str, third: str) -> Program:
     """A read first hears from a server that has missed the last write, twice, and gets another server's answer to an
     earlier read. After that, one server after the other restarts."""
     yield ask.write("Ann", "client1")
@@ -151,15 +151,15 @@ def old_answers(cluster: Cluster, ask: Customers, behind: str, late: str, third:
 def writers(cluster: Cluster) -> None:
     """Several customers write the same key at the same moment. When all have done so, they look at what is there. All
     the while, one server or another can't be reached. Clients have clocks, and no two show the same time."""
-    ask, draw = Customers(cluster), random.Random(f"writers/{cluster.seed}")
+    ask, rng = Workload(cluster), random.Random(f"writers/{cluster.seed}")
     network(cluster, latency=(0.005, 0.08))
-    for client, offset in zip(CLIENTS, draw.sample([0.0, 30.0, 60.0], 3), strict=True):
+    for client, offset in zip(CLIENTS, rng.sample([0.0, 30.0, 60.0], 3), strict=True):
         cluster.clock(client, offset=offset)
     people = {"Ann": "client1", "Bob": "client2", "Eve": "client1"}
     together = [["Ann", "Bob"]] * 3 + [["Ann", "Eve"]] * 2  # at two clients that have written as often; at one client
-    for number, some in enumerate([*together, ["Bob"], ["Ann"], list(people), draw.sample(sorted(people), 2)]):
+    for number, some in enumerate([*together, ["Bob"], ["Ann"], list(people), rng.sample(sorted(people), 2)]):
         rounds = [{name: wanting(ask.write(name, people[name])) for name in some}]
-        rounds += [{name: wanting(ask.read(draw.choice(CLIENTS)))} for name in people]
+        rounds += [{name: wanting(ask.read(rng.choice(CLIENTS)))} for name in people]
         for place, programs in enumerate(rounds):
             cluster.heal()
             for client in CLIENTS:
@@ -181,14 +181,14 @@ def crossing(cluster: Cluster) -> Program:
 def power_cuts(cluster: Cluster) -> None:
     """Clients lose their power: Eve's while it writes, the others' right after they have answered. Then everybody reads
     and writes at once, while servers restart."""
-    ask, draw = Customers(cluster), random.Random(f"power/{cluster.seed}")
+    ask, rng = Workload(cluster), random.Random(f"power/{cluster.seed}")
     network(cluster, latency=(0.02, 0.08))
     for number in range(8):
         if not until_done(cluster, {"Eve": wanting(ask.read("client3"))}):
             return
         half_told = cluster.client("Eve").invoke(*ask.write("Eve", "client3")[:2], timeout=0.4)
         cluster.advance(cluster.now + 0.4, lambda: len(telling(cluster, "client3")) == len(SERVERS))
-        told, *others = draw.sample(SERVERS, 3)
+        told, *others = rng.sample(SERVERS, 3)
         power_cut(cluster, "client3", others)
         if number % 4 == 3:  # the same client writes again, and can't see what it wrote before
             cluster.link(told, "client3", one_way=True, cut=True)
@@ -196,7 +196,7 @@ def power_cuts(cluster: Cluster) -> None:
                 return
             cluster.heal()
         for _ in range(3):
-            name, client = draw.choice([("Ann", "client1"), ("Bob", "client2"), ("Joe", "client3")])
+            name, client = rng.choice([("Ann", "client1"), ("Bob", "client2"), ("Joe", "client3")])
             wish = ask.write(name, client) if name == "Joe" else ask.read(client)
             if not until_done(cluster, {name: wanting(wish)}):
                 return
@@ -218,25 +218,25 @@ def power_cut(cluster: Cluster, client: str, servers: Sequence[str]) -> None:
     cluster.restart(client)
 
 
-def crowd(cluster: Cluster, ask: Customers) -> None:
+def crowd(cluster: Cluster, ask: Workload) -> None:
     """Everybody reads and writes the same key, while messages get lost and doubled and servers restart."""
     network(cluster, loss=0.05, duplicate=0.05)
 
-    def customer(name: str, client: str) -> Program:
-        draw = client_random(cluster, name)
+    def user(name: str, client: str) -> Program:
+        rng = client_random(cluster, name)
         for _ in range(12):
-            yield draw.uniform(0, 0.1)
-            yield ask.read(client) if draw.random() < 0.6 else ask.write(name, client)
+            yield rng.uniform(0, 0.1)
+            yield ask.read(client) if rng.random() < 0.6 else ask.write(name, client)
 
-    programs = {name: customer(name, client) for name, client in PEOPLE.items()}
+    programs = {name: user(name, client) for name, client in PEOPLE.items()}
     until_done(cluster, programs, Outages(cluster, (0.1, 0.6), (0.05, 0.4)).step)
 
 
 def new_disk(cluster: Cluster) -> None:
     """A server misses what is written, and comes back. Everything is read a few times. Then another server gets a new
     disk, and the third one dies."""
-    ask, draw = Customers(cluster), random.Random(f"repair/{cluster.seed}")
-    late, broken, dead = draw.sample(SERVERS, 3)
+    ask, rng = Workload(cluster), random.Random(f"repair/{cluster.seed}")
+    late, broken, dead = rng.sample(SERVERS, 3)
     cluster.disk(broken, lost=1.0)  # nobody notices, until it restarts
     cluster.crash(late)
     if not until_done(cluster, {"Ann": wanting(*(ask.write("Ann", "client1", key) for key in "xy"))}):
@@ -254,16 +254,16 @@ def new_disk(cluster: Cluster) -> None:
 
 def everyday(cluster: Cluster) -> None:
     """Many reads and few writes of several keys, while one server after the other is away for a while."""
-    ask, outages = Customers(cluster), Outages(cluster, (0.2, 0.5), (1.0, 2.0))
+    ask, outages = Workload(cluster), Outages(cluster, (0.2, 0.5), (1.0, 2.0))
 
-    def customer(name: str, client: str) -> Program:
-        draw = client_random(cluster, name)
+    def user(name: str, client: str) -> Program:
+        rng = client_random(cluster, name)
         for _ in range(30):
-            yield draw.uniform(0, 0.1)
-            key = draw.choice("vwxyz")
-            yield ask.read(client, key) if draw.random() < 0.8 else ask.write(name, client, key)
+            yield rng.uniform(0, 0.1)
+            key = rng.choice("vwxyz")
+            yield ask.read(client, key) if rng.random() < 0.8 else ask.write(name, client, key)
 
-    until_done(cluster, {name: customer(name, client) for name, client in PEOPLE.items()}, outages.step)
+    until_done(cluster, {name: user(name, client) for name, client in PEOPLE.items()}, outages.step)
 
 
 STORE = (no_errors, keeps_apart, one_copy, served)
@@ -272,14 +272,14 @@ COST = Measure("messages for each answer", "messages", messages_per_operation, 6
 exercise = Exercise(
     "A store without a leader", ("Server", "Client"),
     (
-        Part("gone", "One of the three servers is gone, and everybody is served", 1, one_dies, STORE, cast=CAST,
+        Part("gone", "One of the three servers is gone, and everybody is served", 1, one_dies, STORE, roles=ROLES,
              runs=8),
         Part("last", "A read finds the last write, though servers restart and messages get lost", 2, last_write, STORE,
-             cast=CAST, runs=8),
+             roles=ROLES, runs=8),
         Part("writers", "Several write at the same moment, and all agree on who was last", 2, writers, STORE,
-             cast=CAST, runs=8),
-        Part("back", "Nobody reads an older value than somebody before", 3, power_cuts, STORE, cast=CAST, runs=8),
-        Part("repair", "A server that has missed something is told by those who read", 1, new_disk, STORE, cast=CAST),
-        Part("cheap", "A read asks once, if a majority agrees", 1, everyday, STORE, cast=CAST, measure=COST),
+             roles=ROLES, runs=8),
+        Part("back", "Nobody reads an older value than somebody before", 3, power_cuts, STORE, roles=ROLES, runs=8),
+        Part("repair", "A server that has missed something is told by those who read", 1, new_disk, STORE, roles=ROLES),
+        Part("cheap", "A read asks once, if a majority agrees", 1, everyday, STORE, roles=ROLES, measure=COST),
     ),
 )  # fmt: skip

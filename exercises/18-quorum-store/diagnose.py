@@ -18,7 +18,7 @@ def why(calls: Calls) -> Cause | None:
     reads = [call for call in calls.finished() if call.reads]
     for read in reads:
         if not any(event.node == read.client and read.start < event.seq < read.told for event in calls.asked):
-            what = f"{read.client} answered {read.customer} without asking any server"
+            what = f"{read.client} answered {read.user} without asking any server"
             return what, "Others write, too. Only the servers know what the key holds now"
     if cause := _same_version(calls) or _low_version(calls):
         return cause
@@ -122,9 +122,9 @@ def _told_too_early(calls: Calls, known: Call, read: Call, had: list[str]) -> Ca
     """Somebody was told of a value that no majority had."""
     where = f"only {had[0]} had it" if had else "no server had it"
     if known.reads:
-        what = f"{known.customer} read {known} when {where}. Then {read.customer} read {_quoted(read.value)}"
+        what = f"{known.user} read {known} when {where}. Then {read.user} read {_quoted(read.value)}"
         return what, "Whatever a read returns, later reads must find. So what has to be true before you answer?"
-    what = f"{known.customer} was told that {known} was written when {where}"
+    what = f"{known.user} was told that {known} was written when {where}"
     updates = [
         event.seq
         for event in calls.asked
@@ -179,10 +179,10 @@ def _then(known: Call, read: Call) -> str:
     """What somebody knew, and what was read after that."""
     value = _quoted(read.value)
     if known.reads:
-        same = "" if known.customer == read.customer else f"{read.customer} read "
-        return f"{known.customer} read {known}, and then {same}{value}"
-    other = "" if known.customer == read.customer else f"{read.customer} "
-    return f"{known.customer} was told that {known} was written, and then {other}read {value}"
+        same = "" if known.user == read.user else f"{read.user} read "
+        return f"{known.user} read {known}, and then {same}{value}"
+    other = "" if known.user == read.user else f"{read.user} "
+    return f"{known.user} was told that {known} was written, and then {other}read {value}"
 
 
 def _quoted(value: Any) -> str:

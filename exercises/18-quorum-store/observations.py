@@ -32,7 +32,7 @@ class Said(NamedTuple):
 class Call:
     """What a customer asked of a client. Times are the numbers of events."""
 
-    customer: str
+    user: str
     client: str
     key: Any
     value: Any  # what is written; what was read, once it was
@@ -96,7 +96,7 @@ class Calls:
         if event.peer in SERVERS:
             self.asked.append(event)
         for call in self.all[::-1]:
-            if (call.customer, call.client) == (event.peer, event.node):
+            if (call.user, call.client) == (event.peer, event.node):
                 call.told = min(call.told, event.seq)
                 break
 

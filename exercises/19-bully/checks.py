@@ -11,16 +11,16 @@ from labkit.check import no_errors
 
 from .rules import SETTLE, asks_first, elections_cost, falls_quiet, highest_leads, is_told, seldom_looks
 
-CALM = SETTLE + 0.3  # seconds
+STABLE = SETTLE + 0.3  # seconds
 
 
 def links(cluster: Cluster, name: str) -> random.Random:
     """Messages take as long as the algorithm assumes, or less; those of one node maybe hardly any time."""
-    draw = random.Random(f"{name}/{cluster.seed}")
-    cluster.link(latency=draw.choice([(0.001, 0.025), 0.025, 0.010]))
-    if draw.random() < 0.5:
-        cluster.link(draw.choice(cluster.ids), latency=draw.choice([0.001, (0.001, 0.025)]))
-    return draw
+    rng = random.Random(f"{name}/{cluster.seed}")
+    cluster.link(latency=rng.choice([(0.001, 0.025), 0.025, 0.010]))
+    if rng.random() < 0.5:
+        cluster.link(rng.choice(cluster.ids), latency=rng.choice([0.001, (0.001, 0.025)]))
+    return rng
 
 
 def up(cluster: Cluster) -> list[str]:
@@ -35,56 +35,56 @@ def crash_the_highest(cluster: Cluster) -> None:
 
 def boot(cluster: Cluster) -> None:
     """Some are switched on, some are not. On the second day all but the highest are."""
-    draw = links(cluster, "boot")
-    for node in draw.sample(cluster.ids, draw.randint(0, 3)):
+    rng = links(cluster, "boot")
+    for node in rng.sample(cluster.ids, rng.randint(0, 3)):
         cluster.crash(node)
-    cluster.advance(CALM)
+    cluster.advance(STABLE)
     *others, highest = cluster.ids
     cluster.crash(highest)
     for node in others:
         cluster.restart(node)
-    cluster.advance(cluster.now + CALM)
+    cluster.advance(cluster.now + STABLE)
 
 
 def crashes(cluster: Cluster) -> None:
     """The leader crashes; and when there is a new one, that one."""
-    draw = links(cluster, "crashes")
-    cluster.advance(CALM + draw.uniform(0, 0.2))
+    rng = links(cluster, "crashes")
+    cluster.advance(STABLE + rng.uniform(0, 0.2))
     for _ in range(3):
         crash_the_highest(cluster)
-        cluster.advance(cluster.now + CALM + draw.uniform(0, 0.2))
+        cluster.advance(cluster.now + STABLE + rng.uniform(0, 0.2))
 
 
 def during(cluster: Cluster) -> None:
     """The leader crashes, and its successor while it is being elected; sometimes the next one too."""
-    draw = links(cluster, "during")
-    cluster.advance(CALM + draw.uniform(0, 0.2))
+    rng = links(cluster, "during")
+    cluster.advance(STABLE + rng.uniform(0, 0.2))
     crash_the_highest(cluster)
-    victims = up(cluster)[: draw.choice([1, 2])]
-    if draw.random() < 0.7 and not cluster.scripted:
+    victims = up(cluster)[: rng.choice([1, 2])]
+    if rng.random() < 0.7 and not cluster.scripted:
         since = cluster.now + 0.001  # its own looks at the leader count too
-        faults = [Fault(since, "crash", node, when=("send", node, draw.randint(1, 8))) for node in victims]
+        faults = [Fault(since, "crash", node, when=("send", node, rng.randint(1, 8))) for node in victims]
         cluster.inject(faults)
     else:
         for node in victims:
-            cluster.advance(cluster.now + draw.uniform(0, 0.25))
+            cluster.advance(cluster.now + rng.uniform(0, 0.25))
             cluster.crash(node)
-    cluster.advance(cluster.now + CALM + 0.5)
+    cluster.advance(cluster.now + STABLE + 0.5)
 
 
 def returns(cluster: Cluster) -> None:
     """Nodes crash and come back, the highest above all, also while others are holding an election."""
-    draw = links(cluster, "returns")
-    cluster.advance(CALM)
+    rng = links(cluster, "returns")
+    cluster.advance(STABLE)
     if cluster.seed % 5 in (1, 3):
         return overtakes(cluster, "Coordinator" if cluster.seed % 5 == 1 else "Election")
-    for _ in range(draw.randint(2, 5)):
-        node = draw.choice([cluster.ids[-1], draw.choice(cluster.ids)])
+    for _ in range(rng.randint(2, 5)):
+        node = rng.choice([cluster.ids[-1], rng.choice(cluster.ids)])
         (cluster.crash if cluster.up(node) else cluster.restart)(node)
-        cluster.advance(cluster.now + draw.choice([draw.uniform(0, 0.3), CALM]))
+        cluster.advance(cluster.now + rng.choice([rng.uniform(0, 0.3), STABLE]))
     if not cluster.up(cluster.ids[-1]):
         cluster.restart(cluster.ids[-1])
-    cluster.advance(cluster.now + CALM)
+    cluster.advance(cluster.now + STABLE)
 
 
 def overtakes(cluster: Cluster, kind: str) -> None:
@@ -94,19 +94,19 @@ def overtakes(cluster: Cluster, kind: str) -> None:
     cluster.link(latency=0.025)
     cluster.link(highest, latency=0.001)
     cluster.crash(highest)
-    until_sent(cluster, kind, CALM, lambda sent: sent.node == successor)
+    until_sent(cluster, kind, STABLE, lambda sent: sent.node == successor)
     cluster.advance(cluster.now + 0.002)
     cluster.restart(highest)
-    cluster.advance(cluster.now + CALM)
+    cluster.advance(cluster.now + STABLE)
 
 
 def seven(cluster: Cluster) -> None:
     """Seven nodes; the leader crashes twice."""
-    draw = links(cluster, "seven")
-    cluster.advance(CALM)
+    rng = links(cluster, "seven")
+    cluster.advance(STABLE)
     for _ in range(2):
         crash_the_highest(cluster)
-        cluster.advance(cluster.now + CALM + draw.uniform(0, 0.2))
+        cluster.advance(cluster.now + STABLE + rng.uniform(0, 0.2))
 
 
 RULES = (no_errors, asks_first, is_told, highest_leads, falls_quiet, seldom_looks)

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from labkit import Event, Trace
 from labkit.authoring import CHANGING
-from labkit.check import Moment, Violation, events
+from labkit.check import ClusterState, Violation, events
 
 SERVER, STORAGE = "n1", "n2"
 LEASE, DRIFT = 0.4, 0.05
@@ -48,7 +48,7 @@ class Lock:
     """What has been asked, granted and released by an event of a run."""
 
     def __init__(self, trace: Trace):
-        self.trace, self.moment = trace, Moment()
+        self.trace, self.moment = trace, ClusterState()
         self.asked: dict[tuple[str, str], float] = {}  # (worker, request): when first sent
         self.grants: list[tuple[float, str, Any]] = []  # as the server sent them: when, to whom, token
         self.got: dict[str, list[Grant]] = defaultdict(list)  # worker: since its boot
@@ -360,7 +360,7 @@ class Jobs:
     def __init__(self, lock: Lock):
         self.lock = lock
         self.waiting: dict[tuple[str, Any], tuple[str, str, float]] = {}  # worker, text, when asked
-        self.calm = 0.0
+        self.stable_from = 0.0
         self.paused: set[str] = set()
         self.crashed: dict[str, float] = {}
 
@@ -371,7 +371,7 @@ class Jobs:
         elif event.kind == "ok":
             self.waiting.pop((node, event.id), None)
         elif event.kind in DISTURBANCES:
-            self.calm = event.time
+            self.stable_from = event.time
             if event.kind == "crash":
                 self.crashed[node] = event.time
                 self.waiting = {job: what for job, what in self.waiting.items() if what[0] != node}
@@ -380,12 +380,12 @@ class Jobs:
 
     def late(self, now: float) -> tuple[str, str, float] | None:
         """A job that has waited too long, though nothing is wrong."""
-        if now <= self.calm + PATIENCE or not self.waiting:
+        if now <= self.stable_from + PATIENCE or not self.waiting:
             return None
         moment = self.lock.moment
         if not moment.clean or moment.sides or self.paused or not {SERVER, STORAGE} <= set(moment.state):
             return None
-        late = [job for job in self.waiting.values() if now > max(job[2], self.calm) + PATIENCE]
+        late = [job for job in self.waiting.values() if now > max(job[2], self.stable_from) + PATIENCE]
         written = {text for _, text in self.lock.lines} if late else set()
         return next((job for job in late if job[1] not in written), None)  # some customers do not wait for the answer
 
@@ -404,7 +404,7 @@ def finished(trace: Trace) -> Violation | None:
 
 
 def _unfinished(lock: Lock, jobs: Jobs, event: Event, worker: str, text: str, asked: float, now: float) -> Violation:
-    since = max(asked, jobs.calm)
+    since = max(asked, jobs.stable_from)
     why, hint = _why(lock, jobs, worker, since)
     what = (
         f"{worker} was given the job {text!r} at {asked:.3f} s, and has not done it {now - since:.1f} s after the last "

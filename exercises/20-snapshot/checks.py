@@ -20,13 +20,13 @@ COMPLETE = 1.1  # seconds from a snapshot's beginning until it must be complete:
 SOON = 0.01  # seconds that a client waits, who needs no answer
 
 
-def customer(cluster: Cluster, name: str, branch: str) -> Program:
+def user(cluster: Cluster, name: str, branch: str) -> Program:
     """Has a branch send money to the others, up to fifty times a second."""
-    draw = client_random(cluster, name)
+    rng = client_random(cluster, name)
     while cluster.now < TRADE:
-        yield draw.uniform(0.01, 0.11)
-        to = draw.choice([id for id in cluster.ids if id != branch])
-        yield branch, request(cluster, "Pay", to=to, amount=draw.randint(1, 20)), SOON
+        yield rng.uniform(0.01, 0.11)
+        to = rng.choice([id for id in cluster.ids if id != branch])
+        yield branch, request(cluster, "Pay", to=to, amount=rng.randint(1, 20)), SOON
 
 
 def auditor(cluster: Cluster, branch: str, time: float) -> Program:
@@ -38,25 +38,25 @@ def auditor(cluster: Cluster, branch: str, time: float) -> Program:
 def trade(cluster: Cluster, seconds: float, snapshots: int = 5) -> None:
     """A day at the bank: a customer at each branch, and auditors who come when nobody expects them. The last three come
     together."""
-    draw = random.Random(f"audits/{cluster.seed}")
+    rng = random.Random(f"audits/{cluster.seed}")
     for id in cluster.ids:
-        cluster.clock(id, offset=round(draw.uniform(-5, 5), 3))  # no two branches agree on the time
+        cluster.clock(id, offset=round(rng.uniform(-5, 5), 3))  # no two branches agree on the time
     cluster.advance(cluster.now)
-    last = draw.uniform(2.5, 2.7)
-    times = [draw.uniform(0.3, 0.6), draw.uniform(1.4, 1.8), last, last + 0.02, last + 0.05][:snapshots]
-    branches = [draw.choice(cluster.ids), draw.choice(cluster.ids), *draw.sample(cluster.ids, 3)]
-    clients = {f"c{n}": customer(cluster, f"c{n}", id) for n, id in enumerate(cluster.ids, 1)}
+    last = rng.uniform(2.5, 2.7)
+    times = [rng.uniform(0.3, 0.6), rng.uniform(1.4, 1.8), last, last + 0.02, last + 0.05][:snapshots]
+    branches = [rng.choice(cluster.ids), rng.choice(cluster.ids), *rng.sample(cluster.ids, 3)]
+    clients = {f"c{n}": user(cluster, f"c{n}", id) for n, id in enumerate(cluster.ids, 1)}
     auditors = zip(branches, times, strict=False)
     drive(cluster, clients | {f"a{n}": auditor(cluster, *audit) for n, audit in enumerate(auditors, 1)}, seconds)
 
 
 def channels_in_order(cluster: Cluster) -> None:
     """Every channel has a delay of its own, always the same: so it keeps the order of what is sent through it."""
-    draw = random.Random(f"channels/{cluster.seed}")
+    rng = random.Random(f"channels/{cluster.seed}")
     for one in cluster.ids:
         for other in cluster.ids:
             if one != other:
-                delay = draw.choice([0.01, 0.05, 0.15, LONGEST])
+                delay = rng.choice([0.01, 0.05, 0.15, LONGEST])
                 cluster.link(one, other, one_way=True, latency=delay)
 
 
@@ -74,8 +74,8 @@ def several(cluster: Cluster) -> None:
 
 def overtaking(cluster: Cluster) -> None:
     """The same over channels that do not keep any order."""
-    draw = random.Random(f"overtaking/{cluster.seed}")
-    cluster.link(latency=(0.005, draw.choice([0.1, LONGEST])))
+    rng = random.Random(f"overtaking/{cluster.seed}")
+    cluster.link(latency=(0.005, rng.choice([0.1, LONGEST])))
     trade(cluster, ALL)
 
 

@@ -75,10 +75,10 @@ def unequal(cluster: Cluster) -> None:
 def trouble(cluster: Cluster) -> None:
     """A server crashes, or becomes slow, or its disk is full; three seconds later it is well again. Then another
     one is in another kind of trouble."""
-    draw = random.Random(f"trouble/{cluster.seed}")
-    run(cluster, draw.uniform(1.0, 2.0), rate=24.0)
+    rng = random.Random(f"trouble/{cluster.seed}")
+    run(cluster, rng.uniform(1.0, 2.0), rate=24.0)
     pairs = list(permutations(("crash", "slow", "full"), 2))
-    for victim, what in zip(draw.sample(SERVERS, 2), pairs[cluster.seed % len(pairs)], strict=True):
+    for victim, what in zip(rng.sample(SERVERS, 2), pairs[cluster.seed % len(pairs)], strict=True):
         if what == "crash":
             cluster.crash(victim)
         elif what == "slow":
@@ -98,9 +98,9 @@ def trouble(cluster: Cluster) -> None:
 
 def regulars(cluster: Cluster) -> None:
     """Forty customers with a basket each, two balancers; a server goes and comes again, and then a celebrity comes."""
-    draw = random.Random(f"sticky/{cluster.seed}")
+    rng = random.Random(f"sticky/{cluster.seed}")
     run(cluster, 6.0, rate=14.0, regulars=40)
-    goes = draw.choice(SERVERS)
+    goes = rng.choice(SERVERS)
     for ids in ([id for id in SERVERS if id != goes], list(SERVERS)):
         tell(cluster, "Servers", ids=ids)
         cluster.advance(cluster.now + 4.0)
@@ -116,7 +116,7 @@ def rush(cluster: Cluster) -> None:
     run(cluster, PATIENCE + 0.5)
 
 
-def cast(*servers: str, balancers: int = 1) -> dict[str, str]:
+def roles(*servers: str, balancers: int = 1) -> dict[str, str]:
     """The nodes: a crowd, balancers b1, b2, ..., and servers s1, s2, ... of these classes."""
     front = {"crowd": "Crowd"} | {f"b{n}": "Balancer" for n in range(1, balancers + 1)}
     return front | {f"s{n}": server for n, server in enumerate(servers, 1)}
@@ -134,7 +134,7 @@ exercise = Exercise(
             2,
             quiet,
             (no_errors, told_once, no_needless_refusal, no_pile, shared, passed_once, partial(served, seconds=SOON)),
-            cast=cast(*EQUAL),
+            roles=roles(*EQUAL),
         ),
         Part(
             "tail",
@@ -142,7 +142,7 @@ exercise = Exercise(
             2,
             unequal,
             (no_errors, told_once, no_needless_refusal, partial(served, seconds=30.0)),
-            cast=cast(*EQUAL),
+            roles=roles(*EQUAL),
             measure=Measure("the slowest twentieth of the orders", "s", slowest, reference=0.915, full=2.2, none=3.0),
         ),
         Part(
@@ -158,7 +158,7 @@ exercise = Exercise(
                 partial(left_alone, after=1.8, rate=4.0),
                 partial(taken_back, after=3.0, within=2.0),
             ),
-            cast=cast(*EQUAL),
+            roles=roles(*EQUAL),
             runs=6,  # one for each pair of troubles
         ),
         Part(
@@ -167,7 +167,7 @@ exercise = Exercise(
             2,
             regulars,
             (no_errors, told_once, sticky, even, bounded, partial(served, seconds=SOON)),
-            cast=cast(*EQUAL, balancers=2),
+            roles=roles(*EQUAL, balancers=2),
             defended=False,  # a hash decides where an order goes
         ),
         Part(
@@ -176,7 +176,7 @@ exercise = Exercise(
             2,
             rush,
             (no_errors, told_once, no_needless_refusal, no_storm),
-            cast=cast(*EQUAL),
+            roles=roles(*EQUAL),
             measure=Measure(
                 "orders not done in time", "of all", partial(unserved, patience=PATIENCE), reference=0.369, full=1.2,
                 none=1.6,

@@ -1,6 +1,6 @@
 """The orders of a run, as its messages tell.
 
-A crowd of customers sends `Order(number, customer)` to a balancer, which passes it on to a server; the server answers
+A crowd of customers sends `Order(number, user)` to a balancer, which passes it on to a server; the server answers
 `Done(number)` or `Failed(number)`, and the balancer tells the customer `Done` or `Busy`. What a balancer has passed on
 and has no answer to is *open*.
 """
@@ -36,7 +36,7 @@ class Asked:
     """A customer's order: who was asked, which servers tried it, and what the customer was told."""
 
     number: int
-    customer: str
+    user: str
     balancer: str
     time: float
     tries: list[Try] = field(default_factory=list)
@@ -44,7 +44,7 @@ class Asked:
     said: list[str] = field(default_factory=list)  # what the balancer has sent
 
     def __str__(self) -> str:
-        return f"order {self.number}" + (f" of {self.customer}" if self.customer else "")
+        return f"order {self.number}" + (f" of {self.user}" if self.user else "")
 
 
 class Orders:

@@ -319,7 +319,7 @@ def sticky(trace: Trace) -> Violation | None:
             continue
         server, balancer = orders.latest.server, str(event.node)
         order = orders.last
-        if order is None or not order.customer:
+        if order is None or not order.user:
             continue
         if len(order.tries) > 1:
             shaken[balancer] = event.time
@@ -328,35 +328,35 @@ def sticky(trace: Trace) -> Violation | None:
         if server not in homes.servers:
             what = f"{balancer} gave {order} to {server}, which is not among the servers any more"
             return Violation.at(event, "Sticky", what, balancer, server)
-        found = _moved(homes, event, order.customer, server, balancer)
+        found = _moved(homes, event, order.user, server, balancer)
         if found is not None:
             return found
     return None
 
 
-def _moved(homes: Homes, event: Event, customer: str, server: str, balancer: str) -> Violation | None:
-    if customer in homes.home:
-        home, by = homes.home[customer]
+def _moved(homes: Homes, event: Event, user: str, server: str, balancer: str) -> Violation | None:
+    if user in homes.home:
+        home, by = homes.home[user]
         if home == server or homes.full(balancer, home):
             return None
         if by != balancer:
-            what = f"{by} gave the orders of {customer} to {home}, and {balancer} gives them to {server}"
+            what = f"{by} gave the orders of {user} to {home}, and {balancer} gives them to {server}"
             hint = "Balancers do not speak to each other: who is whose must follow from the names alone"
         else:
-            what = f"{balancer} gave the orders of {customer} to {home} before, and gives this one to {server}"
+            what = f"{balancer} gave the orders of {user} to {home} before, and gives this one to {server}"
             hint = "A customer's basket is at one server: let the customer's name decide which"
         return Violation.at(event, "Sticky", what, balancer, home, server, hint=hint)
     if any(homes.full(balancer, id) for id in homes.servers):
         return None  # it may have been meant for another one
-    homes.home[customer] = (server, balancer)
-    old = homes.old.get(customer, (None, ""))[0]
+    homes.home[user] = (server, balancer)
+    old = homes.old.get(user, (None, ""))[0]
     come = set(homes.servers) - set(homes.before)
     if old is None or old == server or old not in homes.servers or server in come or not homes.before:
         return None
     gone = sorted(set(homes.before) - set(homes.servers))
     why = f"{', '.join(gone)} went" if gone else f"{', '.join(sorted(come))} came"
     what = (
-        f"{customer} was at home at {old}, which is still there, and is sent to {server} since {why}. Only those have "
+        f"{user} was at home at {old}, which is still there, and is sent to {server} since {why}. Only those have "
         "to move whose server went, or who go to one that came"
     )
     hint = "The remainder of a division moves nearly all: put servers and customers on a circle"
@@ -394,7 +394,7 @@ def even(trace: Trace, enough: int = 30) -> Violation | None:
             return None
         if orders.latest is None or orders.last is None:
             continue
-        homes.home.setdefault(orders.last.customer, (orders.latest.server, ""))
+        homes.home.setdefault(orders.last.user, (orders.latest.server, ""))
         counts = [sum(server == id for server, _ in homes.home.values()) for id in homes.servers]
         if len(homes.home) >= enough and max(counts) > UNEVEN * len(homes.home) / len(counts):
             what = ", ".join(f"{id} {count}" for id, count in zip(homes.servers, counts, strict=True))

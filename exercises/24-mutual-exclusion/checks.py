@@ -9,12 +9,12 @@ from collections.abc import Callable, Sequence
 from labkit import Cluster, LabkitError, Message
 from labkit.authoring import (
     Exercise,
+    ModelCheckedPart,
+    ModelSetting,
     Part,
     Program,
-    SearchedPart,
     SearchVerdict,
-    Setting,
-    Wrong,
+    WrongAnswer,
     by_search,
     drive,
     request,
@@ -80,7 +80,7 @@ def schedules(build: Build, seeds: Sequence[int]) -> SearchVerdict:
     """The student's class shows a schedule for each lock; each is carried out here."""
     try:
         found = shown(build, "Schedules")
-    except Wrong as error:
+    except WrongAnswer as error:
         return SearchVerdict(False, str(error))
     for name, lock in LOCKS.items():
         schedule = found.get(name)
@@ -181,10 +181,10 @@ def _together(ways: dict[int, list[MemoryStep]]) -> tuple[str, str]:
 
 
 REGISTERS = ("Register",)
-two = by_search("TwoLock", Lock, REGISTERS, (Setting(2),), explain_lock)
+two = by_search("TwoLock", Lock, REGISTERS, (ModelSetting(2),), explain_lock)
 many = by_search(
     "ManyLock", Lock, REGISTERS,
-    (Setting(2, None, 5_000), Setting(2, 2, 40_000, 10), Setting(3, 1, 60_000, 10), Setting(4, 1, 4_000, 20)),
+    (ModelSetting(2, None, 5_000), ModelSetting(2, 2, 40_000, 10), ModelSetting(3, 1, 60_000, 10), ModelSetting(4, 1, 4_000, 20)),
     explain_lock,
 )  # fmt: skip
 
@@ -215,28 +215,28 @@ def explain_consensus(finding: Counterexample) -> tuple[str, str]:
     return "", ""
 
 
-two_agree = by_search("TwoAgree", Consensus, ("Register", "TestAndSet"), (Setting(2, 1),), explain_consensus)
+two_agree = by_search("TwoAgree", Consensus, ("Register", "TestAndSet"), (ModelSetting(2, 1),), explain_consensus)
 
 
 # --- a register made of messages
 
 
-def _customer(cluster: Cluster, name: str, at: Sequence[str], writes: float) -> Program:
+def _user(cluster: Cluster, name: str, at: Sequence[str], writes: float) -> Program:
     """A client that writes (so often) or reads, at any of these replicas."""
-    draw, number = random.Random(f"{cluster.seed}/{name}"), 0
+    rng, number = random.Random(f"{cluster.seed}/{name}"), 0
     while True:
-        yield draw.uniform(0, 0.1)
+        yield rng.uniform(0, 0.1)
         number += 1
-        if draw.random() < writes:
-            yield draw.choice(at), request(cluster, "Write", value=f"{name}.{number}"), 60.0
+        if rng.random() < writes:
+            yield rng.choice(at), request(cluster, "Write", value=f"{name}.{number}"), 60.0
         else:
-            yield draw.choice(at), request(cluster, "Read"), 60.0
+            yield rng.choice(at), request(cluster, "Read"), 60.0
 
 
 def tie(cluster: Cluster) -> None:
     """Again and again, two clients write at the same moment, at two replicas or at one. Then a third client reads at
     one replica after the other."""
-    draw = random.Random(f"tie/{cluster.seed}")
+    rng = random.Random(f"tie/{cluster.seed}")
 
     def ask(**wishes: tuple[str, Message]) -> bool:
         asked = [cluster.client(name).invoke(*wish, timeout=60.0) for name, wish in wishes.items()]
@@ -244,7 +244,7 @@ def tie(cluster: Cluster) -> None:
         return all(one.outcome == "ok" for one in asked)
 
     for number in range(1, 9):
-        one, other = draw.sample(cluster.ids, 2)
+        one, other = rng.sample(cluster.ids, 2)
         writers = ("c1", one), ("c2", other if number % 2 else one)
         writes = {name: (at, request(cluster, "Write", value=f"{name}.{number}")) for name, at in writers}
         if not (ask(**writes) and all(ask(c3=(at, request(cluster, "Read"))) for at in cluster.ids)):
@@ -256,10 +256,10 @@ def storm(cluster: Cluster) -> None:
     five crash meanwhile. Every fourth run is a `tie` instead."""
     if cluster.seed % 4 == 2:
         return tie(cluster)
-    draw = random.Random(f"storm/{cluster.seed}")
+    rng = random.Random(f"storm/{cluster.seed}")
     lost = [cluster.ids[place % len(cluster.ids)] for place in (cluster.seed, cluster.seed + 2)]  # each in turn
     lasting = [id for id in cluster.ids if id not in lost]
-    crashes = sorted((draw.uniform(0.5, 2.0), id) for id in lost)
+    crashes = sorted((rng.uniform(0.5, 2.0), id) for id in lost)
     at = dict.fromkeys(("c1", "c2", "c3", "c4", "c5", "c6"), lasting)
     if cluster.seed % 2:
         writer, quick, last = lasting
@@ -270,14 +270,14 @@ def storm(cluster: Cluster) -> None:
         for other in (last, *lost):
             cluster.link(writer, other, one_way=True, latency=0.3)
     else:
-        cluster.link(latency=(0.005, draw.choice([0.03, 0.3])))
+        cluster.link(latency=(0.005, rng.choice([0.03, 0.3])))
     writes = {"c1": 0.8} if cluster.seed % 2 else {"c1": 0.4, "c2": 0.4}
 
-    def strike() -> None:
+    def inject() -> None:
         while crashes and crashes[0][0] <= cluster.now:
             cluster.crash(crashes.pop(0)[1])
 
-    drive(cluster, {name: _customer(cluster, name, at[name], writes.get(name, 0.0)) for name in at}, 4.0, strike)
+    drive(cluster, {name: _user(cluster, name, at[name], writes.get(name, 0.0)) for name in at}, 4.0, inject)
     cluster.advance(cluster.now + 3.5)
 
 
@@ -287,11 +287,11 @@ exercise = Exercise(
     title="A lock that no interleaving breaks",
     nodes=("Schedules", "TwoLock", "ManyLock", "TwoAgree", "Replica"),
     parts=(
-        SearchedPart("schedules", "Break two locks, step by step", 2, schedules),
-        SearchedPart("two", "A lock for two, made of registers alone", 2, two),
-        SearchedPart("many", "A lock for any number, made of registers alone", 2, many),
-        SearchedPart("consensus", "Two processes agree, and neither of them waits", 2, two_agree),
+        ModelCheckedPart("schedules", "Break two locks, step by step", 2, schedules),
+        ModelCheckedPart("two", "A lock for two, made of registers alone", 2, two),
+        ModelCheckedPart("many", "A lock for any number, made of registers alone", 2, many),
+        ModelCheckedPart("consensus", "Two processes agree, and neither of them waits", 2, two_agree),
         Part("register", "A register made of messages, which survives two crashes", 2, storm,
-             (no_errors, atomic_register), (register_answers,), cast=REPLICAS, runs=12),
+             (no_errors, atomic_register), (register_answers,), roles=REPLICAS, runs=12),
     ),
 )  # fmt: skip

@@ -3,11 +3,11 @@
 Rules use `labkit.check`. docs/write-a-course.md builds a lab step by step.
 """
 
-from labkit.authoring.exercise import Build, Exercise, Part, Property, SearchedPart, Storm
+from labkit.authoring.exercise import Build, Exercise, ModelCheckedPart, Nemesis, Part, Property
 from labkit.authoring.load import Load
 from labkit.authoring.measure import Measure
-from labkit.authoring.model_checked import SearchVerdict, Setting, Wrong, by_search, shown
-from labkit.authoring.step_check import CourseStep
+from labkit.authoring.model_checked import ModelSetting, SearchVerdict, WrongAnswer, by_search, shown
+from labkit.authoring.step_check import StepCheck
 from labkit.authoring.workload import STEP, Program, answered, client_random, drive, plan, request, until_sent
 from labkit.engine.descriptions import several
 from labkit.engine.message_faults import under_way
@@ -20,18 +20,18 @@ __all__ = [
     "STEP",
     "WIDTH",
     "Build",
-    "CourseStep",
     "Exercise",
     "Load",
     "Measure",
+    "ModelCheckedPart",
+    "ModelSetting",
+    "Nemesis",
     "Part",
     "Program",
     "Property",
     "SearchVerdict",
-    "SearchedPart",
-    "Setting",
-    "Storm",
-    "Wrong",
+    "StepCheck",
+    "WrongAnswer",
     "answered",
     "by_search",
     "client_random",

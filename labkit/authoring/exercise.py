@@ -70,7 +70,7 @@ def _is_told(run: Run | None, told: Collection[Cause]) -> bool:
 
 
 @dataclass(frozen=True)
-class Storm:
+class Nemesis:
     """Faults that each seed draws anew for the first `seconds` of a run; then everything is repaired.
 
     kinds: such as "crash" (None: any that a correct protocol survives). down: how many nodes may be down at once.
@@ -85,7 +85,7 @@ class Storm:
 class Part:
     """One thing that a program must do: `drive(cluster)` makes a run, and every property must hold in it.
 
-    A cluster is `size` nodes of the program's first class; or what `cast` says, which gives each node's id the name of
+    A cluster is `size` nodes of the program's first class; or what `roles` says, which gives each node's id the name of
     a class. With a `measure`, runs in which all properties hold are scored by it.
     """
 
@@ -96,9 +96,9 @@ class Part:
     properties: tuple[Property, ...]
     guards: tuple[Property, ...] = (no_errors,)  # what must hold for the run to say anything
     size: int = 5
-    cast: Mapping[str, str] | None = None
+    roles: Mapping[str, str] | None = None
     measure: Measure | None = None
-    storm: Storm | None = None
+    nemesis: Nemesis | None = None
     latency: Any = None  # of the links, if it is not the usual one
     bandwidth: float | None = None  # of the links, in bytes a second
     defended: bool = True  # whether a defence asks about its runs; not if nobody could tell what happens next
@@ -107,7 +107,7 @@ class Part:
     @builtins.property
     def members(self) -> dict[str, Any]:
         """What to build its cluster with."""
-        members = {"size": self.size} if self.cast is None else {"nodes": dict(self.cast)}
+        members = {"size": self.size} if self.roles is None else {"nodes": dict(self.roles)}
         return members | self.links
 
     @builtins.property
@@ -118,11 +118,11 @@ class Part:
 
     def faults(self, seed: int) -> Faults:
         """The faults of the run with this seed, besides those that `drive` causes."""
-        if self.storm is None:
+        if self.nemesis is None:
             return Faults()
-        ids = self.size if self.cast is None else list(self.cast)
-        storm = self.storm
-        return nemesis(seed, ids, storm.seconds, kinds=storm.kinds, heal_at=storm.seconds, down=storm.down)
+        ids = self.size if self.roles is None else list(self.roles)
+        seconds, kinds, down = self.nemesis.seconds, self.nemesis.kinds, self.nemesis.down
+        return nemesis(seed, ids, seconds, kinds=kinds, heal_at=seconds, down=down)
 
     def run(self, build: Build, seed: int) -> Run:
         """The run with this seed, and the first violation in it."""
@@ -213,15 +213,15 @@ class Part:
 
 
 @dataclass(frozen=True)
-class SearchedPart:
+class ModelCheckedPart:
     """One thing that a program must do, judged by a search of all that can happen (`labkit.authoring.model_checked`):
-    `search(build, seeds)`. With a `cast`, it needs nothing of the program but the names there."""
+    `search(build, seeds)`. With a `roles`, it needs nothing of the program but the names there."""
 
     name: str
     title: str
     points: float
     search: Callable[[Build, Sequence[int]], SearchVerdict]
-    cast: Mapping[str, str] | None = None
+    roles: Mapping[str, str] | None = None
     runs = 1
 
     def judge(
@@ -250,7 +250,7 @@ class Exercise:
 
     title: str
     nodes: tuple[str, ...]
-    parts: tuple[Part | SearchedPart, ...]
+    parts: tuple[Part | ModelCheckedPart, ...]
     budget: float = 60.0
     name: str = ""
 
@@ -279,7 +279,7 @@ class Exercise:
         """How many seeds it takes to judge it."""
         return max(part.runs for part in self.parts)
 
-    def seeds_of(self, part: Part | SearchedPart, seeds: Sequence[int]) -> Sequence[int]:
+    def seeds_of(self, part: Part | ModelCheckedPart, seeds: Sequence[int]) -> Sequence[int]:
         """What a part takes of the exercise's seeds: as many as it usually needs, if there are as many as usual in all;
         else every one."""
         return seeds[: part.runs] if len(seeds) == self.runs else seeds

@@ -132,9 +132,9 @@ def _in_a_notebook(part: Part, nodes: Sequence[str]) -> Callable[..., Cluster]:
     def program(name: str) -> type[Node]:
         return type(name, (Node,), {"__module__": "__main__"})
 
-    if part.cast is None:
+    if part.roles is None:
         return partial(Cluster, program(nodes[0]), part.size, **part.links)
-    return partial(Cluster, nodes={id: program(name) for id, name in part.cast.items()}, **part.links)
+    return partial(Cluster, nodes={id: program(name) for id, name in part.roles.items()}, **part.links)
 
 
 def searched_failure(judged: SearchVerdict, seed: int) -> Failure:

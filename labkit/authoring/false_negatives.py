@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from labkit.authoring.exercise import Build, Part, SearchedPart
+from labkit.authoring.exercise import Build, ModelCheckedPart, Part
 from labkit.authoring.mutation import MutationSuite
 from labkit.authoring.seeds import Seeds
 
@@ -30,10 +30,10 @@ def lucky_students(suite: MutationSuite, name: str, students: Sequence[int]) -> 
     return lucky
 
 
-def _points(suite: MutationSuite, part: Part | SearchedPart, build: Build, seeds: Sequence[int]) -> float:
+def _points(suite: MutationSuite, part: Part | ModelCheckedPart, build: Build, seeds: Sequence[int]) -> float:
     """What a part earns. Nothing needs explaining here, so the first failure settles it."""
     seeds = suite.exercise.seeds_of(part, seeds)
-    if isinstance(part, SearchedPart):
+    if isinstance(part, ModelCheckedPart):
         return part.judge(build, seeds, suite.exercise.nodes).points
     figures = []
     for run in part.all_runs(build, seeds):

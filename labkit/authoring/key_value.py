@@ -18,14 +18,14 @@ from labkit.cluster import Cluster
 from labkit.engine.trace import Event, Trace
 
 
-def customer(cluster: Cluster, name: str, client: str, readers: Collection[str] = ("joe",)) -> Program:
+def key_value_client(cluster: Cluster, name: str, client: str, readers: Collection[str] = ("joe",)) -> Program:
     """Somebody who reads and writes, for ever; `readers` only read. Each word is written once, so that it is known who
     wrote it."""
-    draw = client_random(cluster, name)
+    rng = client_random(cluster, name)
     for number in count(1):
-        yield draw.uniform(0, 0.15)
+        yield rng.uniform(0, 0.15)
         word = f"{name}{number} "
-        wish = draw.choice(["get", "last"] if name in readers else ["append", "append", "get", "put", "last"])
+        wish = rng.choice(["get", "last"] if name in readers else ["append", "append", "get", "put", "last"])
         if wish == "append":
             message = request(cluster, "Append", key="list", value=word)
         elif wish == "put":

@@ -38,12 +38,12 @@ WAIT = 1.0  # virtual seconds for an answer
 CLIENT = "examiner"
 
 
-class Wrong(ProgramError):
+class WrongAnswer(ProgramError):
     """What a student's program did that it must not, before there was anything to search."""
 
 
 @dataclass(frozen=True)
-class Setting:
+class ModelSetting:
     """One search: of how many processes, how often each does its work (None: for ever), and how many states at most."""
 
     n: int
@@ -72,12 +72,12 @@ def shown(build: Callable[..., Cluster], name: str) -> dict[str, Any]:
     found: dict[str, Any] = {}
     for event in cluster.trace.select("state", "error"):
         if event.kind == "error":
-            raise Wrong(f"{name} raised {event.data['error']} ({event.data['where']})")
+            raise WrongAnswer(f"{name} raised {event.data['error']} ({event.data['where']})")
         found.update(event.data)
     return found
 
 
-class Examinee:
+class ProgramUnderTest:
     """A student's class of processes, wherever it runs. `base` is what it must derive from, and `kinds` names the
     objects that it may declare."""
 
@@ -95,9 +95,9 @@ class Examinee:
         except TimeoutError:
             errors = [event for event in self._cluster.trace.select("error") if event.node == "n1"]
             why = f"{errors[-1].data['error']} ({errors[-1].data['where']})" if errors else "it did not answer"
-            raise Wrong(f"{self.name} cannot be asked what it does: {why}") from None
+            raise WrongAnswer(f"{self.name} cannot be asked what it does: {why}") from None
 
-    def ask(self, setting: Setting) -> Ask:
+    def ask(self, setting: ModelSetting) -> Ask:
         """What a search asks: what the program does after these results of its steps."""
 
         def ask(me: int, input: Any, lists: Sequence[tuple[Any, ...]]) -> list[LocalState]:
@@ -107,12 +107,12 @@ class Examinee:
                 answer = self._asked(Probe(me, setting.n, listed(input), setting.rounds, batch))
                 found += [_local(entry) for entry in tupled(answer.locals)]
             if len(found) != len(lists):
-                raise Wrong(f"{self.name} answered {len(found)} of {len(lists)} questions")
+                raise WrongAnswer(f"{self.name} answered {len(found)} of {len(lists)} questions")
             return found
 
         return ask
 
-    def search(self, setting: Setting) -> SearchResult:
+    def search(self, setting: ModelSetting) -> SearchResult:
         """Search one setting."""
         return search(
             self.program, setting.n, rounds=setting.rounds, limit=setting.limit, roams=setting.roams,
@@ -131,7 +131,7 @@ def stand_in(name: str, base: type[Process], found: Sequence[tuple[Any, ...]], k
     for attribute, kind, initial, domain, modulo, size in found:
         if kind not in kinds:
             allowed = " and ".join(kinds)
-            raise Wrong(f"{name} declares {attribute}, a {kind}: this part is to be done with {allowed} alone")
+            raise WrongAnswer(f"{name} declares {attribute}, a {kind}: this part is to be done with {allowed} alone")
         options = {"modulo": modulo} if modulo is not None else {"domain": domain} if domain else {}
         check_plain(initial, attribute)
         one = getattr(objects, kind)(*initial) if kind == "Queue" else getattr(objects, kind)(initial, **options)
@@ -140,7 +140,7 @@ def stand_in(name: str, base: type[Process], found: Sequence[tuple[Any, ...]], k
 
 
 def by_search(
-    name: str, base: type[Process], kinds: Sequence[str], settings: Sequence[Setting],
+    name: str, base: type[Process], kinds: Sequence[str], settings: Sequence[ModelSetting],
     explain: Callable[[Counterexample], tuple[str, str]],
     needs: Callable[[type[Process]], str | None] = lambda program: None,
 ) -> Callable[[Callable[..., Cluster], Sequence[int]], SearchVerdict]:  # fmt: skip
@@ -149,7 +149,7 @@ def by_search(
 
     def judge(build: Callable[..., Cluster], seeds: Sequence[int]) -> SearchVerdict:
         try:
-            examinee = Examinee(build, name, base, kinds)
+            examinee = ProgramUnderTest(build, name, base, kinds)
             if lacking := needs(examinee.program):
                 return SearchVerdict(False, lacking)
             seen = []
@@ -174,7 +174,7 @@ ROUND = {
 }  # what may follow each phase of a lock's process
 
 
-def _check_rounds(result: SearchResult, setting: Setting) -> None:
+def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
     """Raises Wrong if a lock's processes do anything but go round, as often as they are to."""
     table = result.graph.table
     if not issubclass(result.program, Lock):
@@ -183,14 +183,16 @@ def _check_rounds(result: SearchResult, setting: Setting) -> None:
         idle = before.phase == REMAINDER and before.step is not None and before.step.op != REMAINDER
         if idle or after.phase not in ROUND.get(before.phase, (after.phase,)):
             what = f"after the step {before.step} a process is {after.phase}, and it has not been in"
-            raise Wrong(f"{what} the critical section: leave `run` as it is, write acquire and release")
+            raise WrongAnswer(f"{what} the critical section: leave `run` as it is, write acquire and release")
     for number, local in enumerate(table.records[1:], 1):
         if local.phase == DONE and table.entered[number] != setting.rounds:
             me, left = table.owner[number][0], table.entered[number]
-            raise Wrong(f"p{me} stops after {left} critical sections: leave `run` as it is, write acquire and release")
+            raise WrongAnswer(
+                f"p{me} stops after {left} critical sections: leave `run` as it is, write acquire and release"
+            )
 
 
-def _told(result: SearchResult, setting: Setting) -> str:
+def _told(result: SearchResult, setting: ModelSetting) -> str:
     rounds = "" if setting.rounds is None else f", {setting.rounds} round{'s' if setting.rounds > 1 else ''} each"
     what = f"of {setting.n} processes{rounds}"
     if result.complete:

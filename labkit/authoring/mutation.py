@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from labkit.authoring.exercise import Build, Exercise, Part, SearchedPart, builder
+from labkit.authoring.exercise import Build, Exercise, ModelCheckedPart, Part, builder
 from labkit.authoring.labs import load
 from labkit.authoring.result import ExerciseResult
 from labkit.authoring.variants import Mutant, Variant, read_variants
@@ -90,7 +90,7 @@ class MutationSuite:
 
         return builder(find, self.exercise.nodes[0])
 
-    def part(self, name: str) -> Part | SearchedPart:
+    def part(self, name: str) -> Part | ModelCheckedPart:
         """The part with this name."""
         return next(part for part in self.exercise.parts if part.name == name)
 

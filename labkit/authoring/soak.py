@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from labkit.authoring.exercise import Build, Part, SearchedPart
+from labkit.authoring.exercise import Build, ModelCheckedPart, Part
 from labkit.authoring.measure import Measure
 from labkit.authoring.mutation import MutationSuite
 
@@ -24,7 +24,7 @@ def outcomes(suite: MutationSuite, name: str, seeds: Sequence[int]) -> Iterator[
     """Run the correct program with this name in every part, under each seed."""
     build = suite.build(suite.correct[name])
     for part in suite.exercise.parts:
-        if isinstance(part, SearchedPart):  # one search covers everything
+        if isinstance(part, ModelCheckedPart):  # one search covers everything
             result = part.judge(build, seeds[:1], suite.exercise.nodes)
             yield Outcome(part.name, 1, {} if result.passed else {seeds[0]: result.message})
         else:

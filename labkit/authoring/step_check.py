@@ -11,7 +11,7 @@ from labkit.engine.trace import Trace
 
 
 @dataclass(frozen=True)
-class CourseStep:
+class StepCheck:
     """How `step(name)` checks a learner's code. A unit lists these in its `steps.py`, as `STEPS`.
 
     writes: the names of the classes or functions that the learner defines, the main one first. judged: a `Part`, whose

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.check.consistency import ConsistencyTable, consistency, consistent
 from labkit.check.history import History
-from labkit.check.invariants import Moment, Violation, always, moments, no_errors
+from labkit.check.invariants import ClusterState, Violation, always, moments, no_errors
 from labkit.check.linearizability import linearizable
 from labkit.check.litmus import MODELS, judged
-from labkit.check.liveness import DISTURBANCES, Weather, clients_served
+from labkit.check.liveness import DISTURBANCES, StablePeriod, clients_served
 from labkit.check.models import RegisterModel, Specification
 from labkit.check.operation import Op, show
 from labkit.check.semantics import by_name
@@ -27,15 +27,15 @@ __all__ = [
     "DISTURBANCES",
     "MODELS",
     "VIOLATED",
+    "ClusterState",
     "ConsistencyTable",
     "History",
-    "Moment",
     "Op",
     "RegisterModel",
     "Specification",
+    "StablePeriod",
     "Verdict",
     "Violation",
-    "Weather",
     "always",
     "answers_linearizable",
     "by_name",

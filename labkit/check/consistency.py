@@ -37,7 +37,7 @@ from labkit.check.runner import judging
 from labkit.check.sessions import GUARANTEES, broken
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, describe
 from labkit.check.views import Views
-from labkit.display import Shown
+from labkit.display import Displayable
 from labkit.errors import LabkitError
 
 SHOWN = 20  # operations that are told in words; the data has all
@@ -155,7 +155,7 @@ def _session(operations: list[Op], views: Views, guarantee: str, deadline: float
 
 
 @dataclass(frozen=True)
-class ConsistencyTable(Shown):
+class ConsistencyTable(Displayable):
     """Which models a history keeps to: a verdict for each, strongest first: `table["causal"]`."""
 
     verdicts: dict[str, Verdict]

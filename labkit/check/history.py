@@ -35,7 +35,7 @@ from labkit.check.operation import READS, Op
 from labkit.check.pairing import pair
 from labkit.check.runner import collector_paused
 from labkit.check.semantics import Meaning, by_name
-from labkit.display import Shown
+from labkit.display import Displayable
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 SHOWN = 12  # operations of a history on a terminal
 
 
-class History(Shown):
+class History(Displayable):
     """The operations of a system's clients. Iterate for its operations (`Op`), in the order of their invocations.
 
     events: dicts as the module's table has them, or a drawing as text. independent: whether each value is a pair

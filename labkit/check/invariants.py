@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import wraps
 from typing import TYPE_CHECKING, Any
 
-from labkit.engine.state import Event, Moment
+from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 
@@ -38,9 +38,11 @@ class Violation:
         return type(self), (self.property, self.message, self.seq, self.time, self.nodes, None, self.hint)
 
     @classmethod
-    def at(cls, place: Event | Moment, property: str, message: str, *nodes: str | None, hint: str = "") -> Violation:
+    def at(
+        cls, place: Event | ClusterState, property: str, message: str, *nodes: str | None, hint: str = ""
+    ) -> Violation:
         """A violation at an event, or at the last one before a moment."""
-        event = place.event if isinstance(place, Moment) else place
+        event = place.event if isinstance(place, ClusterState) else place
         assert event is not None
         return cls(property, message, event.seq, event.time, tuple(map(str, nodes)), hint=hint)
 
@@ -53,15 +55,15 @@ class Violation:
         return f"{self.property}: {self.message} (at {self.time:.3f} s, event {self.seq})"
 
 
-def moments(trace: Trace) -> Iterator[tuple[Event, Moment]]:
+def moments(trace: Trace) -> Iterator[tuple[Event, ClusterState]]:
     """Each event with the cluster just after it, in order. The moment is one object, brought up to date as you go."""
-    moment = Moment()
+    moment = ClusterState()
     for event in trace:
         moment.apply(event)
         yield event, moment
 
 
-Check = Callable[[Event, Moment], "Violation | str | None"]
+Check = Callable[[Event, ClusterState], "Violation | str | None"]
 
 
 def always(trace: Trace, check: Check) -> Violation | None:
@@ -80,12 +82,12 @@ def always(trace: Trace, check: Check) -> Violation | None:
     return None
 
 
-def never(trace: Trace, happens: Callable[[Event, Moment], Any]) -> Violation | None:
+def never(trace: Trace, happens: Callable[[Event, ClusterState], Any]) -> Violation | None:
     """The first event after which `happens(event, moment)` is true, as a violation; if it returns a string, that says
     what happened. Raises LabkitError as `always` does."""
 
     @wraps(happens)
-    def check(event: Event, moment: Moment) -> str | None:
+    def check(event: Event, moment: ClusterState) -> str | None:
         what = happens(event, moment)
         return what if isinstance(what, str) and what else f"{name_of(happens)} is true" if what else None
 

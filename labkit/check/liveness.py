@@ -14,7 +14,7 @@ from typing import Any
 from labkit.check.invariants import Violation, failed_check, name_of
 from labkit.check.semantics import Meaning, by_name, refused
 from labkit.check.trace_reader import steered
-from labkit.engine.state import CHANGING, Event, Moment
+from labkit.engine.state import CHANGING, ClusterState, Event
 from labkit.engine.trace import Trace
 
 DISTURBANCES = frozenset(
@@ -23,7 +23,7 @@ DISTURBANCES = frozenset(
 )
 
 
-class Weather:
+class StablePeriod:
     """Whether the cluster is left in peace, followed event by event.
 
     quorum: a majority of the nodes that is up and well is peace enough; else all must be.
@@ -31,18 +31,18 @@ class Weather:
 
     def __init__(self, trace: Trace, quorum: bool = False):
         self.trace, self.quorum = trace, quorum
-        self.moment = Moment()
+        self.moment = ClusterState()
         self.nodes = trace.members(self.moment)
         self.ill: dict[str, set[str]] = {}  # node: what ails it
         self.last = 0.0
 
     @classmethod
-    def at_end(cls, trace: Trace) -> Weather:
+    def at_end(cls, trace: Trace) -> StablePeriod:
         """The same at the end of a run."""
-        weather = cls(trace)
+        stability = cls(trace)
         for event in trace.select(*CHANGING, *DISTURBANCES):
-            weather.apply(event)
-        return weather
+            stability.apply(event)
+        return stability
 
     def apply(self, event: Event) -> None:
         """Go on to just after the next event."""
@@ -68,7 +68,7 @@ class Weather:
             ills.add("down")
 
     @property
-    def peace(self) -> bool:
+    def is_stable(self) -> bool:
         """Whether nothing is wrong now."""
         if not self.moment.clean or any(s.get("reorder") or s.get("bandwidth") for s in self.moment.links.values()):
             return False
@@ -78,46 +78,48 @@ class Weather:
         together = [id for id in self.moment.majority(self.nodes) if id in well]
         return 2 * len(together) > len(self.nodes)
 
-    def calm_since(self) -> float | None:
+    def stable_since(self) -> float | None:
         """Since when there is peace; None if there is none."""
-        return self.last if self.peace else None
+        return self.last if self.is_stable else None
 
 
 def eventually_always(
-    trace: Trace, holds: Callable[[Moment], Any], within: float, *, quorum: bool = True
+    trace: Trace, holds: Callable[[ClusterState], Any], within: float, *, quorum: bool = True
 ) -> Violation | None:
     """`holds(moment)` becomes true and stays so, at the latest `within` seconds after the last disturbance.
 
     Nothing is said of a run that has no such calm at its end. Raises LabkitError, naming property and event, if the
     check raises.
     """
-    weather = Weather(trace, quorum)
+    stability = StablePeriod(trace, quorum)
     since: float | None = None
     seq = 0  # of the event after which it was last found not to hold
     for event in trace:
-        weather.apply(event)
+        stability.apply(event)
         if event.kind in ("state", "start", "crash", "partition", "heal", "link"):
-            if _ask(holds, event, weather.moment):
+            if _ask(holds, event, stability.moment):
                 since = event.time if since is None else since
             else:
                 since, seq = None, event.seq
-    calm = weather.calm_since()
-    if calm is None or not len(trace) or trace.now < calm + within:
+    stable_from = stability.stable_since()
+    if stable_from is None or not len(trace) or trace.now < stable_from + within:
         return None
     if since is None:
-        what = f"it does not hold {trace.now - calm:.2f} s after the last disturbance (at {calm:.3f} s)"
+        what = f"it does not hold {trace.now - stable_from:.2f} s after the last disturbance (at {stable_from:.3f} s)"
         return Violation(name_of(holds), what, seq, trace.now)
-    if since > calm + within:
-        long = since - calm
-        what = f"it came to hold {long:.2f} s after the last disturbance (at {calm:.3f} s), not within {within:g} s"
+    if since > stable_from + within:
+        long = since - stable_from
+        what = (
+            f"it came to hold {long:.2f} s after the last disturbance (at {stable_from:.3f} s), not within {within:g} s"
+        )
         return Violation(name_of(holds), what, max(len(trace) - 1, 0), trace.now)
     return None
 
 
 def leads_to(
     trace: Trace,
-    cause: Callable[[Event, Moment], Any],
-    effect: Callable[[Event, Moment], Any],
+    cause: Callable[[Event, ClusterState], Any],
+    effect: Callable[[Event, ClusterState], Any],
     within: float,
     *,
     quorum: bool = True,
@@ -127,18 +129,18 @@ def leads_to(
     Both look at an event and the moment after it, and return a name (such as a transaction, or True), or None. Raises
     LabkitError, naming property and event, if one of them raises.
     """
-    weather = Weather(trace, quorum)
+    stability = StablePeriod(trace, quorum)
     open_: dict[Any, Event] = {}
     for event in trace:
-        if late := _late(open_, weather, event.time, within):
-            return _never_came(cause, effect, *late, weather, within)
-        weather.apply(event)
-        if (name := _ask(effect, event, weather.moment)) not in (None, False):
+        if late := _late(open_, stability, event.time, within):
+            return _never_came(cause, effect, *late, stability, within)
+        stability.apply(event)
+        if (name := _ask(effect, event, stability.moment)) not in (None, False):
             open_.pop(name, None)
-        if (name := _ask(cause, event, weather.moment)) not in (None, False):
+        if (name := _ask(cause, event, stability.moment)) not in (None, False):
             open_.setdefault(name, event)
-    if late := _late(open_, weather, trace.now, within):
-        return _never_came(cause, effect, *late, weather, within)
+    if late := _late(open_, stability, trace.now, within):
+        return _never_came(cause, effect, *late, stability, within)
     return None
 
 
@@ -155,7 +157,7 @@ def clients_served(
     def clients_are_served(trace: Trace) -> Violation | None:
         if steered(trace):
             return None
-        weather = Weather(trace)
+        stability = StablePeriod(trace)
         since: dict[str | None, float] = {}  # client: when it first asked in vain
         left_out: set[tuple[str | None, int | None]] = set()
         for event in trace.select(*CHANGING, *DISTURBANCES, "invoke", "ok", "info"):
@@ -163,10 +165,10 @@ def clients_served(
             if event.kind == "invoke":
                 if meaning(event.data, None) is None:
                     left_out.add((event.node, event.id))
-                elif weather.peace:
+                elif stability.is_stable:
                     since.setdefault(client, event.time)
             elif event.kind not in ("ok", "info"):
-                weather.apply(event)
+                stability.apply(event)
                 if event.kind in DISTURBANCES:
                     since.clear()
             elif (event.node, event.id) in left_out:
@@ -182,17 +184,17 @@ def clients_served(
     return clients_are_served
 
 
-def _late(waiting: dict[Any, Event], weather: Weather, now: float, within: float) -> tuple[Any, Event] | None:
+def _late(waiting: dict[Any, Event], stability: StablePeriod, now: float, within: float) -> tuple[Any, Event] | None:
     """What has waited too long, of all that was caused."""
-    calm = weather.calm_since() if waiting else None
-    if calm is None or now <= calm + within:
+    stable_from = stability.stable_since() if waiting else None
+    if stable_from is None or now <= stable_from + within:
         return None
-    return next(((name, event) for name, event in waiting.items() if now > max(calm, event.time) + within), None)
+    return next(((name, event) for name, event in waiting.items() if now > max(stable_from, event.time) + within), None)
 
 
-def _never_came(cause: Any, effect: Any, name: Any, event: Event, weather: Weather, within: float) -> Violation:
+def _never_came(cause: Any, effect: Any, name: Any, event: Event, stability: StablePeriod, within: float) -> Violation:
     of = "" if name is True else f" of {name}"
-    since = max(weather.last, event.time)
+    since = max(stability.last, event.time)
     what = (
         f"{name_of(cause)}{of} at {event.time:.3f} s was not followed by {name_of(effect)} within {within:g} s of calm"
     )
@@ -203,7 +205,7 @@ def _nodes(event: Event) -> tuple[str, ...]:
     return tuple(id for id in (event.node, event.peer) if id)
 
 
-def _ask(check: Callable[..., Any], event: Event, moment: Moment) -> Any:
+def _ask(check: Callable[..., Any], event: Event, moment: ClusterState) -> Any:
     from inspect import signature
 
     try:

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from labkit.check.runner import collector_paused
-from labkit.engine.state import CHANGING, Event, Moment
+from labkit.engine.state import CHANGING, ClusterState, Event
 from labkit.engine.trace import CARRYING, WIDTH, Trace
 from labkit.engine.values import plain
 
@@ -84,9 +84,9 @@ def events(trace: Trace, *kinds: str) -> Iterator[Event]:
     return iter(_read(trace).select(frozenset(kinds)))
 
 
-def moments_of(trace: Trace, *kinds: str) -> Iterator[tuple[Event, Moment]]:
+def moments_of(trace: Trace, *kinds: str) -> Iterator[tuple[Event, ClusterState]]:
     """The same, each with the cluster just after it. The moment is one object, brought up to date as you go."""
-    moment = Moment()
+    moment = ClusterState()
     for event in _read(trace).select(CHANGING.union(kinds) if kinds else frozenset()):
         if event.kind in CHANGING:
             moment.apply(event)

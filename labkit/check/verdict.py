@@ -6,13 +6,13 @@ from dataclasses import dataclass
 from html import escape
 from typing import Any
 
-from labkit.display import STYLE, Shown
+from labkit.display import STYLE, Displayable
 
 HOLDS, VIOLATED, UNKNOWN = "holds", "violated", "unknown"
 
 
 @dataclass(frozen=True)
-class Verdict(Shown):
+class Verdict(Displayable):
     """Whether a history keeps to a consistency model.
 
     `outcome` is "holds", "violated", or "unknown" (time or memory ran out, or the history does not tell), and `why`

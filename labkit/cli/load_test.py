@@ -55,8 +55,8 @@ def load_test(service: str, file: Path | None, kills: tuple[str, ...], no_kill: 
     """
     try:
         found = services.find(service) if file is None else services.of_file(service, file)
-        strikes = [_strike(kill) for kill in kills] if kills or no_kill else None
-        test = LoadTest(found, strikes=strikes, **options)
+        planned_kills = [_planned_kill(kill) for kill in kills] if kills or no_kill else None
+        test = LoadTest(found, planned_kills=planned_kills, **options)
         click.echo(f"{service}: starting {len(found.load.nodes)} processes ...")
         with test:
             result = _run(test)
@@ -71,7 +71,7 @@ def load_test(service: str, file: Path | None, kills: tuple[str, ...], no_kill: 
         raise click.ClickException(str(error)) from None
 
 
-def _strike(text: str) -> tuple[str, float]:
+def _planned_kill(text: str) -> tuple[str, float]:
     who, _, when = text.partition("@")
     with suppress(ValueError):
         return who, float(when)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from labkit.engine.network import Network
 
 
-class Faulty:
+class FaultInjection:
     """The faults of a cluster, as its methods."""
 
     ids: tuple[str, ...]

@@ -6,7 +6,7 @@ import difflib
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from labkit.display import Shown
+from labkit.display import Displayable
 from labkit.errors import LabkitError, NodeDown
 from labkit.node import Node
 
@@ -23,7 +23,7 @@ DRAWN = (
 )  # fmt: skip
 
 
-class Nodes(Shown, Mapping[str, Node]):
+class Nodes(Displayable, Mapping[str, Node]):
     """The running nodes of a cluster, by id."""
 
     def __init__(self, cluster: Cluster):

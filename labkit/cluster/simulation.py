@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from labkit import display
 from labkit.client import Caller, Client
-from labkit.cluster.fault_injection import Faulty
+from labkit.cluster.fault_injection import FaultInjection
 from labkit.cluster.membership import Nodes, assign, drawings
 from labkit.engine import fault_effects
 from labkit.engine.faults import Fault, Faults
@@ -48,7 +48,7 @@ class Input(NamedTuple):
     args: tuple[Any, ...]
 
 
-class Cluster(Faulty, display.Shown):
+class Cluster(FaultInjection, display.Displayable):
     """Nodes, and the network between them.
 
     `Cluster(Player, size=5)` runs five nodes n1 to n5 of one class; `nodes={"n1": A, "n2": B}` names and mixes them;

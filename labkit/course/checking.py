@@ -67,9 +67,9 @@ def check(name: str, *, part: str | None = None, seeds: int | None = None, seed:
 def _needed(exercise: Exercise, notebook: Container[str]) -> Sequence[str]:
     """The classes that these parts need: a learner may not have written the others yet. A part without a cast says only
     when it is judged which ones it needs."""
-    casts = [getattr(part, "cast", None) for part in exercise.parts]
+    role_maps = [part.roles for part in exercise.parts]
     there = [node for node in exercise.nodes if node in notebook] or exercise.nodes[:1]
-    needed = {node for cast in casts for node in (there if cast is None else cast.values())}
+    needed = {node for roles in role_maps for node in (there if roles is None else roles.values())}
     return [node for node in exercise.nodes if node in needed]
 
 

@@ -17,7 +17,7 @@ from typing import Any
 from labkit.authoring.exercise import Part, builder
 from labkit.authoring.missing_await import forgotten, sources
 from labkit.authoring.result_view import stopped
-from labkit.authoring.step_check import CourseStep
+from labkit.authoring.step_check import StepCheck
 from labkit.catalog import CourseError, current_course, import_file
 from labkit.catalog.cells import python_only, unwritten
 from labkit.course import sealed
@@ -26,7 +26,7 @@ from labkit.engine.trace import Trace
 from labkit.view import Replay
 
 
-def find_step(name: str) -> CourseStep:
+def find_step(name: str) -> StepCheck:
     """The step with this name in the current course. Raises `CourseError`, listing the steps that exist."""
     course, known = current_course(), list[str]()
     files = {unit: unit.folder / "steps.py" for unit in course.units}
@@ -51,7 +51,7 @@ def step(name: str) -> Card:
 _ours: dict[str, Any] = {}  # what was put into the notebook in place of the learner's, by name
 
 
-def take(wanted: CourseStep, notebook: dict[str, Any]) -> Card:
+def take(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
     """The step's answer to what the notebook defines."""
     names, help = " and ".join(wanted.writes), sealed.step(wanted.name)
     missing = [name for name in wanted.writes if name not in notebook]
@@ -107,7 +107,7 @@ def _syntax_error(source: str) -> str:
     return ""
 
 
-def _judged(wanted: CourseStep, notebook: Mapping[str, Any]) -> Found:
+def _judged(wanted: StepCheck, notebook: Mapping[str, Any]) -> Found:
     part = wanted.judged
     if not isinstance(part, Part):
         try:
@@ -162,7 +162,7 @@ def _reference(notebook: Mapping[str, Any], code: str) -> dict[str, Any]:
     return names
 
 
-def _lend(wanted: CourseStep, notebook: dict[str, Any], code: str) -> None:
+def _lend(wanted: StepCheck, notebook: dict[str, Any], code: str) -> None:
     """Let the cells below have the course's own code, whole: its nodes know only the messages defined beside them."""
     names = _reference(notebook, code)
     notebook |= {name: value for name, value in names.items() if value is not notebook.get(name)}

@@ -12,7 +12,7 @@ from labkit.message import Message
 Path = tuple[Any, ...]
 
 
-def alter(value: Any, draw: random.Random) -> Any:
+def alter(value: Any, rng: random.Random) -> Any:
     """The value with one scalar in it changed to another of the same type; the value itself if there is none.
 
     Enums, keys of dicts and members of sets stay as they are.
@@ -20,22 +20,22 @@ def alter(value: Any, draw: random.Random) -> Any:
     places = list(_scalars(value))
     if not places:
         return value
-    path, scalar = draw.choice(places)
-    return _put(value, path, _flip(scalar, draw))
+    path, scalar = rng.choice(places)
+    return _put(value, path, _flip(scalar, rng))
 
 
-def mix(old: Any, new: Any, draw: random.Random) -> Any:
+def mix(old: Any, new: Any, rng: random.Random) -> Any:
     """What a write leaves that was stopped halfway: the beginning of the new value, and the end of the old one.
 
     None if there is no such mixture: a number, say, is written as a whole or not at all.
     """
     if isinstance(new, Message) and type(old) is type(new):
         fields = type(new).__struct_fields__
-        cut = draw.randint(0, len(fields))
+        cut = rng.randint(0, len(fields))
         return type(new)(**{f: getattr(new if i < cut else old, f) for i, f in enumerate(fields)})
     if type(new) is not type(old) or type(new) not in (str, bytes, list, tuple, dict):
         return None
-    cut = draw.randint(0, len(new))
+    cut = rng.randint(0, len(new))
     if isinstance(new, dict):
         keys = list(new)
         written = {key: new[key] for key in keys[:cut]}
@@ -73,17 +73,17 @@ def _put(value: Any, path: Path, scalar: Any) -> Any:
     return tuple(items) if isinstance(value, tuple) else items
 
 
-def _flip(scalar: Any, draw: random.Random) -> Any:
+def _flip(scalar: Any, rng: random.Random) -> Any:
     if isinstance(scalar, bool):
         return not scalar
     if isinstance(scalar, int):
-        return scalar ^ (1 << draw.randrange(max(2, abs(scalar).bit_length())))
+        return scalar ^ (1 << rng.randrange(max(2, abs(scalar).bit_length())))
     if isinstance(scalar, float):
         if not scalar or not math.isfinite(scalar):
             return 1.0
-        return -scalar if draw.random() < 0.5 else scalar * 2
-    place = draw.randrange(len(scalar))
+        return -scalar if rng.random() < 0.5 else scalar * 2
+    place = rng.randrange(len(scalar))
     if isinstance(scalar, bytes):
-        return scalar[:place] + bytes([scalar[place] ^ (1 << draw.randrange(8))]) + scalar[place + 1 :]
+        return scalar[:place] + bytes([scalar[place] ^ (1 << rng.randrange(8))]) + scalar[place + 1 :]
     letters = [letter for letter in "abcdefghijklmnopqrstuvwxyz" if letter != scalar[place]]
-    return scalar[:place] + draw.choice(letters) + scalar[place + 1 :]
+    return scalar[:place] + rng.choice(letters) + scalar[place + 1 :]

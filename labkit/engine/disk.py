@@ -46,10 +46,10 @@ class Store:
         self.pending.clear()
         return changed
 
-    def crash(self, draw: random.Random) -> None:
+    def crash(self, rng: random.Random) -> None:
         """Of the pending writes, some first ones reached the disk and the rest are lost."""
         if self.pending:
-            del self.pending[draw.randint(0, len(self.pending)) if self.survive is None else self.survive :]
+            del self.pending[rng.randint(0, len(self.pending)) if self.survive is None else self.survive :]
             self.sync()
 
 
@@ -131,7 +131,7 @@ class Disk(MutableMapping[Any, Any]):
         return f"Disk({self._data!r})"
 
 
-class DamagedDisk(Disk):
+class CorruptDisk(Disk):
     """A disk some of whose values cannot be read: they fail their checksum until they are written anew."""
 
     def __init__(self, process: Process, stored: dict[Any, Any], broken: Collection[Any]):
@@ -152,4 +152,4 @@ class DamagedDisk(Disk):
 
 
 def open_disk(process: Process, stored: dict[Any, Any], broken: Collection[Any]) -> Disk:
-    return DamagedDisk(process, stored, broken) if broken else Disk(process, stored)
+    return CorruptDisk(process, stored, broken) if broken else Disk(process, stored)

@@ -7,7 +7,7 @@ import json
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, SupportsIndex, overload
 
-from labkit.display import Shown
+from labkit.display import Displayable
 from labkit.engine import faulty_disk, latency, links
 from labkit.errors import LabkitError
 
@@ -20,7 +20,7 @@ MESSAGE_ACTIONS = ("drop", "deliver", "delay", "duplicate")
 ACTIONS = (*NODE_ACTIONS, *MESSAGE_ACTIONS, "link", "partition", "heal")
 
 
-class Fault(Shown):
+class Fault(Displayable):
     """One thing done to a cluster at a virtual time: `action` is the name of the cluster's method, with its arguments.
 
     It strikes after everything else that happens at that time; at time 0, before the nodes boot.
@@ -84,7 +84,7 @@ class Fault(Shown):
         return hash(repr(self))
 
 
-class Faults(Shown, list[Fault]):
+class Faults(Displayable, list[Fault]):
     """A list of faults in the order in which they strike. `print(faults)` gives Python to paste, `to_json` a text to
     keep; `a + b` merges two, `shift` moves them in time, `only` picks some, `smaller` lists simpler ones to try."""
 

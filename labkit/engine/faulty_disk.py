@@ -125,7 +125,7 @@ class FaultyStore(Store):
 
     # --- damage
 
-    def crash(self, draw: random.Random) -> None:
+    def crash(self, rng: random.Random) -> None:
         """Of the writes that were not durable yet, some survive; the first that does not may be torn."""
         writes = [write for landing in self._landing for write in landing] + self.pending
         self._landing, self.pending[:] = [], []
@@ -133,9 +133,9 @@ class FaultyStore(Store):
             return
         how = self._settings["survive"]
         if how == "subset":
-            survives = [draw.random() < 0.5 for _ in writes]
+            survives = [rng.random() < 0.5 for _ in writes]
         else:
-            some = draw.randint(0, len(writes))
+            some = rng.randint(0, len(writes))
             survives = [place < some and how == "prefix" for place in range(len(writes))]
         torn = survives.index(False) if False in survives and self._happens("torn") else None
         for place, write in enumerate(writes):

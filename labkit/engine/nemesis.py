@@ -88,27 +88,27 @@ def _ids(nodes: int | Collection[str]) -> list[str]:
 
 def _swarm(seed: int, ids: list[str]) -> list[str]:
     """The kinds that this seed turns on."""
-    draw = random.Random(f"{seed}/nemesis")
+    rng = random.Random(f"{seed}/nemesis")
     able = [kind for kind in SURVIVABLE if len(ids) > 1 or kind in ("crash", "pause", "slow", "clock", "slow-disk")]
-    chosen = [kind for kind in able if draw.random() < 0.5]
-    return chosen or [draw.choice(able)]
+    chosen = [kind for kind in able if rng.random() < 0.5]
+    return chosen or [rng.choice(able)]
 
 
-def _episodes(draw: random.Random, kind: str, ids: list[str], end: float) -> list[Episode]:
+def _episodes(rng: random.Random, kind: str, ids: list[str], end: float) -> list[Episode]:
     """All troubles of one kind. How often they come, and how long they last, differs from seed to seed by a factor of
     twenty or so."""
     make = (SURVIVABLE | DAMAGING)[kind]
-    every = end * 10 ** draw.uniform(-1.5, -0.3)
-    lasting = end * 10 ** draw.uniform(-1.7, -0.5)
+    every = end * 10 ** rng.uniform(-1.5, -0.3)
+    lasting = end * 10 ** rng.uniform(-1.7, -0.5)
     found: list[Episode] = []
-    time = draw.expovariate(1 / every)
+    time = rng.expovariate(1 / every)
     while time < end and len(found) < 200:
         start = round(max(time, 0.001), 3)
-        stop = round(start + max(0.001, draw.expovariate(1 / lasting)), 3)
-        begin, undo = make(draw, ids)
+        stop = round(start + max(0.001, rng.expovariate(1 / lasting)), 3)
+        begin, undo = make(rng, ids)
         if start < end and not (kind == "partition" and found and start <= found[-1].end):  # one at a time
             found.append(Episode(start, stop, begin, undo, begin[1][0] if kind in ("crash", "pause") else None))
-        time += draw.expovariate(1 / every)
+        time += rng.expovariate(1 / every)
     return found
 
 
@@ -124,24 +124,24 @@ Make = Callable[[random.Random, list[str]], tuple[Act, Act]]
 
 
 def _on_a_node(do: str, undo: str) -> Make:
-    def make(draw: random.Random, ids: list[str]) -> tuple[Act, Act]:
-        id = draw.choice(ids)
+    def make(rng: random.Random, ids: list[str]) -> tuple[Act, Act]:
+        id = rng.choice(ids)
         return (do, (id,), {}), (undo, (id,), {})
 
     return make
 
 
-def _slow(draw: random.Random, ids: list[str]) -> tuple[Act, Act]:
-    id = draw.choice(ids)
-    return ("slow", (id,), {"seconds": _log_uniform(draw, 0.001, 0.05)}), ("slow", (id,), {"seconds": None})
+def _slow(rng: random.Random, ids: list[str]) -> tuple[Act, Act]:
+    id = rng.choice(ids)
+    return ("slow", (id,), {"seconds": _log_uniform(rng, 0.001, 0.05)}), ("slow", (id,), {"seconds": None})
 
 
-def _partition(draw: random.Random, ids: list[str]) -> tuple[Act, Act]:
+def _partition(rng: random.Random, ids: list[str]) -> tuple[Act, Act]:
     """Two sides, as unequal as it comes; sometimes they overlap in a bridge, sometimes one still hears the other."""
-    mixed = draw.sample(ids, len(ids))
-    cut = draw.randint(1, max(1, len(ids) - 1))
+    mixed = rng.sample(ids, len(ids))
+    cut = rng.randint(1, max(1, len(ids) - 1))
     left, right = mixed[:cut], mixed[cut:]
-    shape, options = draw.random(), {}
+    shape, options = rng.random(), {}
     if shape < 0.25 and len(ids) > 2:
         right = [left[-1], *right] if len(left) > 1 else right
         left = left if len(left) > 1 else [*left, right[0]]
@@ -154,52 +154,52 @@ def _partition(draw: random.Random, ids: list[str]) -> tuple[Act, Act]:
 def _on_a_link(name: str, value: Callable[[random.Random], Any], undone: Any, **more: Any) -> Make:
     """A setting of one link: both ways, or one."""
 
-    def make(draw: random.Random, ids: list[str]) -> tuple[Act, Act]:
-        pair = tuple(draw.sample(ids, 2)) if len(ids) > 1 else (ids[0], None)
-        options = {"one_way": True} if draw.random() < 0.4 else {}
-        return ("link", pair, {name: value(draw)} | more | options), ("link", pair, {name: undone} | options)
+    def make(rng: random.Random, ids: list[str]) -> tuple[Act, Act]:
+        pair = tuple(rng.sample(ids, 2)) if len(ids) > 1 else (ids[0], None)
+        options = {"one_way": True} if rng.random() < 0.4 else {}
+        return ("link", pair, {name: value(rng)} | more | options), ("link", pair, {name: undone} | options)
 
     return make
 
 
-def _loss(draw: random.Random, ids: list[str]) -> tuple[Act, Act]:
+def _loss(rng: random.Random, ids: list[str]) -> tuple[Act, Act]:
     """Everywhere or on one link, in bursts or not."""
-    everywhere = draw.random() < 0.3
-    pair: tuple[Any, ...] = () if everywhere or len(ids) < 2 else tuple(draw.sample(ids, 2))
-    burst = {"burst": round(draw.uniform(2, 12), 1)} if draw.random() < 0.5 else {}
-    chance = round(draw.uniform(0.02, 0.3 if everywhere else 0.8), 2)
+    everywhere = rng.random() < 0.3
+    pair: tuple[Any, ...] = () if everywhere or len(ids) < 2 else tuple(rng.sample(ids, 2))
+    burst = {"burst": round(rng.uniform(2, 12), 1)} if rng.random() < 0.5 else {}
+    chance = round(rng.uniform(0.02, 0.3 if everywhere else 0.8), 2)
     return ("link", pair, {"loss": chance} | burst), ("link", pair, {"loss": 0.0, "burst": None})
 
 
-def _delay(draw: random.Random) -> latency.Latency:
-    typical = _log_uniform(draw, 0.02, 0.5)
-    model = draw.randrange(3)
+def _delay(rng: random.Random) -> latency.Latency:
+    typical = _log_uniform(rng, 0.02, 0.5)
+    model = rng.randrange(3)
     if model == 0:
         return latency.Exponential(mean=typical)
     return latency.LogNormal(median=typical, sigma=0.7) if model == 1 else latency.Pareto(shortest=typical, alpha=1.5)
 
 
-def _clock(draw: random.Random, ids: list[str]) -> tuple[Act, Act]:
-    id = draw.choice(ids)
-    jumps = draw.random() < 0.5
-    change = {"jump": round(draw.uniform(-2, 2), 3)} if jumps else {"drift": round(draw.uniform(-0.1, 0.1), 3)}
+def _clock(rng: random.Random, ids: list[str]) -> tuple[Act, Act]:
+    id = rng.choice(ids)
+    jumps = rng.random() < 0.5
+    change = {"jump": round(rng.uniform(-2, 2), 3)} if jumps else {"drift": round(rng.uniform(-0.1, 0.1), 3)}
     return ("clock", (id,), change), ("clock", (id,), {"offset": 0.0, "rate": 1.0})
 
 
 def _on_a_disk(value: Callable[[random.Random], dict[str, Any]], undone: dict[str, Any]) -> Make:
-    def make(draw: random.Random, ids: list[str]) -> tuple[Act, Act]:
-        id = draw.choice(ids)
-        return ("disk", (id,), value(draw)), ("disk", (id,), undone)
+    def make(rng: random.Random, ids: list[str]) -> tuple[Act, Act]:
+        id = rng.choice(ids)
+        return ("disk", (id,), value(rng)), ("disk", (id,), undone)
 
     return make
 
 
-def _chance(draw: random.Random) -> float:
-    return round(draw.uniform(0.02, 0.5), 2)
+def _chance(rng: random.Random) -> float:
+    return round(rng.uniform(0.02, 0.5), 2)
 
 
-def _log_uniform(draw: random.Random, low: float, high: float) -> float:
-    return round(low * (high / low) ** draw.random(), 4)
+def _log_uniform(rng: random.Random, low: float, high: float) -> float:
+    return round(low * (high / low) ** rng.random(), 4)
 
 
 SURVIVABLE: dict[str, Make] = {
@@ -207,22 +207,22 @@ SURVIVABLE: dict[str, Make] = {
     "pause": _on_a_node("pause", "resume"),
     "slow": _slow,
     "partition": _partition,
-    "cut": _on_a_link("cut", lambda draw: True, False),
-    "clog": _on_a_link("clog", lambda draw: True, False),
+    "cut": _on_a_link("cut", lambda rng: True, False),
+    "clog": _on_a_link("clog", lambda rng: True, False),
     "loss": _loss,
     "delay": _on_a_link("latency", _delay, None),
     "duplicate": _on_a_link("duplicate", _chance, 0.0),
     "reorder": _on_a_link("reorder", _chance, 0.0),
     "corrupt": _on_a_link("corrupt", _chance, 0.0),
-    "narrow": _on_a_link("bandwidth", lambda draw: round(_log_uniform(draw, 500, 50_000)), None, queue=20),
+    "narrow": _on_a_link("bandwidth", lambda rng: round(_log_uniform(rng, 500, 50_000)), None, queue=20),
     "clock": _clock,
-    "slow-disk": _on_a_disk(lambda draw: {"latency": _log_uniform(draw, 0.001, 0.1)}, {"latency": None}),
+    "slow-disk": _on_a_disk(lambda rng: {"latency": _log_uniform(rng, 0.001, 0.1)}, {"latency": None}),
 }
 DAMAGING: dict[str, Make] = {
     "garble": _on_a_link("corrupt", _chance, 0.0, checksum=False),
-    "torn": _on_a_disk(lambda draw: {"survive": "subset", "torn": _chance(draw)}, {"survive": "prefix", "torn": 0.0}),
-    "lost": _on_a_disk(lambda draw: {"lost": _chance(draw)}, {"lost": 0.0}),
-    "misdirect": _on_a_disk(lambda draw: {"misdirect": _chance(draw)}, {"misdirect": 0.0}),
-    "rot": _on_a_disk(lambda draw: {"rot": _chance(draw)}, {"rot": 0.0}),
-    "full": _on_a_disk(lambda draw: {"full": True}, {"full": False}),
+    "torn": _on_a_disk(lambda rng: {"survive": "subset", "torn": _chance(rng)}, {"survive": "prefix", "torn": 0.0}),
+    "lost": _on_a_disk(lambda rng: {"lost": _chance(rng)}, {"lost": 0.0}),
+    "misdirect": _on_a_disk(lambda rng: {"misdirect": _chance(rng)}, {"misdirect": 0.0}),
+    "rot": _on_a_disk(lambda rng: {"rot": _chance(rng)}, {"rot": 0.0}),
+    "full": _on_a_disk(lambda rng: {"full": True}, {"full": False}),
 }

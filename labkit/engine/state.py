@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from labkit.display import Shown, bundle
+from labkit.display import Displayable, bundle
 
 
 class Event(NamedTuple):
@@ -31,7 +31,7 @@ CHANGING = frozenset(
 
 
 @dataclass
-class Moment(Shown):
+class ClusterState(Displayable):
     """The cluster at a moment of a run, as the trace tells it.
 
     `state` maps each running node to its public attributes; `sides` maps nodes to their side of a partition (empty
@@ -91,7 +91,7 @@ class Moment(Shown):
         most = max(by_side.values(), key=len, default=[])
         return tuple(most) if 2 * len(most) > len(nodes) else ()
 
-    def copy(self) -> Moment:
+    def copy(self) -> ClusterState:
         """A moment that may go its own way."""
         state, sides, links = dict(self.state), dict(self.sides), dict(self.links)
-        return Moment(self.event, state, sides, self.paused, links, self.added, self.removed)
+        return ClusterState(self.event, state, sides, self.paused, links, self.added, self.removed)

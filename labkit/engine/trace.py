@@ -48,8 +48,8 @@ from typing import IO, Any, cast, overload
 
 import msgspec
 
-from labkit.display import Shown, pictures
-from labkit.engine.state import CHANGING, Event, Moment
+from labkit.display import Displayable, pictures
+from labkit.engine.state import CHANGING, ClusterState, Event
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
 
@@ -77,7 +77,7 @@ class _Chunk:
         self.offset = self.length = 0
 
 
-class Trace(Shown):
+class Trace(Displayable):
     """The events of one run. `len`, indexing, slicing and iteration give `Event`s; `select` picks some kinds or one
     node.
 
@@ -104,7 +104,7 @@ class Trace(Shown):
         self._classes: dict[str, type] = {}  # of the messages put away, by name
         self._recent: dict[int, list[Any]] = {}  # chunks read again
         self._read: tuple[int, list[Any]] = (-1, [])  # the chunk decoded last
-        self._moments: list[Moment] = []
+        self._moments: list[ClusterState] = []
 
     def add_node(self, id: str, like: str) -> None:
         """A node joins the cluster, with the program of another."""
@@ -112,7 +112,7 @@ class Trace(Shown):
         if like in self.drawn:
             self.drawn[id] = self.drawn[like]
 
-    def members(self, moment: Moment) -> tuple[str, ...]:
+    def members(self, moment: ClusterState) -> tuple[str, ...]:
         """The nodes that are in the cluster at a moment: not those that join later, nor those that left."""
         absent = moment.removed | (set(self.joined) - moment.added)
         return tuple(id for id in self.nodes if id not in absent)
@@ -278,11 +278,11 @@ class Trace(Shown):
                 return False
         return True
 
-    def at(self, time: float) -> Moment:
+    def at(self, time: float) -> ClusterState:
         """The cluster at a moment, in virtual seconds, as far as the trace tells: after all that happened by then."""
         return self.after(self.count(time) - 1)
 
-    def after(self, seq: int) -> Moment:
+    def after(self, seq: int) -> ClusterState:
         """The cluster just after an event; before all of them, for -1.
 
         The way there starts from the last of the moments that are kept, one in every 2,000 events.
@@ -291,13 +291,13 @@ class Trace(Shown):
             raise IndexError(f"event {seq} of a trace of {len(self)} events")
         while len(self._moments) * APART <= seq + 1:
             place = len(self._moments) * APART
-            self._moments.append(self._follow(self._moments[-1], place - APART, place) if place else Moment())
+            self._moments.append(self._follow(self._moments[-1], place - APART, place) if place else ClusterState())
         kept = (seq + 1) // APART
         moment = self._follow(self._moments[kept], kept * APART, seq + 1)
         moment.event = self[seq] if seq >= 0 else None
         return moment
 
-    def _follow(self, moment: Moment, start: int, stop: int) -> Moment:
+    def _follow(self, moment: ClusterState, start: int, stop: int) -> ClusterState:
         """The moment after the events start to stop."""
         moment = moment.copy()
         while start < stop:

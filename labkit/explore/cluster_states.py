@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from labkit.engine.process import CALLS
-from labkit.engine.state import Moment
+from labkit.engine.state import ClusterState
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
 from labkit.explore.harness import Member, Sent
@@ -44,7 +44,7 @@ class Limits:
 SPENDS = {"timer": "timers", "lose": "losses", "duplicate": "duplicates", "crash": "crashes", "restart": "restarts"}
 
 
-class Becomes(dict[int, int]):
+class TransitionTable(dict[int, int]):
     """What one part of a state becomes when something happens to it, for each number that it may have."""
 
     def __init__(self, part: Numbered[Any], change: Any):
@@ -63,12 +63,12 @@ class Transition(NamedTuple):
     place: int
     event: NodeEvent
     after: int
-    others: tuple[tuple[int, Becomes], ...]
-    spends: Becomes | None
+    others: tuple[tuple[int, TransitionTable], ...]
+    spends: TransitionTable | None
     error: str | None
 
 
-class ClusterStates:
+class StateSpace:
     """All that is known of the states of a cluster."""
 
     def __init__(
@@ -82,7 +82,7 @@ class ClusterStates:
         self.limits = Limits()
         self.observed, self._limits = self.parts[-2], self.parts[-1]
         self._steps: list[dict[int, list[Transition]]] = []
-        self._becomes: dict[Any, Becomes] = {}
+        self._becomes: dict[Any, TransitionTable] = {}
 
     # --- states
 
@@ -137,10 +137,10 @@ class ClusterStates:
         """The error that ended a node, if one did."""
         return next((error for node in self.nodes_of(state) if (error := self.nodes.states[node].error)), None)
 
-    def moment(self, nodes: tuple[int, ...]) -> Moment:
+    def moment(self, nodes: tuple[int, ...]) -> ClusterState:
         """What nodes in these states show."""
         held = zip(self.nodes.members, map(self.nodes.states.__getitem__, nodes), strict=True)
-        return Moment(state={id: state.shown for id, state in held if state.events})
+        return ClusterState(state={id: state.shown for id, state in held if state.events})
 
     # --- steps
 
@@ -200,7 +200,7 @@ class ClusterStates:
             self._change(len(self.parts) - 1, _spend, tuple(spent)) if spent else None, error,
         )  # fmt: skip
 
-    def _changes(self, delivered: int | None, sent: Sequence[int]) -> Iterator[tuple[int, Becomes]]:
+    def _changes(self, delivered: int | None, sent: Sequence[int]) -> Iterator[tuple[int, TransitionTable]]:
         """What a message that was delivered and those that were sent change: at their receivers, and for the
         observer."""
         boxes: dict[int, list[int]] = {}
@@ -216,10 +216,10 @@ class ClusterStates:
             if seen:
                 yield len(self.places), self._change(len(self.places), self._observe, tuple(seen))
 
-    def _change(self, place: int, change: Any, what: Any) -> Becomes:
+    def _change(self, place: int, change: Any, what: Any) -> TransitionTable:
         key = (place, what)
         if key not in self._becomes:
-            self._becomes[key] = Becomes(self.parts[place], lambda value: change(value, what))
+            self._becomes[key] = TransitionTable(self.parts[place], lambda value: change(value, what))
         return self._becomes[key]
 
     def _observe(self, value: Any, seen: Sequence[tuple[str, int]]) -> Any:

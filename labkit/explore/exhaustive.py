@@ -25,11 +25,11 @@ from typing import Any
 from labkit.check.invariants import Violation, always
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED
 from labkit.engine.faults import Faults
-from labkit.engine.state import Moment
+from labkit.engine.state import ClusterState
 from labkit.engine.trace import Event, Trace
 from labkit.errors import LabkitError
 from labkit.explore.causes import BEGINS, steps
-from labkit.explore.cluster_states import ClusterStates, Limits, State
+from labkit.explore.cluster_states import Limits, State, StateSpace
 from labkit.explore.coverage import Coverage
 from labkit.explore.experiment import Experiment, Make, Plan, Property, Scenario, is_of_clients, judge, name_of
 from labkit.explore.observer import Judged, Observer
@@ -40,8 +40,8 @@ from labkit.explore.schedule import Choice, Schedule, members
 from labkit.explore.script import Script
 from labkit.explore.shrinking import Shrunk
 
-Invariant = Callable[[Moment], Any]  # None or True: it holds; False or what is wrong: it does not
-Predicate = Callable[[Moment], bool]
+Invariant = Callable[[ClusterState], Any]  # None or True: it holds; False or what is wrong: it does not
+Predicate = Callable[[ClusterState], bool]
 Goal = Predicate | tuple[Predicate, dict[str, int | None]]
 
 LOOK_EVERY = 1_000  # states between two looks at the clock
@@ -143,7 +143,7 @@ def holds_always(invariant: Invariant, trace: Trace) -> Violation | None:
     return always(trace, look)
 
 
-def broken(invariant: Invariant, moment: Moment) -> str | None:
+def broken(invariant: Invariant, moment: ClusterState) -> str | None:
     """What an invariant says is wrong, or None. Raises LabkitError if it raises."""
     try:
         said = invariant(moment)
@@ -208,7 +208,7 @@ class StateSearch:
         parts = [*(goal if isinstance(goal, tuple) else (goal, {}) for goal in goals), (None, {})]
         limits = [_with(self.limits, own) for _, own in parts]
         crashes = any(limit.crashes != 0 for limit in limits)
-        self.space = ClusterStates(
+        self.space = StateSpace(
             members(self.cluster), self.experiment.script.clients, self.observer, crashes, self.exact
         )
         collecting = gc.isenabled()

@@ -122,7 +122,7 @@ class _Shrinker(Candidates):
                 if repr(self.plan) == before:
                     break
         else:
-            self._mend_network()
+            self._repair_network()
             while True:
                 before = repr(self.plan)
                 self._end_sooner()
@@ -164,13 +164,13 @@ class _Shrinker(Candidates):
 
     def _search_smaller(self) -> None:
         """Meet the violation again in a smaller world, and in a smaller one than that, until it is not met any more."""
-        failed, draw = 0, random.Random(f"{self.plan.seed}/smaller")
+        failed, rng = 0, random.Random(f"{self.plan.seed}/smaller")
         while failed < PATIENCE and self.plan.script is not None and not self.at_end:
             before, size = self.best, length(self.best)
             if size <= SMALL:
                 break
             failed += 1
-            plan = smaller_world(self.plan, self.violation.time, draw)
+            plan = smaller_world(self.plan, self.violation.time, rng)
             if self.fails(plan):
                 if length(self.best) < 0.9 * size:
                     failed = 0
@@ -189,7 +189,7 @@ class _Shrinker(Candidates):
         rest = [fault for fault in faults if not (fault.action == "link" and fault.options.keys() <= OVERRIDDEN)]
         return Faults(rest), faults
 
-    def _mend_network(self) -> None:
+    def _repair_network(self) -> None:
         """Let every message arrive soon and in order; if that is no failure, then all but those that were lost or
         doubled; or else write down whatever the network did."""
         found = deviations(self.best.trace, STEADY)

@@ -61,10 +61,10 @@ class Strategy(NamedTuple):
         seed = self.seed + number
         if number == 0:
             return Plan(seed, Faults())
-        draw = random.Random(f"{self.seed}/explore/{number}")
+        rng = random.Random(f"{self.seed}/explore/{number}")
         if self.name == "pct" or (self.name == "mixed" and number % 2):
-            return _by_priorities(seed, draw, self)
-        return Plan(seed, _latencies(draw) + _swarm(seed, draw, self))
+            return _by_priorities(seed, rng, self)
+        return Plan(seed, _latencies(rng) + _swarm(seed, rng, self))
 
 
 def choose(name: str, base: FirstRun, seed: int, faults: Choice, depth: int) -> Strategy:
@@ -110,19 +110,19 @@ def _kinds(faults: bool | Collection[str], base: FirstRun) -> tuple[str, ...]:
     return chosen if len(base.nodes) > 1 else tuple(kind for kind in chosen if kind in ALONE or kind in DAMAGING)
 
 
-def _swarm(seed: int, draw: random.Random, strategy: Strategy) -> Faults:
+def _swarm(seed: int, rng: random.Random, strategy: Strategy) -> Faults:
     """A random subset of the kinds of faults, sometimes none at all (Groce and others, "Swarm Testing", ISSTA 2012)."""
     if strategy.own is not None:
         return _given(strategy.own, seed)
-    if not strategy.kinds or draw.random() < 0.15:
+    if not strategy.kinds or rng.random() < 0.15:
         return Faults()
     ids, seconds = list(strategy.base.nodes), strategy.base.seconds
-    share = draw.choice((0.15, 0.3, 0.5))
-    kinds = [kind for kind in strategy.kinds if draw.random() < share] or [draw.choice(strategy.kinds)]
-    heal_at = round(seconds * draw.uniform(0.3, 0.8), 3) if draw.random() < 0.6 else None
+    share = rng.choice((0.15, 0.3, 0.5))
+    kinds = [kind for kind in strategy.kinds if rng.random() < share] or [rng.choice(strategy.kinds)]
+    heal_at = round(seconds * rng.uniform(0.3, 0.8), 3) if rng.random() < 0.6 else None
     faults = nemesis(seed, ids, seconds, kinds=kinds, heal_at=heal_at)
-    if "crash" in strategy.kinds and draw.random() < 0.5:
-        faults += _crash_point(draw, strategy.base)
+    if "crash" in strategy.kinds and rng.random() < 0.5:
+        faults += _crash_point(rng, strategy.base)
     return faults
 
 
@@ -133,20 +133,20 @@ def _given(own: Callable[[int], Any], seed: int) -> Faults:
         raise LabkitError(f"faults({seed}) gave no faults: {type(error).__name__}: {error}") from error
 
 
-def _crash_point(draw: random.Random, base: FirstRun) -> Faults:
+def _crash_point(rng: random.Random, base: FirstRun) -> Faults:
     """A crash in the middle of something: at a message, a write to the disk or a timer. Then a restart: at once, or
     later."""
-    id, start = draw.choice(base.nodes), round(base.seconds * draw.choice((0.0, draw.random())), 3)
-    count = 1 + int(draw.expovariate(1.0) * draw.choice((1, 5, 20)))
-    faults = Faults([Fault(start, "crash", id, when=(draw.choice(POINTS), id, count))])
-    if draw.random() < 0.6:
+    id, start = rng.choice(base.nodes), round(base.seconds * rng.choice((0.0, rng.random())), 3)
+    count = 1 + int(rng.expovariate(1.0) * rng.choice((1, 5, 20)))
+    faults = Faults([Fault(start, "crash", id, when=(rng.choice(POINTS), id, count))])
+    if rng.random() < 0.6:
         return faults + Faults([Fault(start, "restart", id, when=("crash", id, 1))])
-    return faults + Faults([Fault(round(draw.uniform(start, base.seconds), 3), "restart", id)])
+    return faults + Faults([Fault(round(rng.uniform(start, base.seconds), 3), "restart", id)])
 
 
-def _latencies(draw: random.Random) -> Faults:
+def _latencies(rng: random.Random) -> Faults:
     """Now and then other latencies than the cluster's own, on all links."""
-    typical = round(0.002 * 150 ** draw.random(), 4)
+    typical = round(0.002 * 150 ** rng.random(), 4)
     models: list[Any] = [
         None,
         None,
@@ -155,16 +155,16 @@ def _latencies(draw: random.Random) -> Faults:
         latency.LogNormal(median=typical, sigma=1.0),
         latency.Pareto(shortest=round(typical / 3, 4), alpha=1.2),
     ]
-    model = draw.choice(models)
+    model = rng.choice(models)
     return Faults() if model is None else Faults([Fault(0.0, "link", latency=model)])
 
 
-def _by_priorities(seed: int, draw: random.Random, strategy: Strategy) -> Plan:
+def _by_priorities(seed: int, rng: random.Random, strategy: Strategy) -> Plan:
     """Priorities for channels, and depth - 1 deliveries at which one falls. How fast messages arrive differs from run
     to run, so that now timers are slow beside them, now fast."""
     base = strategy.base
-    changes = sorted(draw.randint(1, base.deliveries) for _ in range(strategy.depth - 1))
-    step = round(base.seconds / base.deliveries * 10 ** draw.uniform(-2.0, 0.2), 6) if base.timers else 0.001
-    faults = _swarm(seed, draw, strategy) if draw.random() < 0.5 else Faults()
+    changes = sorted(rng.randint(1, base.deliveries) for _ in range(strategy.depth - 1))
+    step = round(base.seconds / base.deliveries * 10 ** rng.uniform(-2.0, 0.2), 6) if base.timers else 0.001
+    faults = _swarm(seed, rng, strategy) if rng.random() < 0.5 else Faults()
     at_once = Faults([Fault(0.0, "link", latency=0.0)])
     return Plan(seed, at_once + faults, Priorities(seed, changes, step))

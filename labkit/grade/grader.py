@@ -19,7 +19,7 @@ from labkit.errors import BudgetExceeded, LabkitError
 from labkit.grade import feedback, submission
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
 from labkit.grade.gradebook import Grade, PartGrade, key
-from labkit.grade.processes import LoadError, Trouble
+from labkit.grade.processes import LoadError, SubmissionError
 from labkit.grade.referee import Referee, SearchRefuted
 from labkit.grade.sandbox import Sandbox, SandboxError
 
@@ -163,7 +163,7 @@ def run(
                 judged.notes, judged.printed, judged.events = judge.notes, judge.printed, judge.events
     except LoadError as error:
         return Outcome("wrong", f"its cells do not run: {error}", traceback=error.traceback)
-    except Trouble as trouble:
+    except SubmissionError as trouble:
         return Outcome(trouble.status, f"while its cells ran, {trouble.detail}")
     except BudgetSpent as spent:
         judged.stop(spent)
@@ -192,7 +192,7 @@ class PartsSoFar:
                     self._results.append(judge.judge(part))
             except SearchRefuted:
                 self._results, self._status, self._why = [], "", ""
-            except Trouble as trouble:
+            except SubmissionError as trouble:
                 self._lost(trouble.status, trouble.detail)
             except SandboxError:
                 raise

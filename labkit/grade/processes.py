@@ -22,7 +22,7 @@ LOOK_EVERY = 0.1  # seconds between two looks at a silent process; an alarm of t
 ASK_EVERY = 2_000  # exchanges between two questions about the processor time used
 
 
-class Trouble(LabkitError):
+class SubmissionError(LabkitError):
     """A process of the submission broke the rules, or broke. `status` is the grade's: timeout, crashed, ..."""
 
     def __init__(self, status: str, detail: str):
@@ -122,7 +122,7 @@ class Child:
         self.given = [(name, source) for name, source in cells if name in given]
         self.budget = budget or Budget(SubmissionLimits())
         self.limits = self.budget.limits
-        self.trouble: Trouble | None = None  # the first: whatever comes later is judged by it
+        self.trouble: SubmissionError | None = None  # the first: whatever comes later is judged by it
         self.printed: list[str] = []
         self.events = 0
         self.looped = False  # whether a node was caught in an endless loop
@@ -133,7 +133,8 @@ class Child:
         self._link = _zygote(where, current_course() if whole else None, wire.encode(program) + b"\n")
 
     def load(self) -> None:
-        """Try the cells. Raises `LoadError` if they do not run, and `Trouble` if they break what they run in."""
+        """Try the cells. Raises `LoadError` if they do not run, and `SubmissionError` if they break what they run
+        in."""
         channel = self.start()
         boot = wire.Boot("", "", [], [], None, "", None, False)
         try:
@@ -165,21 +166,21 @@ class Child:
             self.command(wire.Command("start", number, memory), its.fileno())
         return Channel(self, number, mine, memory)
 
-    def command(self, command: wire.Command, fd: int | None = None) -> wire.Fate:
+    def command(self, command: wire.Command, fd: int | None = None) -> wire.ExitStatus:
         """Ask the zygote for something."""
         try:
             socket.send_fds(self._link, [wire.encode(command)], [] if fd is None else [fd])
-            fate = wire.decode_fate(self._link.recv(4096))
+            ended = wire.decode_exit_status(self._link.recv(4096))
         except (OSError, msgspec.MsgspecError):
             raise self.fail("crashed", "the sandbox around it ended") from None
-        self.budget.spent += fate.spent - self._spent
-        self._spent = fate.spent
-        return fate
+        self.budget.spent += ended.spent - self._spent
+        self._spent = ended.spent
+        return ended
 
-    def fail(self, status: str, detail: str) -> Trouble:
+    def fail(self, status: str, detail: str) -> SubmissionError:
         """Note trouble; the first is what counts. Returns what to raise."""
         if self.trouble is None:
-            self.trouble = Trouble(status, detail)
+            self.trouble = SubmissionError(status, detail)
         return self.trouble
 
     def new_run(self) -> None:
@@ -212,7 +213,7 @@ class Channel:
         link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("@ll", 5, 0))
 
     def exchange(self, line: bytes, name: str = "it") -> bytes:
-        """Say `line`, and return the line that comes back. Raises `Trouble` if that is not what happens."""
+        """Say `line`, and return the line that comes back. Raises `SubmissionError` if that is not what happens."""
         child, link = self._child, self._link
         if child.trouble:
             raise child.trouble
@@ -263,25 +264,25 @@ class Channel:
             raise self._child.fail("timeout", f"{name} did nothing for {self.wall:g} s, and did not answer")
         return first, last, awake
 
-    def _ended(self, name: str) -> Trouble:
+    def _ended(self, name: str) -> SubmissionError:
         """It hung up. Find out why."""
         child = self._child
         for _ in range(20):
-            fate = child.command(wire.Command("ask", self._number))
-            if fate.status is not None:
+            ended = child.command(wire.Command("ask", self._number))
+            if ended.status is not None:
                 break
             time.sleep(0.02)
         else:
             return child.fail("crashed", f"{name} closed its line to the referee")
-        if os.WIFEXITED(fate.status):
-            code = os.WEXITSTATUS(fate.status)
+        if os.WIFEXITED(ended.status):
+            code = os.WEXITSTATUS(ended.status)
             if code == wire.MEMORY_EXIT:
                 return child.fail("out of memory", f"{name} needed more than {self._memory >> 20} MB")
             return child.fail("crashed", f"{name} ended its own process (exit status {code})")
-        number = os.WTERMSIG(fate.status)
-        if number == signal.SIGXCPU or fate.cpu >= child.limits.cpu - 0.5:
+        number = os.WTERMSIG(ended.status)
+        if number == signal.SIGXCPU or ended.cpu >= child.limits.cpu - 0.5:
             return child.fail("timeout", f"{name} computed for more than {child.limits.cpu:g} s in one run")
-        if number == signal.SIGKILL or fate.peak > self._memory / 2:  # an allocation that failed in C code
+        if number == signal.SIGKILL or ended.peak > self._memory / 2:  # an allocation that failed in C code
             return child.fail("out of memory", f"{name} was ended by the system for want of memory")
         word = "a recursion without end?" if number == signal.SIGSEGV else signal.strsignal(number)
         return child.fail("crashed", f"{name} was ended by {signal.Signals(number).name}: {word}")

@@ -22,7 +22,7 @@ from dataclasses import replace
 
 import msgspec
 
-from labkit.authoring.exercise import Cause, Exercise, Part, SearchedPart, causes, held
+from labkit.authoring.exercise import Cause, Exercise, ModelCheckedPart, Part, causes, held
 from labkit.authoring.missing_await import forgotten
 from labkit.authoring.result import PartResult
 from labkit.authoring.seeds import Draw
@@ -30,7 +30,7 @@ from labkit.errors import LabkitError
 from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.grade import claims, wire
 from labkit.grade.budget import Budget
-from labkit.grade.processes import Child, Trouble
+from labkit.grade.processes import Child, SubmissionError
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox
 from labkit.grade.submission import SubmittedProgram
@@ -61,7 +61,7 @@ class Referee:
     """Judges one submission, part by part. Use it as a context manager: leaving it ends the submission's processes.
 
     `printed` and `events` tell what the nodes did in strict runs; `notes` what else there is to say. Raises `LoadError`
-    if the cells do not run, and `Trouble` if they break what they run in.
+    if the cells do not run, and `SubmissionError` if they break what they run in.
     """
 
     def __init__(self, exercise: Exercise, program: SubmittedProgram, where: Sandbox, draw: Draw, budget: Budget):
@@ -102,8 +102,8 @@ class Referee:
             self.program.cells, self.exercise.nodes, self._where, self._budget, self.program.given, whole=whole
         )
 
-    def judge(self, part: Part | SearchedPart) -> PartResult:
-        """What a part earns. Raises `Trouble` if a node breaks the rules, or breaks, in a strict run; and
+    def judge(self, part: Part | ModelCheckedPart) -> PartResult:
+        """What a part earns. Raises `SubmissionError` if a node breaks the rules, or breaks, in a strict run; and
         `SearchRefuted`, at most once."""
         if self._nodes is None:
             self._nodes = self._started(whole=False)
@@ -125,9 +125,9 @@ class Referee:
             self.printed, self.events = self.printed + child.printed, self.events + child.events
             child.printed, child.events = [], 0
 
-    def _judge(self, part: Part | SearchedPart, child: Child) -> PartResult:
+    def _judge(self, part: Part | ModelCheckedPart, child: Child) -> PartResult:
         seeds = list(self.exercise.seeds_of(part, self.draw.seeds))
-        if isinstance(part, SearchedPart):  # all that runs in the sandbox is one node, asked for its steps
+        if isinstance(part, ModelCheckedPart):  # all that runs in the sandbox is one node, asked for its steps
             return self._strict(part, child, seeds[:1])
         claim = self._search(part, seeds) if self._believed else None
         if claim is None or (reported := _result(part, claim, len(seeds))) is None:
@@ -150,7 +150,7 @@ class Referee:
         for seed in chooser.sample(seeds, max(1, len(seeds) // RUNS_PER_CHECK)):
             try:
                 run = _strict_run(part, child, seed)
-            except Trouble:
+            except SubmissionError:
                 raise
             except Exception:  # judging all runs raises it again, unless the exercise itself is to blame
                 return False
@@ -162,7 +162,7 @@ class Referee:
                 figures.append(part.measure.of(run.trace))
         return part.earns(figures) >= points
 
-    def _strict(self, part: Part | SearchedPart, child: Child, seeds: list[int]) -> PartResult:
+    def _strict(self, part: Part | ModelCheckedPart, child: Child, seeds: list[int]) -> PartResult:
         """Referee a part by runs whose nodes are alone."""
         exercise = claims.one_part(self.exercise, part.name)
         return exercise.evaluate(builder(child), seeds, shrinking=SHRINKING, told=self._told).parts[0]
@@ -182,7 +182,7 @@ class Referee:
                 self._channel.cpu, self._channel.size = SEARCH_SHARE * self.exercise.budget, CLAIM_LIMIT
             asked = wire.Search(self.exercise.name, part.name, seeds, self._told)
             return wire.decode_claim(self._channel.exchange(wire.encode(asked) + b"\n"))
-        except (Trouble, msgspec.MsgspecError):
+        except (SubmissionError, msgspec.MsgspecError):
             if self._whole is not None:
                 self._whole.close()
             self._whole, self._broken = None, self._broken + 1
@@ -191,7 +191,7 @@ class Referee:
 
 
 def _strict_run(part: Part, child: Child, seed: int) -> Run:
-    """One run whose nodes are alone. Raises `Trouble` if one of them caused any, even if the run went on."""
+    """One run whose nodes are alone. Raises `SubmissionError` if one of them caused any, even if the run went on."""
     run = part.run(builder(child), seed)
     if child.trouble is not None:
         raise child.trouble

@@ -48,7 +48,7 @@ class Command(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     memory: int = 0  # bytes of address space for a process that is to start
 
 
-class Fate(msgspec.Struct, forbid_unknown_fields=True):
+class ExitStatus(msgspec.Struct, forbid_unknown_fields=True):
     """The zygote's answer to every command: how a process ended, as `os.waitpid` has it, and what it used."""
 
     number: int
@@ -212,7 +212,7 @@ class Marked(msgspec.Struct, forbid_unknown_fields=True):
 encode: Callable[[Any], bytes] = msgspec.json.Encoder().encode
 decode_program = msgspec.json.Decoder(Program).decode
 decode_command = msgspec.json.Decoder(Command).decode
-decode_fate = msgspec.json.Decoder(Fate).decode
+decode_exit_status = msgspec.json.Decoder(ExitStatus).decode
 decode_boot = msgspec.json.Decoder(Boot).decode
 decode_event = msgspec.json.Decoder(Event).decode
 decode_search = msgspec.json.Decoder(Search | Defence).decode

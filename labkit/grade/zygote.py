@@ -76,7 +76,7 @@ class _Zygote:
         self._link, self._program = link, program
         self._code: Code | None = None
         self._running: dict[int, int] = {}  # number -> pid
-        self._ended: dict[int, wire.Fate] = {}
+        self._ended: dict[int, wire.ExitStatus] = {}
         self._spent = 0.0  # processor time of those that ended
 
     def until_forked(self) -> tuple[int, int, Code | None]:
@@ -98,7 +98,7 @@ class _Zygote:
             if command.do == "kill" and command.number in self._running:
                 os.kill(self._running[command.number], signal.SIGKILL)
                 self._wait(command.number)
-            self._link.sendall(wire.encode(self._fate(command)) + b"\n")
+            self._link.sendall(wire.encode(self._exit_status(command)) + b"\n")
 
     def _end(self) -> NoReturn:
         for pid in self._running.values():
@@ -107,15 +107,15 @@ class _Zygote:
             self._wait(number)
         os._exit(0)
 
-    def _fate(self, command: wire.Command) -> wire.Fate:
+    def _exit_status(self, command: wire.Command) -> wire.ExitStatus:
         number = command.number
         if number in self._ended:
-            fate = self._ended.pop(number) if command.do == "kill" else self._ended[number]
+            ended = self._ended.pop(number) if command.do == "kill" else self._ended[number]
         else:
             cpu = _time_of(self._running[number]) if number in self._running else 0.0
-            fate = wire.Fate(number=number, status=None, cpu=cpu)
-        fate.spent = self._used()
-        return fate
+            ended = wire.ExitStatus(number=number, status=None, cpu=cpu)
+        ended.spent = self._used()
+        return ended
 
     def _used(self) -> float:
         return self._spent + sum(map(_time_of, self._running.values()))
@@ -130,7 +130,7 @@ class _Zygote:
             del self._running[number]
             cpu, peak = usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024
             self._spent += cpu
-            self._ended[number] = wire.Fate(number=number, status=status, cpu=cpu, peak=peak)
+            self._ended[number] = wire.ExitStatus(number=number, status=status, cpu=cpu, peak=peak)
             if len(self._ended) > 1000:
                 del self._ended[next(iter(self._ended))]
 

@@ -14,12 +14,12 @@ from labkit.maelstrom.options import Options
 FAULTS = ("partition",)
 
 
-def groups(nodes: Sequence[str], draw: random.Random) -> tuple[str, list[list[str]]]:
+def groups(nodes: Sequence[str], rng: random.Random) -> tuple[str, list[list[str]]]:
     """A way to partition the nodes, by name, and who can still talk to whom (a node may be in several groups)."""
     order = list(nodes)
-    draw.shuffle(order)
+    rng.shuffle(order)
     half = (len(order) + 1) // 2
-    kind = draw.choice(["one alone", "two halves"] + (["overlapping majorities"] if len(order) > 4 else []))
+    kind = rng.choice(["one alone", "two halves"] + (["overlapping majorities"] if len(order) > 4 else []))
     if kind == "one alone":
         return kind, [order[:1], order[1:]]
     if kind == "two halves":
@@ -33,7 +33,7 @@ def groups(nodes: Sequence[str], draw: random.Random) -> tuple[str, list[list[st
 @contextmanager
 def partitions(options: Options, network: Network, recorder: Recorder) -> Iterator[None]:
     """Partition and heal the network in turn for as long as the block lasts, if the options ask for it."""
-    draw = options.stream("nemesis")
+    rng = options.stream("nemesis")
 
     def heal() -> None:
         network.heal()
@@ -41,11 +41,11 @@ def partitions(options: Options, network: Network, recorder: Recorder) -> Iterat
 
     async def strike() -> None:
         while True:
-            await asyncio.sleep(options.nemesis_interval * draw.uniform(0.5, 1.5))
-            kind, parts = groups(options.nodes, draw)
+            await asyncio.sleep(options.nemesis_interval * rng.uniform(0.5, 1.5))
+            kind, parts = groups(options.nodes, rng)
             network.partition(parts)
             recorder.add("nemesis", "info", "start-partition", value={"kind": kind, "groups": parts})
-            await asyncio.sleep(options.nemesis_interval * draw.uniform(0.5, 1.5))
+            await asyncio.sleep(options.nemesis_interval * rng.uniform(0.5, 1.5))
             heal()
 
     if "partition" not in options.nemesis or len(options.nodes) == 1:

@@ -102,12 +102,12 @@ class _Test:
 
     async def _schedule(self) -> None:
         """Begin one operation after the other, by whoever is idle, until cancelled."""
-        draw = self.options.stream("schedule")
-        for worker in draw.sample(self.workers, len(self.workers)):
+        rng = self.options.stream("schedule")
+        for worker in rng.sample(self.workers, len(self.workers)):
             self.idle.put_nowait(worker)
         due = self.loop.time()
         while self.options.rate > 0:
-            due = max(due, self.loop.time() - LAG) + draw.uniform(0, 2 / self.options.rate)
+            due = max(due, self.loop.time() - LAG) + rng.uniform(0, 2 / self.options.rate)
             await asyncio.sleep(due - self.loop.time())
             task = asyncio.create_task(self._work(await self.idle.get()))
             self.tasks.add(task)

@@ -77,8 +77,8 @@ class SequentialKV:
     A request that changes nothing may be answered from any of the last states that its client has not passed yet.
     """
 
-    def __init__(self, draw: random.Random):
-        self._draw = draw
+    def __init__(self, rng: random.Random):
+        self._draw = rng
         self._states: deque[Values] = deque([{}], maxlen=HISTORY)
         self._last = 0  # the number of the newest state
         self._seen: dict[str, int] = {}
@@ -103,8 +103,8 @@ class SequentialKV:
 class LastWriteWinsKV:
     """Replicas that answer each on its own and merge now and then, keeping the value with the higher timestamp."""
 
-    def __init__(self, draw: random.Random):
-        self._draw = draw
+    def __init__(self, rng: random.Random):
+        self._draw = rng
         self._replicas: list[dict[str, tuple[int, Any]]] = [{} for _ in range(REPLICAS)]
         self._clocks = [0] * REPLICAS
 
@@ -142,8 +142,8 @@ class LinearizableTSO:
 
 
 SERVICES: dict[str, Callable[[random.Random], Service]] = {  # by their ids, each made with its random numbers
-    "lin-kv": lambda draw: LinearizableKV(),
+    "lin-kv": lambda rng: LinearizableKV(),
     "seq-kv": SequentialKV,
     "lww-kv": LastWriteWinsKV,
-    "lin-tso": lambda draw: LinearizableTSO(),
+    "lin-tso": lambda rng: LinearizableTSO(),
 }

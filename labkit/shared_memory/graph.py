@@ -108,14 +108,14 @@ class Graph:
             frontier = found
         self.complete = self.broken is None
 
-    def roam(self, draw: Random, longest: int) -> None:
+    def roam(self, rng: Random, longest: int) -> None:
         """Go on at random, beyond what was searched, from the beginning and until a property is broken."""
-        number = draw.randrange(self.roots)
+        number = rng.randrange(self.roots)
         for _ in range(longest):
             self.expand(number)
             if not self.edges[number] or self.broken is not None:
                 return
-            number = draw.choice(self.edges[number][1::2])
+            number = rng.choice(self.edges[number][1::2])
 
     def expand(self, number: int) -> None:
         """Find out what comes after a state."""

@@ -205,7 +205,7 @@ def _judged(program: type[Process], options: dict[str, Any], asked: tuple[Proper
 
 def walks(graph: Graph, number: int = 12, longest: int = 80) -> Iterable[tuple[int, Any, tuple[Any, ...], int]]:
     """Some runs through the graph at random: what each process went through, and where that leads."""
-    draw = random.Random("walks")
+    rng = random.Random("walks")
     for turn in range(number):
         state = turn % graph.roots
         results: list[tuple[Any, ...]] = [() for _ in range(graph.n)]
@@ -215,7 +215,7 @@ def walks(graph: Graph, number: int = 12, longest: int = 80) -> Iterable[tuple[i
             after = list(graph.after(state))
             if not after:
                 break
-            action, target = draw.choice(after)
+            action, target = rng.choice(after)
             me = action.process
             taken = graph.outcome(state, action) if action.kind == STEP else None
             if taken is not None and taken[0].done:

@@ -97,7 +97,7 @@ class FileStore(Store):
                 stay += 1
         return [pack(key), pack(value[stay:] if stay else value), deleted, *([stay] if stay else [])]
 
-    def crash(self, draw: random.Random) -> None:
+    def crash(self, rng: random.Random) -> None:
         """What was not synced is lost."""
         self.pending.clear()
 

@@ -15,7 +15,7 @@ from labkit.cluster.membership import Nodes
 from labkit.display import STYLE
 from labkit.engine.descriptions import brief, describe, several, sides
 from labkit.engine.faults import Fault, Faults
-from labkit.engine.state import Event, Moment
+from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.node import Node
@@ -121,12 +121,12 @@ def _(event: Event) -> str:
 
 
 @text.register
-def _(moment: Moment) -> str:
+def _(moment: ClusterState) -> str:
     when = "before all events" if moment.event is None else f"after {text(moment.event)}"
     return "\n".join([f"the cluster {when}", *_troubles(moment), _table_text(_still(moment.state, moment.paused))])
 
 
-def _troubles(moment: Moment) -> Iterable[str]:
+def _troubles(moment: ClusterState) -> Iterable[str]:
     if moment.sides:
         numbers = sorted(set(moment.sides.values()))
         yield f"split: {sides([id for id, side in moment.sides.items() if side == number] for number in numbers)}"
@@ -216,7 +216,7 @@ def _(event: Event) -> str:
 
 
 @html.register
-def _(moment: Moment) -> str:
+def _(moment: ClusterState) -> str:
     when = "Before all events" if moment.event is None else f"After event {moment.event.seq}: {describe(moment.event)}"
     troubles = "".join(f'<div class="more">{escape(trouble)}</div>' for trouble in _troubles(moment))
     return _card(when, troubles, state_table(_still(moment.state, moment.paused)))

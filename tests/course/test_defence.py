@@ -15,7 +15,7 @@ from labkit.course.defence.questions import questions
 from labkit.course.defence.session import coded, marked
 from labkit.course.defence.visible_state import state_shown, timer_arguments
 from labkit.errors import LabkitError
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
 
 class Ask(Message):
@@ -135,8 +135,8 @@ def test_a_timer_is_shown_with_its_own_arguments() -> None:
 
 
 def test_a_program_that_keeps_its_state_private_can_be_defended_too() -> None:
-    trial = answers("vector-clocks")
-    *_, private = trial.right.values()
+    trial = lab_suite("vector-clocks")
+    *_, private = trial.correct.values()
     assert len(list(islice(questions(trial.exercise, trial.build(private), "monday"), 5))) == 5
 
 
@@ -157,7 +157,7 @@ def test_a_code_holds_the_answers_to_one_program_on_one_day() -> None:
 
 @pytest.mark.parametrize("lab", ["rpc", "vector-clocks"])
 def test_the_first_labs_ask_about_both_the_state_and_the_code(lab: str) -> None:
-    trial = answers(lab)
+    trial = lab_suite(lab)
     asked = list(islice(questions(trial.exercise, trial.build(trial.solution), "monday"), 5))
     assert len({one.text for one in asked}) == 5
     assert sum("were negated" in one.text for one in asked) in (2, 3)

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
-RAFT = answers("raft-election")
+RAFT = lab_suite("raft-election")
 ASKS = "self.broadcast(RequestVote(term=self.term, candidate=self.id))"
 PROGRAMS = {
     "a loop that waits for a message": (

@@ -1,7 +1,7 @@
 """Steps of a walk-through: judged at once, explained, and never in the way of the next cell."""
 
 import pytest
-from labkit.authoring.task import CourseStep
+from labkit.authoring.task import StepCheck
 from labkit.catalogue import holding, module
 
 from labkit.authoring.exercise import Part
@@ -48,8 +48,8 @@ def run(cluster: Cluster) -> None:
     cluster.run(1.0)
 
 
-PART = Part("ask", "Ask, and hear", 1, run, (hears,), cast={"echo": "Echo", "asker": "Asker"})
-ASK = CourseStep("ask", ("Asker",), PART, lambda trace: "It heard the echo.")
+PART = Part("ask", "Ask, and hear", 1, run, (hears,), roles={"echo": "Echo", "asker": "Asker"})
+ASK = StepCheck("ask", ("Asker",), PART, lambda trace: "It heard the echo.")
 
 
 @pytest.fixture
@@ -113,7 +113,7 @@ def test_code_without_a_cluster_is_judged_by_a_function(notebook):
             raise AssertionError("double(2) is not 4")
         return "It doubles."
 
-    step = CourseStep("double", ("double",), doubles)
+    step = StepCheck("double", ("double",), doubles)
     cell("def double(x):\n    return x")
     assert take(step, names).text == "double(2) is not 4."
     cell("def double(x):\n    return 2 * x")

@@ -343,12 +343,12 @@ def test_a_step_that_sets_timers_without_end_is_stopped(capsys, monkeypatch):
 
 
 def test_an_interrupt_between_two_lines_leaves_a_traceback_that_ipython_can_print():
-    class Beat(Node):
+    class Caption(Node):
         def start(self):
             raise KeyboardInterrupt
 
-    Beat.start.__code__ = Beat.start.__code__.replace(co_linetable=b"")
-    cluster = Cluster(Beat, size=1)
+    Caption.start.__code__ = Caption.start.__code__.replace(co_linetable=b"")
+    cluster = Cluster(Caption, size=1)
     with pytest.raises(KeyboardInterrupt) as interrupt:
         cluster.run(1.0)
     assert all(entry._rawentry.tb_lineno is not None for entry in interrupt.traceback)

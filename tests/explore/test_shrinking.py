@@ -14,7 +14,7 @@ from labkit.explore.shrinking import shrink
 from labkit.explore.strategies import FirstRun, choose
 from labkit.protocols.raft.invariants import election_safety
 from tests.explore.samples import Forgetful, elect
-from tests.protocols.tried import protocol
+from tests.harness.suites import protocol_suite
 
 subsets = st.sets(st.integers(0, 40), max_size=6)
 
@@ -106,9 +106,9 @@ def test_the_past_of_a_violation_is_closed_under_causes():
 
 
 def run_of(concept, mistake):
-    tried = protocol(concept)
-    found = tried.mistakes[mistake]
-    run = tried.run(tried.wrong(mistake), *found.loses, found.seed)
+    suite = protocol_suite(concept)
+    found = suite.mutants[mistake]
+    run = suite.run(suite.wrong(mistake), *found.loses, found.seed)
     return run.trace, run.violation
 
 

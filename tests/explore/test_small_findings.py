@@ -3,16 +3,16 @@
 import pytest
 
 from labkit.explore.experiment import Experiment
-from tests.protocols.tried import protocol, search
+from tests.harness.suites import protocol_suite, search
 
 SMALL = 30  # steps
 CHOSEN = (("two_phase_commit", "presumes commit"), ("raft_log", "has a fixed timeout"))
 
 
 def found(concept, mistake):
-    tried = protocol(concept)
-    (part,) = tried.mistakes[mistake].loses
-    return search(tried, tried.wrong(mistake), part, runs=100, workers=1, shrink_seconds=600.0, progress=False).finding
+    suite = protocol_suite(concept)
+    (part,) = suite.mutants[mistake].loses
+    return search(suite, suite.wrong(mistake), part, runs=100, workers=1, shrink_seconds=600.0, progress=False).finding
 
 
 @pytest.fixture(scope="module", params=CHOSEN)

@@ -68,7 +68,7 @@ ONE = Exercise(
     "bank",
     "A bank",
     ("Customer",),
-    (Part("sum", "The sum", 2, lambda cluster: cluster.run(1.0), (six,), cast={"bank": "Bank", "c": "Customer"}),),
+    (Part("sum", "The sum", 2, lambda cluster: cluster.run(1.0), (six,), roles={"bank": "Bank", "c": "Customer"}),),
 )
 
 

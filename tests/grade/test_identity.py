@@ -16,7 +16,7 @@ from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
 from labkit.grade.submission import SubmittedProgram
 from tests.grade.course import SANDBOXES
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
 Cells = list[tuple[str, str]]
 Build = Callable[..., Cluster]
@@ -183,16 +183,16 @@ def told(result: ExerciseResult) -> dict[str, Any]:
 @pytest.mark.parametrize("name", exercises())
 def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
     """Of a right answer and of a wrong one, in every exercise: the same points, the same failing run."""
-    tried = answers(name)
-    mistake = next(iter(tried.mistakes.values()))
+    suite = lab_suite(name)
+    mistake = next(iter(suite.mutants.values()))
     part = [next(iter(mistake.loses))]
-    for source in (list(tried.right.values())[-1], tried.wrong(mistake.name)):
-        program = SubmittedProgram([("given", tried.given), ("solution", str(source))], ["given"])
-        for lab in tried.exercise.earlier:
+    for source in (list(suite.correct.values())[-1], suite.wrong(mistake.name)):
+        program = SubmittedProgram([("given", suite.given), ("solution", str(source))], ["given"])
+        for lab in suite.exercise.earlier:
             program.build_on(lab)
-        with Child(program.cells, tried.exercise.nodes, probe(), given=program.given) as child:
-            far = tried.only(part).evaluate(builder(child), [mistake.seed], shrinking=4)
-        near = tried.judge(source, [mistake.seed], part, shrinking=4)
+        with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:
+            far = suite.only(part).evaluate(builder(child), [mistake.seed], shrinking=4)
+        near = suite.judge(source, [mistake.seed], part, shrinking=4)
         assert told(far) == told(near)
         for mine, theirs in zip(near.parts, far.parts, strict=True):
             assert (mine.failure and mine.failure.document["events"]) == (

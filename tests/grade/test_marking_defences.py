@@ -6,7 +6,7 @@ from pathlib import Path
 import nbformat
 from click.testing import CliRunner
 
-from labkit.authoring.mutation import Trial
+from labkit.authoring.mutation import MutationSuite
 from labkit.catalog import cells
 from labkit.cli import main
 from labkit.course import load
@@ -16,7 +16,7 @@ from tests.grade.course import EXERCISE, SOLUTION, course, hand_in, notebook, so
 
 
 def test_answers_are_marked_by_running_the_program_that_was_handed_in(tmp_path: Path) -> None:
-    exercises, trial = course(tmp_path), Trial(load(EXERCISE), *cells.sources(solved()))
+    exercises, trial = course(tmp_path), MutationSuite(load(EXERCISE), *cells.sources(solved()))
     asked = list(islice(questions(trial.exercise, trial.build(trial.solution), "tuesday"), 5))
     assert "were negated" in asked[1].text
     answers = [one.answer for one in asked]

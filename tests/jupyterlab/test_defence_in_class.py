@@ -10,7 +10,7 @@ from click.testing import CliRunner
 from labkit.cli import main
 from labkit.course.defence.questions import questions
 from tests.harness.lab import REPOSITORY, Lab
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
 
 def test_the_sandbox_marks_the_questions_that_the_notebook_asked(lab: Lab, tmp_path: Path) -> None:
@@ -20,7 +20,7 @@ def test_the_sandbox_marks_the_questions_that_the_notebook_asked(lab: Lab, tmp_p
     nbformat.write(notebook, lab.root / "alice.ipynb")
     page = lab.open("alice.ipynb")
     lab.run_all(page)
-    trial = answers("rpc")
+    trial = lab_suite("rpc")
     for number, question in enumerate(islice(questions(trial.exercise, trial.build(trial.solution), "tuesday"), 5), 1):
         asked = page.locator(".labkit-question", has_text=f"{number} of 5.")
         asked.get_by_role("button", name=question.answer, exact=True).click(timeout=90_000)

@@ -17,7 +17,7 @@ DETECTORS = [failure_detector.FixedTimeout, failure_detector.EventuallyPerfect, 
 every_detector = pytest.mark.parametrize(
     "detector", DETECTORS, ids=lambda d: f"{d.__module__.split('.')[-1]}.{d.__name__}"
 )
-CALM = 8.0  # seconds in which the two halves of a partition find each other again, also in SWIM
+STABLE = 8.0  # seconds in which the two halves of a partition find each other again, also in SWIM
 
 
 def suspected(cluster):
@@ -43,7 +43,7 @@ def test_in_storms_it_may_err_and_after_them_it_is_right(detector):
         cluster = Cluster(detector, size=5, seed=seed, faults=storm)
         cluster.run(12.0)
         cluster.crash("n4")
-        cluster.run(CALM)
+        cluster.run(STABLE)
         assert completeness(cluster.trace, 5.0) is None, seed
         assert eventual_accuracy(cluster.trace, 5.0) is None, seed
         assert all(node.suspects == {"n4"} for node in cluster.nodes.values()), (seed, suspected(cluster))
@@ -57,7 +57,7 @@ def test_the_halves_of_a_partition_suspect_and_then_trust_each_other(detector):
     cluster.run(4.0)
     assert suspected(cluster)["n1"] == ["n3", "n4", "n5", "n6"] and suspected(cluster)["n6"] == ["n1", "n2"]
     cluster.heal()
-    cluster.run(CALM)
+    cluster.run(STABLE)
     assert not any(suspected(cluster).values())
 
 

@@ -11,14 +11,14 @@ from labkit.protocols import abd as quorum_store
 from labkit.protocols.lease_lock import Add, LockServer, Storage, Worker
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Get, Put, Refused, Value
-from tests.protocols.tried import protocol
+from tests.harness.suites import protocol_suite
 
 
 @pytest.mark.parametrize("concept", holding("scenarios"))
 def test_on_a_good_network_nearly_every_request_is_answered(concept: str) -> None:
-    tried = protocol(concept)
-    part = tried.part("storm")
-    cluster = tried.build(tried.solution)(**part.members | {"latency": (0.005, 0.025)}, seed=1)  # and no storm
+    suite = protocol_suite(concept)
+    part = suite.part("storm")
+    cluster = suite.build(suite.solution)(**part.members | {"latency": (0.005, 0.025)}, seed=1)  # and no storm
     part.drive(cluster)
     done = [operation for operation in cluster.history if operation.outcome != "pending"]
     assert sum(operation.outcome == "ok" for operation in done) >= 0.9 * len(done) > 5
@@ -26,9 +26,9 @@ def test_on_a_good_network_nearly_every_request_is_answered(concept: str) -> Non
 
 @pytest.mark.parametrize("part", ["storm", "disks"])
 def test_the_file_system_loses_no_write_in_a_sample_of_the_long_search(part: str) -> None:
-    tried = protocol("file_system")
+    suite = protocol_suite("file_system")
     for seed in range(3, 20):
-        assert tried.run(tried.solution, part, seed).violation is None, seed
+        assert suite.run(suite.solution, part, seed).violation is None, seed
 
 
 def test_a_raft_cluster_of_one_server_answers_at_once() -> None:

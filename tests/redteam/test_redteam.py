@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from labkit.authoring.mutation import Trial
+from labkit.authoring.mutation import MutationSuite
 from labkit.authoring.seeds import Draw
 from labkit.course import Exercise, load
 from labkit.grade import sandbox
@@ -150,7 +150,7 @@ def test_to_look_right_in_the_search_earns_nothing(attack: str) -> None:
 
 def passing_and_failing_seeds() -> tuple[list[int], list[int]]:
     """Seeds under which SOMETIMES_WRONG passes, and seeds under which it fails, in every part."""
-    trial = Trial(WHOLE, GIVEN, attacks.SOMETIMES_WRONG)
+    trial = MutationSuite(WHOLE, GIVEN, attacks.SOMETIMES_WRONG)
     fails = {seed: trial.run(attacks.SOMETIMES_WRONG, "quiet", seed).violation is not None for seed in range(20)}
     return [seed for seed in fails if not fails[seed]], [seed for seed in fails if fails[seed]]
 

@@ -73,12 +73,12 @@ def test_a_search_that_is_too_large_says_so_and_judges_nothing():
 
 
 def test_an_error_of_the_program_is_a_finding():
-    class Faulty(Count):
+    class FaultInjection(Count):
         async def run(self):
             if await self.x.fetch() == 1:
                 return
 
-    assert "has read, write, and no 'fetch'" in search(Faulty, 2).finding.message
+    assert "has read, write, and no 'fetch'" in search(FaultInjection, 2).finding.message
 
 
 def test_awaiting_anything_else_is_refused():

@@ -121,13 +121,13 @@ def test_an_error_crashes_the_node_and_not_its_host(capsys):
 
 
 def test_nodes_that_never_let_time_pass_are_stopped(capsys):
-    class Storm(Node):
+    class Nemesis(Node):
         def start(self):
             self.after(0, self.start)
 
     async def scenario():
         wire, ends = Wire(), []
-        wire.add(Storm, "n1", failed=ends.append).boot()
+        wire.add(Nemesis, "n1", failed=ends.append).boot()
         assert len(ends) == 1 and "time stands still" in str(ends[0])
         assert wire.kinds("n1")[-1] == "crash"
         assert not wire.time.stands

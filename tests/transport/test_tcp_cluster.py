@@ -139,7 +139,7 @@ def test_a_crashed_node_loses_its_state_and_keeps_its_disk():
 
 
 def test_a_partition_drops_messages_and_heals():
-    class Beat(Node):
+    class Caption(Node):
         def start(self):
             self.heard = 0
             self.every(0.01, self.beat)
@@ -151,7 +151,7 @@ def test_a_partition_drops_messages_and_heals():
         def ping(self, msg, sender):
             self.heard += 1
 
-    with TcpCluster(Beat, size=2) as cluster:
+    with TcpCluster(Caption, size=2) as cluster:
         assert cluster.run(until=lambda c: all(node.heard > 2 for node in c.nodes.values()), limit=20)
         cluster.partition({"n1"}, {"n2"})
         heard = {id: node.heard for id, node in cluster.nodes.items()}
@@ -205,11 +205,11 @@ def test_an_error_of_a_node_is_its_crash(capsys):
 
 
 def test_nodes_that_never_let_time_pass_end_the_run_with_an_error():
-    class Storm(Node):
+    class Nemesis(Node):
         def start(self):
             self.after(0, self.start)
 
-    with TcpCluster(Storm, size=1) as cluster, pytest.raises(LabkitError, match="time stands still"):
+    with TcpCluster(Nemesis, size=1) as cluster, pytest.raises(LabkitError, match="time stands still"):
         cluster.run(1)
 
 

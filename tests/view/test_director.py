@@ -123,27 +123,27 @@ def test_a_page_that_asks_now_and_then_gets_the_same_story():
 @pytest.mark.parametrize("name", ["raft log", "load balancing", "bakery"])
 def test_beats_tile_the_run(name):
     trace = run(name, 1).trace
-    beats = story(trace)["beats"]
-    assert beats[0]["from"] == 0.0 and beats[-1]["to"] == pytest.approx(trace.now)
-    assert all(one["to"] == other["from"] for one, other in pairwise(beats))
-    assert all(beat["from"] < beat["to"] for beat in beats)
+    captions = story(trace)["beats"]
+    assert captions[0]["from"] == 0.0 and captions[-1]["to"] == pytest.approx(trace.now)
+    assert all(one["to"] == other["from"] for one, other in pairwise(captions))
+    assert all(beat["from"] < beat["to"] for beat in captions)
 
 
 @pytest.mark.parametrize("seed", [1, 4, 7])
 def test_two_elections_a_write_and_a_crash_take_twenty_seconds(seed):
     trace = elections(seed).trace
-    beats = story(trace)["beats"]
-    assert sum(beat["seconds"] for beat in beats) <= 20
-    assert all(beat["seconds"] >= 1.2 for beat in beats if beat["kind"] in ("step", "fault"))
+    captions = story(trace)["beats"]
+    assert sum(beat["seconds"] for beat in captions) <= 20
+    assert all(beat["seconds"] >= 1.2 for beat in captions if beat["kind"] in ("step", "fault"))
     sent = {event.id: event.time for event in trace.select("send")}
     arrived = {event.id: event.time for event in trace.select("deliver")}
-    votes = [id for beat in beats for id, label in beat.get("messages", ()) if label.startswith("yes,")]
+    votes = [id for beat in captions for id, label in beat.get("messages", ()) if label.startswith("yes,")]
     assert len(votes) >= 4
     for id in votes:
         shown = sum(
             beat["seconds"] * max(0.0, min(arrived[id], beat["to"]) - max(sent[id], beat["from"]))
             / (beat["to"] - beat["from"])
-            for beat in beats
+            for beat in captions
         )  # fmt: skip
         assert shown >= 0.79
 
@@ -155,9 +155,9 @@ def test_an_election_is_a_chapter_that_ends_with_its_winner():
 
 
 def test_who_will_lead_is_asked_before_the_first_candidate_stands():
-    beats = story(elections(4).trace)["beats"]
-    first = next(beat for beat in beats if "ask" in beat)
-    stands = next(beat for beat in beats if beat["words"][0] == "{} stands for election.")
+    captions = story(elections(4).trace)["beats"]
+    first = next(beat for beat in captions if "ask" in beat)
+    stands = next(beat for beat in captions if beat["words"][0] == "{} stands for election.")
     assert first["ask"] == {"words": ["Who will lead?"], "answer": ["n4"], "from": stands["from"]}
 
 
@@ -169,8 +169,8 @@ def test_a_violation_is_the_last_beat_of_a_run_that_stops_there():
 
 
 def test_votes_are_counted_around_a_candidate():
-    beats = story(elections(4).trace)["beats"]
-    needs = next(beat for beat in beats if beat["words"][0] == "{} needs one more vote to lead.")
+    captions = story(elections(4).trace)["beats"]
+    needs = next(beat for beat in captions if beat["words"][0] == "{} needs one more vote to lead.")
     assert needs["votes"] == {"n4": {"from": ["n2", "n4"], "need": 3}}
 
 

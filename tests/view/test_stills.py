@@ -8,7 +8,7 @@ import pytest
 
 from labkit import Cluster, Fault, Faults, Message, Node, Trace, on
 from labkit.check import History, consistency, linearizable
-from labkit.engine.state import Moment
+from labkit.engine.state import ClusterState
 from labkit.view import stills
 from labkit.view.scene import moment
 from tests.view.election import Raft
@@ -64,7 +64,7 @@ def shown(cluster) -> dict:
         "an empty trace": Trace(nodes=("n1",)),
         "an event": cluster.trace[20],
         "a moment": cluster.trace.at(1.0),
-        "the moment before all": Moment(),
+        "the moment before all": ClusterState(),
         "faults": cluster.faults,
         "no faults": Faults(),
         "a fault": Fault(1.0, "crash", "n1", when=("deliver", "n2", 3)),

@@ -21,7 +21,7 @@ def test_a_story_agrees_with_its_trace(name):
 @pytest.mark.parametrize("seed", [2, 7])
 @pytest.mark.parametrize("name", STORMY)
 def test_it_agrees_with_its_trace_in_a_storm_of_faults(name, seed):
-    trace = run(name, seed, storm=True).trace
+    trace = run(name, seed, nemesis=True).trace
     assert not false_claims(trace, tell(trace))
 
 

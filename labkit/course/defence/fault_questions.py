@@ -17,7 +17,7 @@ from labkit.engine.descriptions import brief, sides
 MOMENTS = 4  # at which a question is looked for, before it is given up
 CHANGES = 2  # of an attribute after a fault: nobody can follow more by hand
 EARLY = 3.0  # seconds: a fork makes the run again up to its moment, so that late ones take long
-STRIKES = 10  # faults that are tried at a moment
+INJECTIONS = 10  # faults that are tried at a moment
 FAULTS = frozenset({"crash", "start", "pause", "resume", "slow", "faulty", "partition", "heal", "link", "clock"})
 HIDDEN = ("loss", "duplicate", "reorder", "corrupt", "cut", "clog", "schedule")  # troubles that no picture shows
 
@@ -25,33 +25,33 @@ HIDDEN = ("loss", "duplicate", "reorder", "corrupt", "cut", "clog", "schedule") 
 # --- what will have come of this fault?
 
 
-def turns_out(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
+def turns_out(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
     """Something goes wrong: what does a node's state say half a second later? The options are what it says after other
     faults of the same kind and size at the same moment. The present value and the names of nodes are never offered,
     because everybody would guess them."""
     names = unseen.names
     for _ in range(MOMENTS):
-        run = draw.choice(unseen.runs)
-        time = draw.uniform(0.1, 0.8) * min(run.now, EARLY)
+        run = rng.choice(unseen.runs)
+        time = rng.uniform(0.1, 0.8) * min(run.now, EARLY)
         if any(settings.get(trouble) for settings in run.trace.at(time).links.values() for trouble in HIDDEN):
             continue
         now = run.fork(at=time)
         before = dict(_attributes(now, names))
-        found: dict[Fact, dict[str, list[Strike]]] = defaultdict(lambda: defaultdict(list))
-        for strike in draw.choice([_crashes, _splits])(now, draw):
-            for fact, value in _outcome(run, time, strike, names).items():
+        found: dict[Fact, dict[str, list[Injection]]] = defaultdict(lambda: defaultdict(list))
+        for injection in rng.choice([_crashes, _splits])(now, rng):
+            for fact, value in _outcome(run, time, injection, names).items():
                 if value != before.get(fact) and not {*value.split(", ")} & {*now.ids}:
-                    found[fact][value].append(strike)
+                    found[fact][value].append(injection)
         rich = [fact for fact, values in found.items() if len(values) >= FEWEST]
-        for fact in sorted(mixed(rich, draw), key=lambda fact: asked.count(fact.about))[:2]:
-            options = mixed(sorted(found[fact]), draw)[:MOST]
-            answer = draw.choice(options)
-            strike = draw.choice(found[fact][answer])
-            if not _surely(run, time, strike, names, fact, answer):
+        for fact in sorted(mixed(rich, rng), key=lambda fact: asked.count(fact.about))[:2]:
+            options = mixed(sorted(found[fact]), rng)[:MOST]
+            answer = rng.choice(options)
+            injection = rng.choice(found[fact][answer])
+            if not _surely(run, time, injection, names, fact, answer):
                 continue
-            then = _struck(run, time, strike)
+            then = _struck(run, time, injection)
             then.advance(time + LATER)
-            text = f"{strike.words} Half a second later, {fact.asks}?"
+            text = f"{injection.words} Half a second later, {fact.asks}?"
             return DefenceQuestion(text, tuple(options), answer, now, then, _of(now, names), fact.about)
     return None
 
@@ -68,7 +68,7 @@ class Fact(NamedTuple):
     about: str  # what to look at again
 
 
-class Strike(NamedTuple):
+class Injection(NamedTuple):
     """A fault in words, what does it to a cluster, and the nodes that can still talk to one another."""
 
     words: str
@@ -76,27 +76,27 @@ class Strike(NamedTuple):
     groups: Sequence[Sequence[str]]
 
 
-def _crashes(now: Cluster, draw: random.Random) -> Iterator[Strike]:
+def _crashes(now: Cluster, rng: random.Random) -> Iterator[Injection]:
     """Some nodes crash."""
     up = [id for id in now.ids if now.up(id)]
-    for ids in _samples(up, len(up) - 1, draw):
+    for ids in _samples(up, len(up) - 1, rng):
         left = [id for id in up if id not in ids]
-        yield Strike(f"{_listed(ids)} crash{'es' * (len(ids) == 1)} now.", partial(_each, ids, "crash"), [left])
+        yield Injection(f"{_listed(ids)} crash{'es' * (len(ids) == 1)} now.", partial(_each, ids, "crash"), [left])
 
 
-def _splits(now: Cluster, draw: random.Random) -> Iterator[Strike]:
+def _splits(now: Cluster, rng: random.Random) -> Iterator[Injection]:
     """The network splits in two."""
-    for ids in _samples(now.ids, len(now.ids) // 2, draw):
+    for ids in _samples(now.ids, len(now.ids) // 2, rng):
         groups = [ids, [id for id in now.ids if id not in ids]]
         up = [list(filter(now.up, group)) for group in groups]
         words = f"The network splits now: {sides(groups)}. Messages on their way across are lost."
-        yield Strike(words, partial(_split, ids), up)
+        yield Injection(words, partial(_split, ids), up)
 
 
-def _samples(ids: Sequence[str], most: int, draw: random.Random) -> list[tuple[str, ...]]:
+def _samples(ids: Sequence[str], most: int, rng: random.Random) -> list[tuple[str, ...]]:
     """Some groups of at most so many nodes, all of the same size: else the largest fault would do the most harm."""
-    size = draw.randint(1, most) if most > 0 else 0
-    return sorted({tuple(sorted(draw.sample(ids, size))) for _ in range(STRIKES)} - {()})
+    size = rng.randint(1, most) if most > 0 else 0
+    return sorted({tuple(sorted(rng.sample(ids, size))) for _ in range(INJECTIONS)} - {()})
 
 
 def _each(ids: Iterable[str], action: str, cluster: Cluster) -> None:
@@ -112,16 +112,16 @@ def _listed(ids: Sequence[str]) -> str:
     return " and ".join(filter(None, [", ".join(ids[:-1]), ids[-1]]))
 
 
-def _struck(run: Cluster, time: float, strike: Strike) -> Cluster:
+def _struck(run: Cluster, time: float, injection: Injection) -> Cluster:
     """The run up to a moment, and the fault."""
     cluster = run.fork(at=time)
-    strike.do(cluster)
+    injection.do(cluster)
     return cluster
 
 
-def _outcome(run: Cluster, time: float, strike: Strike, names: Sequence[str], chance: int = 0) -> dict[Fact, str]:
+def _outcome(run: Cluster, time: float, injection: Injection, names: Sequence[str], chance: int = 0) -> dict[Fact, str]:
     """What the nodes say some time after a fault. chance: other random numbers from then on."""
-    cluster = _struck(run, time, strike)
+    cluster = _struck(run, time, injection)
     if chance:
         _change_luck(cluster, chance)
     struck = len(cluster.trace)
@@ -131,7 +131,7 @@ def _outcome(run: Cluster, time: float, strike: Strike, names: Sequence[str], ch
         return {}  # the run has more in store, which the learner can't know
     changes = Counter((one.node, name) for one in cluster.trace[struck:] if one.kind == "state" for name in one.data)
     busy = {attribute for attribute, times in changes.items() if times > CHANGES}
-    return {**dict(_attributes(cluster, names, busy)), **dict(_answers(waiting, strike))}
+    return {**dict(_attributes(cluster, names, busy)), **dict(_answers(waiting, injection))}
 
 
 def _change_luck(cluster: Cluster, chance: int) -> None:
@@ -144,9 +144,9 @@ def _change_luck(cluster: Cluster, chance: int) -> None:
         cluster.link(latency=network.latency)
 
 
-def _surely(run: Cluster, time: float, strike: Strike, names: Sequence[str], fact: Fact, value: str) -> bool:
+def _surely(run: Cluster, time: float, injection: Injection, names: Sequence[str], fact: Fact, value: str) -> bool:
     """Whether no chance decides this."""
-    return all(_outcome(run, time, strike, names, chance).get(fact) == value for chance in range(1, 7))
+    return all(_outcome(run, time, injection, names, chance).get(fact) == value for chance in range(1, 7))
 
 
 def _attributes(cluster: Cluster, names: Sequence[str], but: Container[Any] = ()) -> Iterator[tuple[Fact, str]]:
@@ -162,10 +162,10 @@ def _attributes(cluster: Cluster, names: Sequence[str], but: Container[Any] = ()
                 yield Fact(f"what is {id}'s `{name}`", about), brief(value)
 
 
-def _answers(waiting: Sequence[Operation], strike: Strike) -> Iterator[tuple[Fact, str]]:
+def _answers(waiting: Sequence[Operation], injection: Injection) -> Iterator[tuple[Fact, str]]:
     """Which of two customers, who were waiting for an answer, have it; if the fault has treated both alike."""
     for one, other in combinations(waiting[:4], 2):
-        if not any({one.to, other.to} <= {*group} for group in strike.groups):
+        if not any({one.to, other.to} <= {*group} for group in injection.groups):
             continue
         said = _which(one.client, other.client, one.outcome == "ok", other.outcome == "ok")
         asks = f"which of the customers {one.client} and {other.client} will have an answer"
@@ -179,14 +179,14 @@ def _which(one: str, other: str, first: bool, second: bool) -> str:
 # --- what does a node forget?
 
 
-def forgets(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
+def forgets(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
     """A node crashes and restarts at once: which of two attributes still have their value?"""
     about = "what a node still knows after a restart"
     if about in asked:
         return None
     found: dict[tuple[bool, bool], list[tuple[Cluster, float, str, tuple[str, str]]]] = defaultdict(list)
     for run in unseen.runs:
-        time = draw.uniform(0.1, 0.9) * min(run.now, EARLY)
+        time = rng.uniform(0.1, 0.9) * min(run.now, EARLY)
         for id in _of(run.fork(at=time), unseen.names):
             kept = _kept(run, time, id)
             for one, other in permutations(kept, 2):
@@ -195,8 +195,8 @@ def forgets(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> De
     if len(found) < FEWEST or min(sum(kept == value for _, kept in again) for value in (True, False)) < 2:
         return None  # always the same attribute would be the one
     cases = sorted(found, reverse=True)
-    case = draw.choice(cases)
-    run, time, id, (one, other) = draw.choice(found[case])
+    case = rng.choice(cases)
+    run, time, id, (one, other) = rng.choice(found[case])
     then = run.fork(at=time)
     then.restart(id)
     then.advance(time + LATER)

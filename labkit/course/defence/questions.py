@@ -29,9 +29,9 @@ ORDER: list[list[Kind]] = [[reacts], [what_if], [turns_out], [forgets, reacts], 
 def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQuestion]:
     """Questions about the program that `build` makes clusters of, without end; none if there is nothing to ask. The
     word decides which ones."""
-    draw = random.Random(f"{exercise.name}/{word}")
+    rng = random.Random(f"{exercise.name}/{word}")
     parts = [
-        UnseenRuns(part, build, exercise.nodes, draw.random())
+        UnseenRuns(part, build, exercise.nodes, rng.random())
         for part in exercise.parts
         if isinstance(part, Part) and part.defended
     ]
@@ -39,10 +39,10 @@ def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQu
     barren = set[Any]()  # kinds of questions that a part gives nothing for: to look again would take as long
     for wanted in cycle(ORDER):
         kinds = dict.fromkeys([*wanted, what_if, reacts, either_or])
-        tries = [(kind, part) for kind in kinds for part in mixed(parts, draw)[: 1 if kind is turns_out else None]]
+        tries = [(kind, part) for kind in kinds for part in mixed(parts, rng)[: 1 if kind is turns_out else None]]
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
             for kind, part in tries:
-                if (kind, part) not in barren and (question := kind(part, draw, asked)):
+                if (kind, part) not in barren and (question := kind(part, rng, asked)):
                     break
                 barren.add((kind, part))
             else:

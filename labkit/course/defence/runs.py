@@ -47,9 +47,9 @@ class UnseenRuns:
     @cached_property
     def runs(self) -> list[Cluster]:
         """Each as far as the program lets it come."""
-        draw = random.Random(f"{self.part.name}/{self._word}")
+        rng = random.Random(f"{self.part.name}/{self._word}")
         made: list[Cluster] = []
-        for seed in [draw.randrange(1 << 30) for _ in range(RUNS)]:
+        for seed in [rng.randrange(1 << 30) for _ in range(RUNS)]:
             if sum(len(run.trace) for run in made) > EVENTS:
                 break
             cluster = self.part.maker(self._build)(seed, self.part.faults(seed))
@@ -75,5 +75,5 @@ class UnseenRuns:
         return Conditions({kind for kind in self.runs[0].programs.values() if kind.__name__ in self.names})
 
 
-def mixed(found: Sequence[Any], draw: random.Random) -> list[Any]:
-    return draw.sample(found, len(found))
+def mixed(found: Sequence[Any], rng: random.Random) -> list[Any]:
+    return rng.sample(found, len(found))

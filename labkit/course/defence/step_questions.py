@@ -26,19 +26,19 @@ CHANGED = (
 
 
 def what_if(
-    unseen: UnseenRuns, draw: random.Random, asked: Sequence[str], fewest: int = FEWEST
+    unseen: UnseenRuns, rng: random.Random, asked: Sequence[str], fewest: int = FEWEST
 ) -> DefenceQuestion | None:
     """A message arrives, or a timer fires: what would the node do if one of its conditions were negated? The options
     are what it does if others are."""
-    kinds = [those for group in unseen.reactions.values() for those in mixed([*group.values()], draw)[:MOST]]
-    kinds = sorted(mixed(kinds, draw), key=lambda those: asked.count(those[0].cause))
+    kinds = [those for group in unseen.reactions.values() for those in mixed([*group.values()], rng)[:MOST]]
+    kinds = sorted(mixed(kinds, rng), key=lambda those: asked.count(those[0].cause))
     conditions = unseen.conditions
     with conditions.watched():
-        for one in map(draw.choice, (kinds * 3)[:STEPS]):
-            options = _outcomes(one, conditions, draw, asked, fewest)
+        for one in map(rng.choice, (kinds * 3)[:STEPS]):
+            options = _outcomes(one, conditions, rng, asked, fewest)
             if len(options) < fewest:
                 continue
-            answer, negated = draw.choice(list(options.items()))
+            answer, negated = rng.choice(list(options.items()))
             if any(text.startswith(one.happens) and _supposed(negated) in text for text in asked):
                 continue
             then = just_before(one)
@@ -53,7 +53,7 @@ def _supposed(negated: Condition) -> str:
 
 
 def _outcomes(
-    one: Reaction, conditions: Conditions, draw: random.Random, asked: Sequence[str], fewest: int
+    one: Reaction, conditions: Conditions, rng: random.Random, asked: Sequence[str], fewest: int
 ) -> dict[Did, Condition]:
     """Different things that the node does in this step, each with a condition whose negation leads to it."""
     again = just_before(one)
@@ -61,14 +61,14 @@ def _outcomes(
         return {}
     with conditions.step() as tested:
         take_step(one, again)
-    different = mixed(sorted(set(tested)), draw)
+    different = mixed(sorted(set(tested)), rng)
     if len(different) < fewest:
         return {}
     found: dict[Did, Condition] = {}
     for negated in sorted(different, key=lambda it: any(_supposed(it) in text for text in asked))[:CONDITIONS]:
         if len(found) < MOST and (did := _does(one, conditions, negated)) is not None:
             found.setdefault(did, negated)
-    return dict(mixed(list(found.items()), draw))
+    return dict(mixed(list(found.items()), rng))
 
 
 def _does(one: Reaction, conditions: Conditions, negated: Condition | None = None) -> Did | None:
@@ -93,30 +93,28 @@ def _does(one: Reaction, conditions: Conditions, negated: Condition | None = Non
 
 
 def reacts(
-    unseen: UnseenRuns, draw: random.Random, asked: Sequence[str], fewest: int = FEWEST
+    unseen: UnseenRuns, rng: random.Random, asked: Sequence[str], fewest: int = FEWEST
 ) -> DefenceQuestion | None:
     """What does the node do, as it is? The options are what nodes did at other times, with the same `cues`."""
-    for group in _alike(unseen, draw, asked, fewest):
-        drawn = [draw.choice(those) for those in mixed(group, draw)]
+    for group in _alike(unseen, rng, asked, fewest):
+        drawn = [rng.choice(those) for those in mixed(group, rng)]
         sure = (one for one in drawn if is_clear(one, just_before(one)) and _does(one, unseen.conditions) == one.did)
         if len(shown := list(islice(sure, MOST))) >= fewest:
-            one = draw.choice(shown)
+            one = rng.choice(shown)
             options = [other.did for other in shown]
             return _question(one, f"What does {one.node} do at once?", options, one.did, just_before(one))
     return None
 
 
-def either_or(unseen: UnseenRuns, draw: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
+def either_or(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
     """One of those questions with two options, for a program that keeps so much private that there is no third."""
-    return next(filter(None, (kind(unseen, draw, asked, 2) for kind in mixed([reacts, what_if], draw))), None)
+    return next(filter(None, (kind(unseen, rng, asked, 2) for kind in mixed([reacts, what_if], rng))), None)
 
 
-def _alike(
-    unseen: UnseenRuns, draw: random.Random, asked: Sequence[str], fewest: int
-) -> Iterator[list[list[Reaction]]]:
+def _alike(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str], fewest: int) -> Iterator[list[list[Reaction]]]:
     """Groups of moments that look alike, by what the node did. What happens to a part of it, such as the Raft under a
     store, comes late."""
-    for cause in sorted(mixed(list(unseen.reactions), draw), key=lambda cause: asked.count(cause) + ("." in cause)):
+    for cause in sorted(mixed(list(unseen.reactions), rng), key=lambda cause: asked.count(cause) + ("." in cause)):
         done = unseen.reactions[cause]
         sent = {did.sent for did in done}
         if len(done) < fewest or (cause.startswith("the timer") and len(sent) == 1 and all(sent)):
@@ -124,7 +122,7 @@ def _alike(
         groups: dict[Any, dict[Did, list[Reaction]]] = defaultdict(lambda: defaultdict(list))
         for one in chain(*done.values()):
             groups[one.run.programs[one.node], cues(one)][one.did].append(one)
-        yield from mixed([[*group.values()] for group in groups.values() if len(group) >= fewest], draw)
+        yield from mixed([[*group.values()] for group in groups.values() if len(group) >= fewest], rng)
 
 
 def _question(one: Reaction, asks: str, options: Sequence[Did], answer: Did, then: Cluster) -> DefenceQuestion:

@@ -43,7 +43,7 @@ def load_test(
         service = services.of_cells(name, sys._getframe(1).f_globals, names)
     else:
         service = services.find(name)
-    test = LoadTest(service, seconds=seconds, rate=rate, strikes=kill, back=back)
+    test = LoadTest(service, seconds=seconds, rate=rate, planned_kills=kill, back=back)
     for other in _running:
         other.stop()
     return LiveLoadTest(test)
@@ -86,7 +86,7 @@ class LiveLoadTest:
         for id, button in self._buttons.items():
             button.description, button.disabled = f"kill {id}", True
             button.on_click(
-                lambda _, id=id: self.test.strikes.insert(0, (id, 0.0))
+                lambda _, id=id: self.test.planned_kills.insert(0, (id, 0.0))
             )  # due at once, in the test's thread
         if shell() is None:
             return  # a plain script, which wants the result alone

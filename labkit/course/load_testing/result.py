@@ -16,13 +16,13 @@ from labkit.check.operation import Op
 from labkit.check.verdict import SIGNS, Verdict
 from labkit.course.load_testing.chart import draw
 from labkit.course.load_testing.timing import Down, brief, latency, percentile
-from labkit.display import STYLE, Shown
+from labkit.display import STYLE, Displayable
 
 NOTICED = 0.1  # seconds without any answer, of which a customer might take notice
 
 
 @dataclass(frozen=True, repr=False)
-class LoadResult(Shown):
+class LoadResult(Displayable):
     """The history has the requests of all customers, and the kills. A request's time is when it was due."""
 
     service: str

@@ -30,7 +30,7 @@ class LoadTest:
         *,
         seconds: float = SECONDS,
         rate: float = RATE,
-        strikes: Sequence[tuple[str, float]] | None = None,
+        planned_kills: Sequence[tuple[str, float]] | None = None,
         back: float = BACK,
         fsync: bool = False,
     ):
@@ -40,12 +40,16 @@ class LoadTest:
         self.fsync = fsync
         victims = service.load.victims
         step = seconds / (len(victims) + 0.5)
-        planned = [(who, (place + 0.5) * step) for place, who in enumerate(victims)] if strikes is None else strikes
+        planned = (
+            [(who, (place + 0.5) * step) for place, who in enumerate(victims)]
+            if planned_kills is None
+            else planned_kills
+        )
         for who, _ in planned:
             if who not in service.load.servers and not (who == "leader" and service.load.role):
                 able = [*service.load.servers, *(["leader"] if service.load.role else [])]
                 raise LabkitError(f"{who!r} cannot be killed in {service.name}: choose one of {', '.join(able)}")
-        self.strikes = sorted(planned, key=lambda strike: strike[1])
+        self.planned_kills = sorted(planned, key=lambda strike: strike[1])
         self.asked: list[Event] = []  # the history of the customers
         self.struck: list[Event] = []  # and what was done to the servers
         self.over = False
@@ -98,8 +102,12 @@ class LoadTest:
                 self._starting.add(id)
             elif id in self._starting and self.processes.listens(id):
                 self._note("start", id, False)
-        while self.strikes and self.now >= self.strikes[0][1] and (self.strikes[0][0] != "leader" or self.leader):
-            self.kill(self.strikes.pop(0)[0])
+        while (
+            self.planned_kills
+            and self.now >= self.planned_kills[0][1]
+            and (self.planned_kills[0][0] != "leader" or self.leader)
+        ):
+            self.kill(self.planned_kills.pop(0)[0])
         if self.now >= self._looked + LOOKS:
             self._looked = self.now
             self._look()

@@ -45,7 +45,7 @@ class Workload:
 
     def __init__(self, options: Options):
         self.options = options
-        self.draw = options.stream(f"workload/{self.name}")
+        self.rng = options.stream(f"workload/{self.name}")
         self.timeout = options.timeout or DEFAULT_TIMEOUT
 
     def setup(self, node: str) -> Body | None:

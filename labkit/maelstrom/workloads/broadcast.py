@@ -24,7 +24,7 @@ class GSet(Workload):
         self._added = 0
 
     def next(self, worker: Worker) -> Op:
-        if self.draw.random() < 0.5:
+        if self.rng.random() < 0.5:
             return Op("read")
         self._added += 1
         return Op(self.add, self._added - 1)

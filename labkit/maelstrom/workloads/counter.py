@@ -17,9 +17,9 @@ class PNCounter(Workload):
     smallest, largest = -5, 4  # of what is added
 
     def next(self, worker: Worker) -> Op:
-        if self.draw.random() < 0.5:
+        if self.rng.random() < 0.5:
             return Op("read")
-        return Op("add", self.draw.randint(self.smallest, self.largest))
+        return Op("add", self.rng.randint(self.smallest, self.largest))
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
         if op.f == "add":

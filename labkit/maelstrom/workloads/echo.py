@@ -15,7 +15,7 @@ class Echo(Workload):
     name = "echo"
 
     def next(self, worker: Worker) -> Op:
-        return Op("echo", f"Please echo {self.draw.randrange(128)}")
+        return Op("echo", f"Please echo {self.rng.randrange(128)}")
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
         reply = await worker.client.request(worker.node, {"type": "echo", "echo": op.value}, {"echo": None})

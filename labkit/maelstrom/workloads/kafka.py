@@ -38,14 +38,14 @@ class Kafka(Workload):
         self._highest: dict[str, int] = {}  # the highest offset that was acknowledged or polled
 
     def next(self, worker: Worker) -> Op:
-        luck = self.draw.random()
+        luck = self.rng.random()
         if luck < CRASH:
             return Op("crash")
         if luck < CRASH + ASSIGN or "offsets" not in worker.state:
-            return Op("assign", sorted(self.draw.sample(self._keys, self.draw.randint(1, len(self._keys)))))
-        if self.draw.random() < 0.5:
+            return Op("assign", sorted(self.rng.sample(self._keys, self.rng.randint(1, len(self._keys)))))
+        if self.rng.random() < 0.5:
             return Op("poll")
-        place = self.draw.randrange(len(self._keys))
+        place = self.rng.randrange(len(self._keys))
         key = self._keys[place]
         self._sent[key] = value = self._sent.get(key, 0) + 1
         if value >= self._writes_per_key:

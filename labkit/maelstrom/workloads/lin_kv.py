@@ -38,12 +38,12 @@ class LinKV(Workload):
 
     def next(self, worker: Worker) -> Op:
         key = self._key(worker)
-        kind = self.draw.choice(["read", "read", "read", "write", "cas", "cas"])
+        kind = self.rng.choice(["read", "read", "read", "write", "cas", "cas"])
         if kind == "read":
             return Op("read", None, key)
         if kind == "write":
-            return Op("write", self.draw.randrange(VALUES), key)
-        return Op("cas", [self.draw.randrange(VALUES), self.draw.randrange(VALUES)], key)
+            return Op("write", self.rng.randrange(VALUES), key)
+        return Op("cas", [self.rng.randrange(VALUES), self.rng.randrange(VALUES)], key)
 
     def _key(self, worker: Worker) -> int:
         group = self._groups.setdefault(worker.number // (2 * len(self.options.nodes)), _Group())

@@ -26,14 +26,14 @@ class TxnListAppend(Workload):
         self._written: dict[int, int] = {}
 
     def next(self, worker: Worker) -> Op:
-        return Op("txn", [self._step() for _ in range(self.draw.randint(1, self.options.max_txn_length))])
+        return Op("txn", [self._step() for _ in range(self.rng.randint(1, self.options.max_txn_length))])
 
     def _step(self) -> list[Any]:
         """A read or a write, half the time each. Of the keys in use the first is the most popular, and each next one
         is half as popular; one that was written to often enough makes way for a new one."""
-        place = min(int(self.draw.expovariate(0.7)), len(self._keys) - 1)
+        place = min(int(self.rng.expovariate(0.7)), len(self._keys) - 1)
         key = self._keys[place]
-        if self.draw.random() < 0.5:
+        if self.rng.random() < 0.5:
             return ["r", key, None]
         self._written[key] = value = self._written.get(key, 0) + 1
         if value >= self._writes_per_key:

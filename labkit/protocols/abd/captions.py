@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Beat, Narrator, Stage, Step, Words, aside, short
+from labkit.view.director import Caption, Narrator, RunState, Step, Words, aside, short
 
 
 class Quorums(Narrator):
@@ -15,7 +15,7 @@ class Quorums(Narrator):
     needs = ("value", "tag")
     minor = ("pending", "operation")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._reading: dict[str, bool] = {}  # for each node that works for a client: whether that client reads
 
@@ -25,7 +25,7 @@ class Quorums(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="value")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "invoke":
             return self.ask(step)
         if step.kind == "ok":
@@ -40,20 +40,20 @@ class Quorums(Narrator):
             labels = {flight.id: "what do you have?" for flight in others}
             words: Words = "{} asks the others what they have.", node
             why: Words = "{} of {} are enough: any two majorities share a node.", self.majority, len(self.members)
-            return [Beat(words, why, [node], labels=labels)]
+            return [Caption(words, why, [node], labels=labels)]
         said = self.said(message)
         labels = {flight.id: f"{said}!" for flight in others}
         why = ("Once a majority has it, no later read can miss it.",)
         if self._reading.get(node):
             why = ("It is only reading; but a later read must not find less than this one.",)
         words = "{} tells all: {}.", node, said
-        return [Beat(words, why, [node], labels=labels, key=f"tell {self._reading.get(node)}")]
+        return [Caption(words, why, [node], labels=labels, key=f"tell {self._reading.get(node)}")]
 
     def said(self, message: Mapping[str, Any]) -> str:
         value = short(message.get("value"), 12)
         return f"{short(message['key'], 10)} = {value}" if "key" in message else value
 
-    def ask(self, step: Step) -> Iterable[Beat] | None:
+    def ask(self, step: Step) -> Iterable[Caption] | None:
         """A client reads or writes."""
         if not step.sent:
             return None
@@ -66,17 +66,17 @@ class Quorums(Narrator):
             label = self.said(message)
             words = "{} asks {} to write {}.", step.node, to, label
         labels = {flight.id: label for flight in step.sent}
-        return [Beat(words, (), [step.node, to], labels=labels, chapter=words)]
+        return [Caption(words, (), [step.node, to], labels=labels, chapter=words)]
 
-    def answer(self, step: Step) -> Iterable[Beat]:
+    def answer(self, step: Step) -> Iterable[Caption]:
         assert step.flight is not None
         message, client = step.flight.message, step.node
         if "value" in message:
             value = short(message["value"])
-            return [Beat(("{} reads {}.", client, value), (), [client], labels={step.flight.id: value})]
-        return [Beat(("{} knows that it is written.", client), (), [client], labels={step.flight.id: "written"})]
+            return [Caption(("{} reads {}.", client, value), (), [client], labels={step.flight.id: value})]
+        return [Caption(("{} knows that it is written.", client), (), [client], labels={step.flight.id: "written"})]
 
-    def reply(self, step: Step) -> Iterable[Beat]:
+    def reply(self, step: Step) -> Iterable[Caption]:
         """A replica answers, or the client is answered."""
         labels = {}
         for flight in step.sent:
@@ -97,7 +97,7 @@ class Versions(Narrator):
     def is_question(self, message: Mapping[str, Any]) -> bool:
         return message["$"] == "Query" and set(message) == {"$", "key", "number"}
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         flights = [flight for flight in step.sent if self.wants(flight.message)]
         if not flights:
             return None
@@ -111,7 +111,7 @@ class Versions(Narrator):
         words: Words = "{} tells {}: {}.", step.node, servers, said
         if self.is_question(message):
             words = "{} asks {} for {}.", step.node, servers, said
-        return [Beat(words, (), [step.node, *servers], labels=labels)]
+        return [Caption(words, (), [step.node, *servers], labels=labels)]
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, duration
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, duration
 
 _SAYS = {"election": "are you up?", "answer": "yes: leave it to me", "coordinator": "I lead"}
 
@@ -21,7 +21,7 @@ class Bullies(Narrator):
     names = {"role": ("role", "state"), "leader": ("leader", "coordinator")}
     needs = ("role", "leader")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._stood: dict[str, float] = {}  # who holds an election, and since when
         self._began = 0.0  # the first of them
@@ -35,7 +35,7 @@ class Bullies(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return {"areyouup": "“are you up?”", "up": ""}.get(message["$"].lower())
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node, role = step.node, self.change(step, "role")
         labels = {f.id: _SAYS[f.name.lower()] for f in step.sent if f.name.lower() in _SAYS}
         if step.kind == "crash":
@@ -53,14 +53,14 @@ class Bullies(Narrator):
             return aside(labels)
         return aside(labels) if labels else None
 
-    def crash(self, step: Step) -> Iterable[Beat] | None:
+    def crash(self, step: Step) -> Iterable[Caption] | None:
         if self.get(step.node, "role", step.before) != "leader":
             return None
         why: Words = ("Nobody tells the others. They have to notice.",)
         chapter = "{} crashes", step.node
-        return [Beat(("{}, the leader, crashes.", step.node), why, [step.node], HEADLINE, "fault", chapter=chapter)]
+        return [Caption(("{}, the leader, crashes.", step.node), why, [step.node], HEADLINE, "fault", chapter=chapter)]
 
-    def stand(self, step: Step, labels: dict[int, str]) -> Beat:
+    def stand(self, step: Step, labels: dict[int, str]) -> Caption:
         node, old = step.node, (self.change(step, "leader") or (None,))[0]
         asked = [flight.receiver for flight in step.sent if flight.name.lower() == "election"]
         words: Words = "{} holds an election.", node
@@ -70,9 +70,9 @@ class Bullies(Narrator):
             silence = duration(step.time - heard)
             why = ("It hasn't heard from {} for {}, so it asks those with higher ids: {}.", old, silence, asked)
         many, chapter = "{} hold elections.", ("{} holds an election", node)
-        return Beat(words, why, [node, *asked], labels=labels, chapter=chapter, many=many)
+        return Caption(words, why, [node, *asked], labels=labels, chapter=chapter, many=many)
 
-    def lead(self, step: Step, labels: dict[int, str]) -> Beat:
+    def lead(self, step: Step, labels: dict[int, str]) -> Caption:
         node = step.node
         since = self._stood.pop(node, step.time)
         higher = [other for other in self.run.nodes if rank(other) > rank(node)]
@@ -85,7 +85,7 @@ class Bullies(Narrator):
             why = ("But {} has a higher id, and has spoken up.", up)
         ask = {"words": ["Who will lead?"], "answer": [node], "from": self._began}
         words, title = ("{} leads.", node), ("{} leads", node)
-        return Beat(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title, ask=ask)
+        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title, ask=ask)
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

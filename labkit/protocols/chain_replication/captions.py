@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, InFlight, Narrator, Step, Words, aside, duration, short
+from labkit.view.director import HEADLINE, Caption, InFlight, Narrator, Step, Words, aside, duration, short
 
 
 def said(message: Mapping[str, Any]) -> str:
@@ -24,23 +24,23 @@ class Chain(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="chain")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         change = self.change(step, "chain")
         if change is None or step.kind == "start":
             return None
         old, new = change
-        beats = []
+        captions = []
         for server in [server for server in old if server not in new]:
             heard = self.run.heard.get((step.node, server))
             why: Words = () if heard is None else ("{} hasn't heard from {} for {}.", step.node, server,
                                                    duration(step.time - heard))  # fmt: skip
             chapter = ("{} leaves the chain", server)
-            beats.append(Beat(("{} takes {} out of the chain.", step.node, server), why, [server], HEADLINE,
+            captions.append(Caption(("{} takes {} out of the chain.", step.node, server), why, [server], HEADLINE,
                               chapter=chapter))  # fmt: skip
         for server in [server for server in new if server not in old]:
             words = ("{} joins the chain, at its end.", server)
-            beats.append(Beat(words, (), [server], HEADLINE, chapter=("{} joins the chain", server)))
-        return beats
+            captions.append(Caption(words, (), [server], HEADLINE, chapter=("{} joins the chain", server)))
+        return captions
 
 
 class Links(Narrator):
@@ -62,7 +62,7 @@ class Links(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return {"alive": "signs of life", "ack": "acknowledgements"}.get(message["$"].lower())
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash", "invoke", "ok", "info"):
             return None
         node, labels = step.node, {flight.id: "done" for flight in step.sent if flight.name.lower() == "ack"}
@@ -71,34 +71,34 @@ class Links(Narrator):
         for copy in [flight for flight in step.sent if flight.name.lower() == "copy"]:
             words = ("{} gives {} a copy of everything.", node, copy.receiver)
             why = ("A new server can't answer queries without it.",)
-            return [Beat(words, why, [node, copy.receiver], labels={copy.id: "everything"} | labels)]
-        if beat := self.new_place(step, updates):
-            beat.labels = labels
-            return [beat]
+            return [Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"} | labels)]
+        if caption := self.new_place(step, updates):
+            caption.labels = labels
+            return [caption]
         if updates:
             return [self.forward(node, updates[0], labels)]
         if self.change(step, "number") and self.get(node, "successor") is None and step.flight is not None:
             words = ("{} has reached the tail, {}.", said(step.flight.message), node)
-            return [Beat(words, ("Queries find it there.",), [node], labels=labels)]
+            return [Caption(words, ("Queries find it there.",), [node], labels=labels)]
         return aside(labels) if labels else ()
 
-    def new_place(self, step: Step, updates: list[InFlight]) -> Beat | None:
+    def new_place(self, step: Step, updates: list[InFlight]) -> Caption | None:
         """A server becomes the head or the tail, or gets another successor."""
         node = step.node
         before, now = self.change(step, "role") or ("", "")
         if "head" in now and "head" not in before:
-            return Beat(("{} is the head now.", node), ("Updates go to the head.",), [node], HEADLINE)
+            return Caption(("{} is the head now.", node), ("Updates go to the head.",), [node], HEADLINE)
         if "tail" in now and "tail" not in before:
-            return Beat(("{} is the tail now.", node), ("Queries go to the tail.",), [node], HEADLINE)
+            return Caption(("{} is the tail now.", node), ("Queries go to the tail.",), [node], HEADLINE)
         old, new = self.change(step, "successor") or (None, None)
         if old is None or new is None:
             return None
         because: Words = ("It sends again what {} may have kept to itself.", old) if updates else ()
-        return Beat(("{} is followed by {} now.", node, new), because, [node, new])
+        return Caption(("{} is followed by {} now.", node, new), because, [node, new])
 
-    def forward(self, node: str, update: InFlight, labels: dict[int, str]) -> Beat:
+    def forward(self, node: str, update: InFlight, labels: dict[int, str]) -> Caption:
         why = ("The head puts all updates in one order.",) if self.get(node, "predecessor") is None else ()
-        return Beat(("{} passes it on to {}.", node, update.receiver), why, [node, update.receiver], labels=labels)
+        return Caption(("{} passes it on to {}.", node, update.receiver), why, [node, update.receiver], labels=labels)
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

@@ -9,7 +9,7 @@ from __future__ import annotations
 from itertools import combinations
 
 from labkit import Event, Trace
-from labkit.check import Moment, Violation, Weather, always
+from labkit.check import ClusterState, StablePeriod, Violation, always
 
 REPAIR = 0.6  # seconds of calm, after which the chain is repaired, and all servers have joined it
 
@@ -18,7 +18,7 @@ def update_propagation(trace: Trace) -> Violation | None:
     """Update Propagation Invariant: the updates that a server has received are a prefix of those that its predecessors
     have received."""
 
-    def check(event: Event, moment: Moment) -> Violation | None:
+    def check(event: Event, moment: ClusterState) -> Violation | None:
         if event.kind != "state" or not {"number", "store", "predecessor"} & set(event.data):
             return None
         servers = {node: state for node, state in moment.state.items() if "store" in state}
@@ -45,16 +45,18 @@ def _broken(event: Event, what: str, *nodes: str) -> Violation:
 def chain_is_whole(trace: Trace) -> Violation | None:
     """Progress: once the chain has had time to be repaired, there are a head and a tail, and every server is in the
     chain, also those that had crashed."""
-    since = Weather.at_end(trace).calm_since()
+    since = StablePeriod.at_end(trace).stable_since()
     if since is None or trace.now < since + REPAIR:
         return None
     states = trace.after(len(trace) - 1).state
     roles = {node: str(state["role"]) for node, state in sorted(states.items()) if "role" in state}
-    calm = f"{trace.now - since:.1f} s after the last crash"
+    stable_from = f"{trace.now - since:.1f} s after the last crash"
     for end in ("head", "tail"):
         if not any(end in role for role in roles.values()):
-            return Violation.at_end(trace, "The chain is whole", f"no server is the {end}, {calm}")
+            return Violation.at_end(trace, "The chain is whole", f"no server is the {end}, {stable_from}")
     out = [node for node, role in roles.items() if role == "new"]
     if not out:
         return None
-    return Violation.at_end(trace, "The chain is whole", f"{' and '.join(out)} had not joined the chain, {calm}", *out)
+    return Violation.at_end(
+        trace, "The chain is whole", f"{' and '.join(out)} had not joined the chain, {stable_from}", *out
+    )

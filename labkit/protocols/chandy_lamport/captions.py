@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
 
 
 class Snapshots(Narrator):
@@ -15,7 +15,7 @@ class Snapshots(Narrator):
     needs = ("snapshots",)
     minor = ("channels",)
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._marked: dict[str, set[str]] = {}  # for each snapshot, who has recorded its state
 
@@ -25,7 +25,7 @@ class Snapshots(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="money")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
         node, complete = step.node, self.change(step, "snapshots")
@@ -44,7 +44,7 @@ class Snapshots(Narrator):
             paid = step.sent[0]
             words: Words = "{} sends {} to {}.", node, paid.message["amount"], paid.receiver
             why: Words = ("While it is under way, neither of them has it.",)
-            return [Beat(words, why, [node, paid.receiver], labels=labels)]
+            return [Caption(words, why, [node, paid.receiver], labels=labels)]
         return aside(labels) if "amount" in (heard or {}) or not step.notes else None
 
     def is_marker(self, message: Mapping[str, Any]) -> bool:
@@ -53,7 +53,7 @@ class Snapshots(Narrator):
     def label(self, message: Mapping[str, Any]) -> str:
         return "marker" if self.is_marker(message) else short(message.get("amount", "what I have"), 12)
 
-    def record(self, step: Step, name: str, labels: dict[int, str]) -> Beat:
+    def record(self, step: Step, name: str, labels: dict[int, str]) -> Caption:
         """A node records what it has, and sends a marker along each channel."""
         node, marked = step.node, self._marked[name]
         first = not marked
@@ -62,14 +62,14 @@ class Snapshots(Narrator):
         if first:
             words: Words = "{} begins a snapshot: it has {}.", node, has
             why: Words = ("What it sends after its markers doesn't belong to the snapshot.",)
-            return Beat(words, why, [node], HEADLINE, labels=labels, chapter=("{} takes a snapshot", node))
+            return Caption(words, why, [node], HEADLINE, labels=labels, chapter=("{} takes a snapshot", node))
         arrived = {} if step.flight is None else {step.flight.id: "marker"}
         words = "A marker reaches {}: it records that it has {}.", node, has
-        return Beat(
+        return Caption(
             words, (), [node], labels=arrived | labels, chapter=("{} takes a snapshot", name.split("/")[0].split()[0])
         )
 
-    def finish(self, node: str, name: str, reports: Any) -> Beat:
+    def finish(self, node: str, name: str, reports: Any) -> Caption:
         """Everybody has reported."""
         why: Words = ()
         parts = list(reports.values()) if isinstance(reports, Mapping) else []
@@ -78,7 +78,7 @@ class Snapshots(Narrator):
             moving = sum(sum(map(sum, part["channels"].values())) for part in parts)
             why = "{} in the nodes and {} under way: {} in all.", had, moving, had + moving
         words: Words = ("{}'s snapshot is complete.", node)
-        return Beat(words, why, [node], HEADLINE, chapter=("{} takes a snapshot", node))
+        return Caption(words, why, [node], HEADLINE, chapter=("{} takes a snapshot", node))
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

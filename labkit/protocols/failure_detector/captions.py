@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Beat, Narrator, Step, Words, aside, duration
+from labkit.view.director import Caption, Narrator, Step, Words, aside, duration
 
 
 class Suspicions(Narrator):
@@ -21,7 +21,7 @@ class Suspicions(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="suspects")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
         change, faulty = self.change(step, "suspects"), self.change(step, "faulty")
@@ -34,9 +34,9 @@ class Suspicions(Narrator):
             return [self.suspect(step, other) for other in gained[:2]]
         lost = sorted(old - now)
         why: Words = ("{} has spoken up.", lost) if step.flight is not None and step.flight.sender in lost else ()
-        return [Beat(("{} trusts {} again.", step.node, lost), why, [step.node, *lost])]
+        return [Caption(("{} trusts {} again.", step.node, lost), why, [step.node, *lost])]
 
-    def suspect(self, step: Step, other: str) -> Beat:
+    def suspect(self, step: Step, other: str) -> Caption:
         """It is told whether the other has crashed indeed: no detector knows."""
         node, heard = step.node, self.run.heard.get((step.node, other))
         told = step.flight is not None and step.flight.sender
@@ -45,16 +45,16 @@ class Suspicions(Narrator):
         if told:
             words: Words = "{} of {} suspect {}.", len(others), len(self.run.nodes), other
             why: Words = ("{} has heard it from {}.", node, told)
-            return Beat(words, why, [node, other], chapter=chapter)
+            return Caption(words, why, [node, other], chapter=chapter)
         if other in self.run.state:
             why = ("But {} is up: it is only slow, or can't be reached.", other)
         elif heard is not None:
             why = ("It hasn't heard from {} for {}.", other, duration(step.time - heard))
         else:
             why = ("It has never heard from {}.", other)
-        return Beat(("{} suspects that {} has crashed.", node, other), why, [node, other], chapter=chapter)
+        return Caption(("{} suspects that {} has crashed.", node, other), why, [node, other], chapter=chapter)
 
-    def declare(self, step: Step, other: str) -> Beat:
+    def declare(self, step: Step, other: str) -> Caption:
         """After a suspicion that nobody denied."""
         who = [one for one in self.run.state if other in (self.get(one, "faulty") or ())]
         words: Words = "{} declares that {} has crashed.", step.node, other
@@ -63,7 +63,7 @@ class Suspicions(Narrator):
         why: Words = () if len(who) > 1 else ("It has been suspected for long enough.",)
         if other in self.run.state:
             why = ("But {} is up.", other)
-        return Beat(words, why, [step.node, other], chapter=("{} is suspected", other))
+        return Caption(words, why, [step.node, other], chapter=("{} is suspected", other))
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

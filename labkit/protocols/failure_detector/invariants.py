@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit import Trace
-from labkit.check import Violation, Weather, events, read_once, steered
+from labkit.check import StablePeriod, Violation, events, read_once, steered
 
 
 @dataclass
@@ -104,11 +104,11 @@ def _violation(name: str, span: Span, what: str, hint: str, wait: float = 0.0) -
 def completeness(trace: Trace, within: float = 1.0) -> Violation | None:
     """Strong completeness: eventually every process that crashes is permanently suspected by every correct process.
     Judged `within` seconds after the last disturbance."""
-    weather = Weather.at_end(trace)
-    long = trace.now - weather.last
-    for node, state in weather.moment.state.items() if long >= within else ():
+    stability = StablePeriod.at_end(trace)
+    long = trace.now - stability.last
+    for node, state in stability.moment.state.items() if long >= within else ():
         for down in trace.nodes:
-            if down not in weather.moment.state and down not in (state.get("suspects") or ()):
+            if down not in stability.moment.state and down not in (state.get("suspects") or ()):
                 what = f"{node} does not suspect {down}, which is down, {long:.2f} s after the last disturbance"
                 return Violation.at_end(trace, "Completeness", what, node, down)
     return None
@@ -118,9 +118,9 @@ def eventual_accuracy(trace: Trace, within: float = 1.0) -> Violation | None:
     """Eventual strong accuracy: there is a time after which correct processes are not suspected by any correct process.
     Judged where nothing is wrong at the end but nodes that are down: no partition, no bad link, nobody paused or
     slow."""
-    weather = Weather.at_end(trace)
-    moment, long = weather.moment, trace.now - weather.last
-    ill = [id for id in moment.state if weather.ill.get(id)]
+    stability = StablePeriod.at_end(trace)
+    moment, long = stability.moment, trace.now - stability.last
+    ill = [id for id in moment.state if stability.ill.get(id)]
     if long < within or ill or not moment.clean or len(set(moment.sides.values())) > 1:
         return None
     for node, state in moment.state.items():

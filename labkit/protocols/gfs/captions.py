@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Step, Words, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words, short
 
 NOT_THRICE = "Nobody has to send it more than once."
 
@@ -27,7 +27,7 @@ class Chunks(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return {"HeartBeat": "signs of life"}.get(message["$"])
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         flight, node = step.flight, step.node
         if flight is None or flight.name not in ("Push", "Write", "Apply", "Data", "Garbage", "Advance"):
             return None
@@ -39,27 +39,27 @@ class Chunks(Narrator):
         if flight.name == "Write":
             return self.written(step, flight.message["handle"])
         if flight.name == "Apply":
-            return [Beat(("{} writes the same to chunk {}.", node, flight.message["handle"]), (), [node])]
+            return [Caption(("{} writes the same to chunk {}.", node, flight.message["handle"]), (), [node])]
         if flight.name == "Garbage":
             why: Words = ("It's out of date, or nobody needs it any more.",)
-            return [Beat(("{} throws away chunk {}.", node, gone[0]), why, [node])]
+            return [Caption(("{} throws away chunk {}.", node, gone[0]), why, [node])]
         if not new:
             return ()
         if flight.name == "Advance":
-            return [Beat(("{} makes room for chunk {}.", node, new[0]), (), [node])]
+            return [Caption(("{} makes room for chunk {}.", node, new[0]), (), [node])]
         words, why = ("{} has copied chunk {} from {}.", node, new[0], flight.sender), ("There were too few copies.",)
         chapter = ("{} has a copy of chunk {}", node, new[0])
-        return [Beat(words, why, [node, flight.sender], HEADLINE, chapter=chapter)]
+        return [Caption(words, why, [node, flight.sender], HEADLINE, chapter=chapter)]
 
-    def passed_on(self, step: Step) -> Iterable[Beat]:
+    def passed_on(self, step: Step) -> Iterable[Caption]:
         pushed = [flight for flight in step.sent if flight.name == "Push"]
         if not pushed:
             return ()
         node, other = step.node, pushed[0].receiver
         words, why = ("{} keeps the data for now, and passes it on to {}.", node, other), (NOT_THRICE,)
-        return [Beat(words, why, [node, other], labels={pushed[0].id: short(pushed[0].message["data"], 12)})]
+        return [Caption(words, why, [node, other], labels={pushed[0].id: short(pushed[0].message["data"], 12)})]
 
-    def written(self, step: Step, handle: int) -> Iterable[Beat]:
+    def written(self, step: Step, handle: int) -> Iterable[Caption]:
         others = sorted({flight.receiver for flight in step.sent if flight.name == "Apply"})
         if not others:
             return ()
@@ -67,7 +67,7 @@ class Chunks(Narrator):
         why, chapter = ("It is the primary of this chunk: it decides what comes where.",), (
             "{} writes to chunk {}", step.node, handle,
         )  # fmt: skip
-        return [Beat(words, why, [step.node, *others], HEADLINE, chapter=chapter)]
+        return [Caption(words, why, [step.node, *others], HEADLINE, chapter=chapter)]
 
 
 class Directory(Narrator):
@@ -80,7 +80,7 @@ class Directory(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="files")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "start":
             return None
         before, now = self.change(step, "replicas") or ({}, {})
@@ -92,13 +92,13 @@ class Directory(Narrator):
                     why: Words = ("It had a copy of chunk {}.", chunks[0])
                     if len(chunks) > 1:
                         why = ("It had copies of {} chunks.", len(chunks))
-                    return [Beat(words, why, [step.node, server], HEADLINE, chapter=("{} is lost", server))]
+                    return [Caption(words, why, [step.node, server], HEADLINE, chapter=("{} is lost", server))]
         old, new = self.change(step, "files") or ({}, {})
         for name in new:
             if name not in old:
-                return [Beat(("{} notes down a new file, {}.", step.node, short(name)), (), [step.node])]
+                return [Caption(("{} notes down a new file, {}.", step.node, short(name)), (), [step.node])]
             if len(new[name]) > len(old[name]):
-                return [Beat(("{} is given chunk {}.", short(name), new[name][-1]), (), [step.node])]
+                return [Caption(("{} is given chunk {}.", short(name), new[name][-1]), (), [step.node])]
         return None
 
 
@@ -108,20 +108,22 @@ class Jobs(Narrator):
     names = {"mapped": ("mapped",)}
     needs = ("mapped",)
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         before, now = self.change(step, "mapped") or ({}, {})
         if step.kind == "start" or step.flight is None:
             return None
         node, new = step.node, [chunk for chunk in now if chunk not in before]
         if step.flight.name == "Map" and new:
-            return [Beat(("{} maps chunk {}.", node, new[0]), ("It has the chunk: nothing is sent around.",), [node])]
+            return [
+                Caption(("{} maps chunk {}.", node, new[0]), ("It has the chunk: nothing is sent around.",), [node])
+            ]
         gone = [chunk for chunk in before if chunk not in now]
         if gone and now:
             words: Words = ("{} has {} chunks mapped again.", node, len(gone))
-            return [Beat(words, ("What {} had made of them is lost.", before[gone[0]]), [node], HEADLINE)]
+            return [Caption(words, ("What {} had made of them is lost.", before[gone[0]]), [node], HEADLINE)]
         if step.flight.name == "Result":
             words = ("{} has reduced a part of the pairs.", step.flight.sender)
-            return [Beat(words, (), [node, step.flight.sender])]
+            return [Caption(words, (), [node, step.flight.sender])]
         return () if "mapped" in step.changed else None
 
 

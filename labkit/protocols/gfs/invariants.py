@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from labkit import Trace
-from labkit.check import Violation, Weather, events, moments_of, show
+from labkit.check import StablePeriod, Violation, events, moments_of, show
 from labkit.protocols.gfs.nodes.messages import MASTER, PAD
 
 COPIES = 3
@@ -63,7 +63,7 @@ def what_is_written_stays(trace: Trace) -> Violation | None:
 
 def every_chunk_is_safe(trace: Trace) -> Violation | None:
     """Progress: once the cluster has had time to heal, every chunk of a file is on three servers."""
-    since = Weather.at_end(trace).calm_since()
+    since = StablePeriod.at_end(trace).stable_since()
     if since is None or trace.now < since + HEALED:
         return None
     states = trace.after(len(trace) - 1).state
@@ -81,7 +81,7 @@ def every_chunk_is_safe(trace: Trace) -> Violation | None:
 
 def writes_succeed_again(trace: Trace) -> Violation | None:
     """Progress: once the trouble is over, every client gets something written."""
-    since = Weather.at_end(trace).calm_since()
+    since = StablePeriod.at_end(trace).stable_since()
     if since is None or trace.now < since + HEALED:
         return None
     served = {event.node for event in events(trace, "ok") if event.time > since and event.data["$"] == "Written"}

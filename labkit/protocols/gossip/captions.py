@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
 
 _FIRST = 3  # who hears it is told one by one, until so many know
 
@@ -16,7 +16,7 @@ class Rumours(Narrator):
     names = {"rumour": ("rumours", "rumors", "rumour", "rumor", "facts", "infected")}
     needs = ("rumour",)
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._latest = ""  # the rumour that was heard last
         self._said: dict[str, int] = {}  # of each rumour, how many knew it when that was told last
@@ -34,7 +34,7 @@ class Rumours(Narrator):
             return list(map(str, value))
         return list(map(str, value)) if isinstance(value, list) else [str(value)] if value else []
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         change = self.change(step, "rumour")
         if change is None or step.kind in ("start", "crash"):
             return None
@@ -49,20 +49,20 @@ class Rumours(Narrator):
         chapter = "“{}” spreads", said
         if many == 1:
             why: Words = ("Whoever knows it tells others, who tell others.",)
-            return [Beat(("{} is the first to know “{}”.", node, said), why, [node], labels=labels, chapter=chapter)]
+            return [Caption(("{} is the first to know “{}”.", node, said), why, [node], labels=labels, chapter=chapter)]
         before, self._said[rumour] = self._said.get(rumour, 1), many
         if many == size:
             title = "All know “{}”", said
             all_know = "All {} know “{}”.", size, said
-            return [Beat(all_know, (), [node], HEADLINE, labels=labels, chapter=chapter, title=title)]
+            return [Caption(all_know, (), [node], HEADLINE, labels=labels, chapter=chapter, title=title)]
         if before < size / 2 <= many:
             half = "Half of them know “{}”.", said
-            return [Beat(half, ("{} of {}.", many, size), [node], HEADLINE, labels=labels, chapter=chapter)]
+            return [Caption(half, ("{} of {}.", many, size), [node], HEADLINE, labels=labels, chapter=chapter)]
         if many <= _FIRST and step.flight is not None:
             words = "{} tells {}.", step.flight.sender, node
             why = "{} of {} know it now.", many, size
             both = [step.flight.sender, node]
-            return [Beat(words, why, both, labels=labels, since=step.flight.time, chapter=chapter)]
+            return [Caption(words, why, both, labels=labels, since=step.flight.time, chapter=chapter)]
         return aside(labels, summary=("“{}” spreads: {} of {} know it.", said, many, size))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
 
 
 class Leases(Narrator):
@@ -14,7 +14,7 @@ class Leases(Narrator):
     names = {"holder": ("holder", "owner"), "holding": ("holding", "has_lock"), "token": ("token",)}
     minor = ("attempt", "request", "wish", "writing", "lease_timer", "patience_timer")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._free = 0.0  # since when nobody has the lock
         self._before = self._highest = 0  # the highest token so far, and the highest before the latest one
@@ -28,7 +28,7 @@ class Leases(Narrator):
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"].lower() in ("acquire", "granted", "release")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash", "invoke", "ok"):
             return None
         serves = self.name(step.node, "holder", self.run.state.get(step.node, {}))
@@ -40,15 +40,15 @@ class Leases(Narrator):
             return [self.hand_over(step, *holder, labels)]
         if holding and not holding[1] and step.kind == "timer":
             why: Words = ("Somebody else may have the lock now, so it must not write any more.",)
-            return [Beat(("{}'s lease is over.", step.node), why, [step.node])]
+            return [Caption(("{}'s lease is over.", step.node), why, [step.node])]
         return aside(labels) if labels or holding or self.change(step, "token") else None
 
-    def hand_over(self, step: Step, old: Any, new: Any, labels: dict[int, str]) -> Beat:
+    def hand_over(self, step: Step, old: Any, new: Any, labels: dict[int, str]) -> Caption:
         if new:
             words: Words = "{} gets the lock.", new
             ask = {"words": ["Who will get the lock?"], "answer": [new], "from": self._free}
             chapter = "{} has the lock", new
-            return Beat(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter, ask=ask)
+            return Caption(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter, ask=ask)
         self._free = step.time
         why: Words = ()
         if step.kind == "timer" and old != "unknown":
@@ -57,7 +57,7 @@ class Leases(Narrator):
             why = ("{} has given it back.", old)
         elif step.flight is not None:
             why = ("{} gave it back, but {} had it!", step.flight.sender, old)
-        return Beat(("The lock is free.",), why, [step.node], labels=labels)
+        return Caption(("The lock is free.",), why, [step.node], labels=labels)
 
     def compare(self, step: Step) -> Words:
         """The new token, and those before it."""
@@ -78,7 +78,7 @@ class Fence(Narrator):
 
     names = {"accepted": ("accepted", "highest", "fence", "last_token"), "value": ("lines", "value", "data")}
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._seen = 0  # the highest token that has been here
 
@@ -91,7 +91,7 @@ class Fence(Narrator):
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "token" in message and message["$"].lower() in ("fetch", "store", "write")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.flight is None or step.kind == "start":
             return None
         message, sender = step.flight.message, step.flight.sender
@@ -104,10 +104,10 @@ class Fence(Narrator):
         both = [sender, step.node]
         if self.change(step, "value"):
             why: Words = ("Its token, {}, is the newest that {} has seen.", token, step.node) if token >= seen else old
-            return [Beat(("{} writes to {}.", *both), why, both, labels=labels, since=step.flight.time)]
+            return [Caption(("{} writes to {}.", *both), why, both, labels=labels, since=step.flight.time)]
         if token < seen and not step.sent:
             words: Words = "{} turns {} away.", step.node, sender
-            return [Beat(words, old, both, HEADLINE, labels=labels, since=step.flight.time)]
+            return [Caption(words, old, both, HEADLINE, labels=labels, since=step.flight.time)]
         return aside(labels)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Beat, Narrator, Stage, Step, Words, aside, duration
+from labkit.view.director import Caption, Narrator, RunState, Step, Words, aside, duration
 
 FOLLOWED = 2  # requests that are followed all the way
 _ANSWERS = ("done", "response", "reply", "served")
@@ -29,7 +29,7 @@ class Queues(Narrator):
     }
     minor = ("asked", "served", "refused", "failed", "done", "idle", "policy", "servers", "sent", "gave_up", "dropped")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._came: dict[Any, float] = {}  # the requests that are followed, and when they came
         self._over = 0  # how many of them have their answer
@@ -55,7 +55,7 @@ class Queues(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "queue", of="queue") or self.shows(node, "cells", of="open")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "crash":
             self._waiting.pop(step.node, None)
         if step.kind in ("start", "crash") or step.notes:
@@ -85,9 +85,9 @@ class Queues(Narrator):
                 return aside(labels)
             if self.get(node, "asked") is not None:
                 words: Words = "Customer {} asks {}.", number, sent.receiver
-                return [Beat(words, (), [node, sent.receiver], labels=labels, chapter=chapter)]
+                return [Caption(words, (), [node, sent.receiver], labels=labels, chapter=chapter)]
             words = "{} has served customer {}.", node, number
-            return [Beat(words, (), [node], labels=labels, chapter=chapter)]
+            return [Caption(words, (), [node], labels=labels, chapter=chapter)]
         labels[flight.id] = f"{flight.name} {number}"
         if flight.name.lower() in (*_ANSWERS, *_REFUSALS, "failed"):
             return self.answer(step, number, labels)
@@ -99,19 +99,19 @@ class Queues(Narrator):
                 else ()
             )
             words = "{} sends customer {} to {}.", node, number, sent.receiver
-            return [Beat(words, why, [node, sent.receiver], labels=labels, chapter=chapter)]
+            return [Caption(words, why, [node, sent.receiver], labels=labels, chapter=chapter)]
         waiting = self.length(node)
         if waiting:
             words = "Customer {} has to wait at {}.", number, node
-            return [Beat(words, ("{} in the queue.", waiting), [node], labels=labels, chapter=chapter)]
-        return [Beat(("{} serves customer {}.", node, number), (), [node], labels=labels, chapter=chapter)]
+            return [Caption(words, ("{} in the queue.", waiting), [node], labels=labels, chapter=chapter)]
+        return [Caption(("{} serves customer {}.", node, number), (), [node], labels=labels, chapter=chapter)]
 
     def length(self, node: str) -> int:
         """How many wait at a server."""
         queue = self.get(node, "queue")
         return len(queue) if isinstance(queue, list | Mapping) else int(queue or 0)
 
-    def answer(self, step: Step, number: Any, labels: dict[int, str]) -> Iterable[Beat]:
+    def answer(self, step: Step, number: Any, labels: dict[int, str]) -> Iterable[Caption]:
         """The answer passes the balancer, or arrives."""
         assert step.flight is not None
         if step.node in self._balancers:
@@ -123,9 +123,9 @@ class Queues(Narrator):
             ("Customer {} is served.", number) if name in _ANSWERS else ("Customer {} is turned away.", number)
         )
         chapter, why = ("Request {}", number), ("It took {}.", took)
-        return [Beat(words, why, [step.node], labels=labels, chapter=chapter)]
+        return [Caption(words, why, [step.node], labels=labels, chapter=chapter)]
 
-    def queue(self, step: Step) -> Iterable[Beat] | None:
+    def queue(self, step: Step) -> Iterable[Caption] | None:
         """Of all others it is told when a queue gets longer than any before."""
         node = step.node
         if self.change(step, "queue") and self.length(node) >= 2 * self._longest:
@@ -137,7 +137,7 @@ class Queues(Narrator):
             if others and min(others.values()) == 0:
                 idle = [one for one, length in others.items() if length == 0]
                 why = ("Nobody waits at {}.", idle)
-            return [Beat(("{} wait at {}.", self._longest, node), why, [node])]
+            return [Caption(("{} wait at {}.", self._longest, node), why, [node])]
         if not step.changed:
             return None
         return aside({}, summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())))

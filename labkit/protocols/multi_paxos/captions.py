@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.protocols.raft.captions import entry_words
-from labkit.view.director import HEADLINE, Beat, Narrator, Step, aside
+from labkit.view.director import HEADLINE, Caption, Narrator, Step, aside
 
 
 class Instances(Narrator):
@@ -22,20 +22,20 @@ class Instances(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return {"Heartbeat": "heartbeats", "Accepted": ""}.get(message["$"])
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         if step.kind in ("invoke", "ok", "crash", "start"):
             return None
         role, log = self.change(step, "role"), self.change(step, "log")
         if role and role[1] == "candidate":
             why = ("It asks for one promise for all commands to come.",)
-            return [Beat(("{} wants to lead.", node), why, [node], chapter=("{} wants to lead", node))]
+            return [Caption(("{} wants to lead.", node), why, [node], chapter=("{} wants to lead", node))]
         if role and role[1] == "leader":
             title = ("{} leads", node)
-            return [Beat(("{} leads.", node), ("A majority has promised.",), [node], HEADLINE, title=title)]
+            return [Caption(("{} leads.", node), ("A majority has promised.",), [node], HEADLINE, title=title)]
         if log and log[1] and self.get(node, "role") == "leader":
             said = entry_words(log[1][-1]) or "a no-op"
-            return [Beat(("Command {} is chosen: {}.", len(log[1]), said), (), [node], HEADLINE)]
+            return [Caption(("Command {} is chosen: {}.", len(log[1]), said), (), [node], HEADLINE)]
         return aside({})
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, RUNNING, TRYING
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words
 
 
 class CriticalSection(Narrator):
@@ -15,7 +15,7 @@ class CriticalSection(Narrator):
     names = {"phase": ("phase",)}
     needs = ("phase",)
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._tried: float | None = None  # when the first one wanted to enter, of those who wait
 
@@ -27,7 +27,7 @@ class CriticalSection(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="phase")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         change = self.change(step, "phase")
         if change is None:
             return None
@@ -36,18 +36,18 @@ class CriticalSection(Narrator):
         if phase == TRYING:
             self._tried = step.time if self._tried is None else self._tried
             why: Words = ("{} is inside.", inside) if inside else ("Nobody is inside.",)
-            return [Beat(("{} wants to enter the critical section.", node), why, [node])]
+            return [Caption(("{} wants to enter the critical section.", node), why, [node])]
         if phase == EXITING:
-            return [Beat(("{} leaves the critical section.", node), (), [node])]
+            return [Caption(("{} leaves the critical section.", node), (), [node])]
         if phase != CRITICAL:
             return None
         if len(inside) > 1:
             words: Words = "{} are in the critical section together!", inside
-            return [Beat(words, ("Only one may be there at a time.",), inside, HEADLINE, chapter=words)]
+            return [Caption(words, ("Only one may be there at a time.",), inside, HEADLINE, chapter=words)]
         ask = {"words": ["Who will enter first?"], "answer": [node], "from": self._tried or 0.0}
         self._tried = None
         words, chapter = ("{} enters the critical section.", node), ("{} is inside", node)
-        return [Beat(words, ("It is alone there.",), [node], HEADLINE, chapter=chapter, ask=ask)]
+        return [Caption(words, ("It is alone there.",), [node], HEADLINE, chapter=chapter, ask=ask)]
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

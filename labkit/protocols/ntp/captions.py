@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Beat, Narrator, Step, Words, aside, duration
+from labkit.view.director import Caption, Narrator, Step, Words, aside, duration
 
 
 class Offsets(Narrator):
@@ -21,7 +21,7 @@ class Offsets(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="offset")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node, change = step.node, self.change(step, "offset")
         if step.kind in ("start", "crash"):
             return None
@@ -31,7 +31,7 @@ class Offsets(Narrator):
                 return aside({}) if step.changed else None
             words: Words = "{} asks {} for the time.", node, step.sent[0].receiver
             why: Words = ("When the answer comes, it will be out of date.",)
-            return [Beat(words, why, [node, step.sent[0].receiver], labels=labels)]
+            return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
         other, offset = step.flight.sender, float(change[1])
         words = "{} finds that {}'s clock is {} ahead.", node, other, duration(offset)
         if offset < 0:
@@ -42,7 +42,7 @@ class Offsets(Narrator):
             most = error if error is not None else delay / 2
             why = ("Give or take {}: nobody knows how long the answer was under way.", duration(most))
         labels = {step.flight.id: "the time"}
-        return [Beat(words, why, [node, other], labels=labels, key="finds")]
+        return [Caption(words, why, [node, other], labels=labels, key="finds")]
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
 
 
 class Ballots(Narrator):
@@ -20,7 +20,7 @@ class Ballots(Narrator):
     needs = ("accepted", "value")  # an acceptor has; proposers beside it have `chosen`
     minor = ("tried", "phase", "wish", "promises", "acceptors")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._asking: dict[str, tuple[Any, list[str]]] = {}  # each proposer's number, and whose promises it has
         self._chosen: list[Any] = []
@@ -50,7 +50,7 @@ class Ballots(Narrator):
     def votes(self) -> dict[str, tuple[list[str], int]]:
         return {node: (who, self.majority) for node, (_, who) in self._asking.items()}
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         if step.kind == "crash":
             self._asking.pop(node, None)
@@ -65,7 +65,7 @@ class Ballots(Narrator):
             words: Words = "{} asks for promises, with number {}.", node, short(number)
             promises = any(self.name(other, "promised", has) for other, has in self.run.state.items())
             why: Words = ("Whoever promises takes no proposal with a lower number any more.",) if promises else ()
-            return [Beat(words, why, [node], labels=labels, chapter=("{} proposes", node), key="prepare")]
+            return [Caption(words, why, [node], labels=labels, chapter=("{} proposes", node), key="prepare")]
         heard = step.flight
         if heard is not None and heard.name.lower() == "promise" and node in self._asking:
             number, who = self._asking[node]
@@ -87,16 +87,18 @@ class Ballots(Narrator):
             return "promised" if before is None else f"promised; I had {short(before, 10)}"
         return {"prepare": f"promise {number}?", "accept": f"accept {value}?", "accepted": "accepted"}.get(name, value)
 
-    def propose(self, node: str, message: Mapping[str, Any], labels: dict[int, str]) -> Beat:
+    def propose(self, node: str, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
         _, who = self._asking.pop(node, (None, []))
         value = short(message.get("value"))
         had = [other for other in who if self.get(other, "value") is not None]
         why: Words = ("{} of {} have promised.", len(who), len(self.members)) if who else ()
         if had and all(self.get(other, "value") == message.get("value") for other in had):
             why = ("{} had accepted it before, so it must stay with that value.", had)
-        return Beat(("{} proposes {}.", node, value), why, [node, *who], labels=labels, chapter=("{} proposes", node))
+        return Caption(
+            ("{} proposes {}.", node, value), why, [node, *who], labels=labels, chapter=("{} proposes", node)
+        )
 
-    def accept(self, step: Step, labels: dict[int, str]) -> Iterable[Beat]:
+    def accept(self, step: Step, labels: dict[int, str]) -> Iterable[Caption]:
         """An acceptor accepts a proposal. With a majority it is chosen, though nobody knows it yet."""
         node = step.node
         number, value = self.get(node, "accepted"), self.get(node, "value")
@@ -105,26 +107,26 @@ class Ballots(Narrator):
         if value in self._chosen:
             return aside(labels)
         if len(who) < self.majority:
-            return [Beat(("{} accepts {}.", node, said), (), [node], labels=labels)]
+            return [Caption(("{} accepts {}.", node, said), (), [node], labels=labels)]
         before = self._chosen[-1:]
         self._chosen.append(value)
         self._asking.clear()
         if before:
             words: Words = "{} is chosen, and {} was chosen before!", said, short(before[0])
-            return [Beat(words, (), who, HEADLINE, labels=labels, chapter=words)]
+            return [Caption(words, (), who, HEADLINE, labels=labels, chapter=words)]
         why: Words = (
             "{} of {} have accepted it, so every majority includes one that has.",
             len(who),
             len(self.members),
         )
         title: Words = ("{} is chosen", said)
-        return [Beat(("{} is chosen.", said), why, who, HEADLINE, labels=labels, chapter=title, title=title)]
+        return [Caption(("{} is chosen.", said), why, who, HEADLINE, labels=labels, chapter=title, title=title)]
 
 
 class Slots(Narrator):
     """Servers that agree on a value for each slot. What they keep is up to them, so their messages tell the story."""
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._proposed: set[tuple[int, Any]] = set()  # slots and numbers
         self._told: dict[tuple[str, int], tuple[Any, Any, str]] = {}  # node, slot: the latest proposal it was told of
@@ -136,13 +138,13 @@ class Slots(Narrator):
         }  # fmt: skip
         return {"$", *fields.get(message["$"], ())} == set(message) and len(message) > 1
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         sent = {flight.name: flight.message for flight in step.sent if self.wants(flight.message)}
         labels = {flight.id: self.label(flight.message) for flight in step.sent if self.wants(flight.message)}
         if "Prepare" in sent:
             why: Words = ("Whoever promises takes no proposal with a lower number any more.",)
             words: Words = "{} asks for promises, with number {}.", step.node, sent["Prepare"]["n"]
-            return [Beat(words, why, [step.node], labels=labels, key="prepare")]
+            return [Caption(words, why, [step.node], labels=labels, key="prepare")]
         heard = step.flight
         if heard is not None and heard.name == "Promise" and self.wants(heard.message):
             for old in heard.message["accepted"]:
@@ -160,7 +162,7 @@ class Slots(Narrator):
         if acceptor and value == proposal["value"]:
             why = ("{} had accepted it before, so it must stay with that value.", acceptor)
         words = "{} proposes {} for slot {}.", step.node, short(proposal["value"]), proposal["slot"]
-        return [Beat(words, why, [step.node], labels=labels, chapter=("Slot {}", proposal["slot"]))]
+        return [Caption(words, why, [step.node], labels=labels, chapter=("Slot {}", proposal["slot"]))]
 
     def label(self, message: Mapping[str, Any]) -> str:
         words = {"Prepare": f"promise {message['n']}?", "Promise": "promised", "Refused": "no", "Accepted": "accepted"}

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, duration, short
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, duration, short
 
 _ASKS = re.compile(r"(request|ask|get).*vote|vote.*(request|req)$|^(candidacy|canvass)", re.IGNORECASE)
 _HEARTBEAT = re.compile(r"^(append.?entries|heart.?beat)(request|args)?$", re.IGNORECASE)
@@ -35,7 +35,7 @@ class Elections(Narrator):
     }
     needs = ("role", "term")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._voters: dict[str, list[str]] = {}  # of each candidate, whose votes have reached it
         self._leader: tuple[int, str] | None = None  # the latest term that has one, and whom
@@ -55,7 +55,7 @@ class Elections(Narrator):
     def votes(self) -> dict[str, tuple[list[str], int]]:
         return {candidate: (voters, self.majority_for(candidate)) for candidate, voters in self._voters.items()}
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         if step.kind == "start":
             return self.begin(step)
@@ -78,28 +78,30 @@ class Elections(Narrator):
             self._voters.pop(node, None)
             return [self.give_up(step)] if role[0] == "leader" else ()
         if self.change(step, "vote") or (step.flight is not None and _ASKS.search(step.flight.name)):
-            return self.cast(step)
+            return self.roles(step)
         if vote is not None and step.flight is not None:  # it comes too late
             return aside({}, step.flight.time)
         return () if role or term else None
 
-    def begin(self, step: Step) -> Iterable[Beat] | None:
+    def begin(self, step: Step) -> Iterable[Caption] | None:
         """All wait for a leader."""
         if step.data != 1 or len(self.run.state) < len(self.run.nodes) or self._leader:
             return None
         if any(self.get(node, "role") == "leader" for node in self.run.state):
             return None
-        return [Beat(("Nobody leads yet.",), ("Each waits a random time for a leader to speak up.",), self.run.nodes)]
+        return [
+            Caption(("Nobody leads yet.",), ("Each waits a random time for a leader to speak up.",), self.run.nodes)
+        ]
 
-    def crash(self, step: Step) -> Iterable[Beat] | None:
+    def crash(self, step: Step) -> Iterable[Caption] | None:
         self._voters.pop(step.node, None)
         if self.get(step.node, "role", step.before) != "leader":
             return None
         words: Words = ("{}, the leader, crashes.", step.node)
         why: Words = ("The others will notice that its heartbeats stop.",)
-        return [Beat(words, why, [step.node], HEADLINE, "fault", chapter=("{} crashes", step.node))]
+        return [Caption(words, why, [step.node], HEADLINE, "fault", chapter=("{} crashes", step.node))]
 
-    def stand(self, step: Step, again: bool) -> Beat:
+    def stand(self, step: Step, again: bool) -> Caption:
         node, term = step.node, self.get(step.node, "term")
         if not self._voters:
             self._since = step.time
@@ -118,13 +120,13 @@ class Elections(Narrator):
         standing = list(self._voters)
         title: Words = ("{} ask for votes", standing) if len(standing) > 1 else ("{} asks for votes", node)
         words: Words = "{} stands for election.", node
-        return Beat(words, why, [node], labels=asks, chapter=self.chapter(), title=title)
+        return Caption(words, why, [node], labels=asks, chapter=self.chapter(), title=title)
 
     def chapter(self) -> Words:
         """An election is a chapter, from the first candidate to the winner."""
         return "An election", self._since
 
-    def cast(self, step: Step) -> Iterable[Beat]:
+    def roles(self, step: Step) -> Iterable[Caption]:
         """A vote is given, or refused. It counts once it has arrived."""
         for flight in step.sent:
             vote = granted(flight.message)
@@ -133,7 +135,7 @@ class Elections(Narrator):
             return aside({flight.id: f"yes, {flight.receiver}" if vote else "no"})
         return ()
 
-    def count(self, step: Step) -> Beat:
+    def count(self, step: Step) -> Caption:
         """A vote has reached a candidate that has not won yet."""
         node, voters = step.node, self._voters[step.node]
         missing = self.majority_for(node) - len(voters)
@@ -144,9 +146,9 @@ class Elections(Narrator):
             words = "{} needs one more vote to lead.", node
         elif missing < 1:
             words = "{} has the votes of a majority.", node
-        return Beat(words, why, [node, *others], chapter=self.chapter())
+        return Caption(words, why, [node, *others], chapter=self.chapter())
 
-    def lead(self, step: Step) -> Beat:
+    def lead(self, step: Step) -> Caption:
         node, term = step.node, self.get(step.node, "term")
         voters = self._voters.pop(node, [])
         self._leader = max(self._leader or (term, node), (term, node))
@@ -159,13 +161,15 @@ class Elections(Narrator):
         ask = {"words": ["Who will lead?"], "answer": [node], "from": self._since}
         tells = {flight.id: "I lead" for flight in step.sent if _HEARTBEAT.match(flight.name)}
         words, title = ("{} leads in term {}.", node, term), ("{} is elected", node)
-        return Beat(words, why, [node, *voters], HEADLINE, labels=tells, chapter=self.chapter(), title=title, ask=ask)
+        return Caption(
+            words, why, [node, *voters], HEADLINE, labels=tells, chapter=self.chapter(), title=title, ask=ask
+        )
 
-    def give_up(self, step: Step) -> Beat:
+    def give_up(self, step: Step) -> Caption:
         """A leader follows again."""
         term = self.change(step, "term")
         why: Words = ("It has heard of term {}.", term[1]) if term else ()
-        return Beat(("{} doesn't lead any more.", step.node), why, [step.node])
+        return Caption(("{} doesn't lead any more.", step.node), why, [step.node])
 
 
 _COMMANDS = ("command", "cmd", "op", "operation", "entry", "data", "value")
@@ -226,7 +230,7 @@ class Log(Narrator):
         log, place = (self.get(node, "log") or ()) if node else (), index - self.discarded(node)
         return log[place] if 0 <= place < len(log) else None
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind == "invoke":
             return self.ask(step)
         if step.kind == "ok":
@@ -241,7 +245,7 @@ class Log(Narrator):
             return self.commit(step, commit[0] or 0, commit[1])
         return self.write(step, *log) if log else ()
 
-    def ask(self, step: Step) -> Iterable[Beat] | None:
+    def ask(self, step: Step) -> Iterable[Caption] | None:
         """A client wants something stored."""
         to, command = step.data[0], next((flight.message for flight in step.sent), None)
         said = entry_words(command)
@@ -249,9 +253,9 @@ class Log(Narrator):
             return None
         labels = {flight.id: said for flight in step.sent}
         words: Words = "{} asks {} to store {}.", step.node, to, said
-        return [Beat(words, (), [step.node, to], labels=labels, chapter=("{} is to be stored", said))]
+        return [Caption(words, (), [step.node, to], labels=labels, chapter=("{} is to be stored", said))]
 
-    def write(self, step: Step, before: list[Any] | None, log: list[Any]) -> Iterable[Beat]:
+    def write(self, step: Step, before: list[Any] | None, log: list[Any]) -> Iterable[Caption]:
         """A node stores entries, or drops some."""
         node, old = step.node, before or []
         same = next(
@@ -267,27 +271,27 @@ class Log(Narrator):
             needed, members = self.majority_for(node), self.members_for(node)
             why: Words = "It is committed once {} of {} logs have it.", needed, len(members)
             words: Words = "{} writes {} into its log.", node, said
-            return [Beat(words, why, [node], labels=labels, chapter=("{} is to be stored", said))]
+            return [Caption(words, why, [node], labels=labels, chapter=("{} is to be stored", said))]
         return aside({flight.id: "got it" for flight in step.sent})
 
-    def drop(self, step: Step, index: int, gone: str) -> Beat:
+    def drop(self, step: Step, index: int, gone: str) -> Caption:
         """An entry has to go, with all that follow it."""
         node, leader = step.node, None if step.flight is None else step.flight.sender
         if index < (self.upto(node) or 0):
-            return Beat(("{} drops {}, which was committed!", node, gone), (), [node], HEADLINE)
+            return Caption(("{} drops {}, which was committed!", node, gone), (), [node], HEADLINE)
         other = self.held(leader, index) is not None
         why: Words = ("{}'s log has something else there.", leader) if other else ()
-        return Beat(("{} drops {} from its log.", node, gone), why, [node])
+        return Caption(("{} drops {} from its log.", node, gone), why, [node])
 
-    def discard(self, step: Step, before: int, now: int) -> Iterable[Beat]:
+    def discard(self, step: Step, before: int, now: int) -> Iterable[Caption]:
         """A log gets shorter at the front, because a snapshot holds what that has led to."""
         node, flight = step.node, step.flight
         if flight is not None and flight.message.get("last_index") == now:
             why: Words = ("It has everything up to index {} now.", now)
-            return [Beat(("{} goes on from {}'s snapshot.", node, flight.sender), why, [node], HEADLINE)]
-        return [Beat(("{} takes a snapshot, and discards {} entries.", node, now - before), (), [node])]
+            return [Caption(("{} goes on from {}'s snapshot.", node, flight.sender), why, [node], HEADLINE)]
+        return [Caption(("{} takes a snapshot, and discards {} entries.", node, now - before), (), [node])]
 
-    def commit(self, step: Step, before: int, now: int) -> Iterable[Beat]:
+    def commit(self, step: Step, before: int, now: int) -> Iterable[Caption]:
         """A node learns that entries are committed; the leader is the first."""
         node = step.node
         entries = [self.held(node, index) for index in range(before, now)]
@@ -306,7 +310,7 @@ class Log(Narrator):
         if len(new) > 1:
             words = "{} entries are committed, up to {}.", len(new), new[-1]
         answers = {flight.id: "done" for flight in step.sent if flight.receiver not in self.run.nodes}
-        return [Beat(words, why, holders, HEADLINE, labels=answers, title=title)]
+        return [Caption(words, why, holders, HEADLINE, labels=answers, title=title)]
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

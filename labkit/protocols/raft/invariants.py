@@ -21,7 +21,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster, Event, Trace
-from labkit.check import Moment, Violation, events, moments_of, show
+from labkit.check import ClusterState, Violation, events, moments_of, show
 from labkit.engine.state import CHANGING
 
 DISTURBANCES = ("start", "crash", "partition", "heal", "link", "clock")
@@ -145,7 +145,7 @@ def leader_within(trace: Trace, seconds: float) -> Violation | None:
     Judged once for each calm that lasts so long: no boot, crash, partition or change of a link, and no link that loses
     messages.
     """
-    moment, since, judged = Moment(), 0.0, False
+    moment, since, judged = ClusterState(), 0.0, False
     for event in events(trace):
         if event.time > since + seconds and not judged:
             judged = True
@@ -160,14 +160,14 @@ def leader_within(trace: Trace, seconds: float) -> Violation | None:
     return violation and replace(violation, time=trace.now)
 
 
-def _led(moment: Moment, trace: Trace, since: float, seconds: float) -> Violation | None:
+def _led(moment: ClusterState, trace: Trace, since: float, seconds: float) -> Violation | None:
     majority = moment.majority(trace.nodes)
     if not majority or not moment.clean:
         return None
     leaders = [id for id in majority if moment.state[id].get("role") == "leader"]
-    calm = f"{seconds:g} s after the last disturbance (at {since:.3f} s)"
+    stable_from = f"{seconds:g} s after the last disturbance (at {since:.3f} s)"
     if not leaders:
-        what, hint = f"no leader {calm}, though {', '.join(majority)} can all talk", ""
+        what, hint = f"no leader {stable_from}, though {', '.join(majority)} can all talk", ""
         if not any(event.data.get("role") == "candidate" for event in events(trace, "state") if event.time >= since):
             what += ". Nobody has even stood for election"
             hint = "A server whose election timer runs out becomes a candidate"
@@ -182,7 +182,7 @@ def _led(moment: Moment, trace: Trace, since: float, seconds: float) -> Violatio
             hint = "A candidate that doesn't win tries again. Does its timer run on?"
         return Violation.at(moment, "A leader in time", what, *majority, hint=hint)
     if len(leaders) > 1:
-        return Violation.at(moment, "A leader in time", f"{' and '.join(leaders)} both lead {calm}", *leaders)
+        return Violation.at(moment, "A leader in time", f"{' and '.join(leaders)} both lead {stable_from}", *leaders)
     return None
 
 
@@ -224,12 +224,12 @@ def leader_stays(trace: Trace) -> Violation | None:
 
     For networks on which no message of an earlier time is still on its way by then.
     """
-    calm = 0.0
+    stable_from = 0.0
     led: dict[str, tuple[int, float]] = {}  # who leads, in which term, since when
     for event, moment in moments_of(trace, "state", *DISTURBANCES):
         node = str(event.node)
         if event.kind != "state":
-            calm = event.time
+            stable_from = event.time
             led.pop(node if event.kind in ("start", "crash") else "", None)
             continue
         majority, state = moment.majority(trace.nodes), moment.state[node]
@@ -237,11 +237,11 @@ def leader_stays(trace: Trace) -> Violation | None:
         leads = state.get("role") == "leader"
         for leader, (its, since) in led.items() if moment.clean and node in majority else ():
             gone = term > its or (node == leader and not leads)
-            if gone and leader in majority and event.time > max(calm, since) + STEADY:
+            if gone and leader in majority and event.time > max(stable_from, since) + STEADY:
                 did = f"goes on to term {term}" if term > its else "gives up"
                 what = (
                     f"{node} {did} at {event.time:.3f} s, though {leader} has led term {its} since {since:.3f} s, and "
-                    f"nothing has gone wrong for {event.time - calm:.1f} s. A leader that works stays"
+                    f"nothing has gone wrong for {event.time - stable_from:.1f} s. A leader that works stays"
                 )
                 hint = "As long as the leader's heartbeats arrive, nobody stands for election"
                 return Violation.at(event, "The leader stays", what, node, leader, hint=hint)
@@ -349,7 +349,7 @@ class _Logs:
             self._committed = self.logs[node][:index]
 
 
-def _log_changes(trace: Trace, logs: _Logs) -> Iterator[tuple[Event, Moment, str, int]]:
+def _log_changes(trace: Trace, logs: _Logs) -> Iterator[tuple[Event, ClusterState, str, int]]:
     """Each state event of a node that has a log, with the first index (from 0) that it changed."""
     for event, moment in moments_of(trace, "state"):
         node, state = str(event.node), moment.state[str(event.node)]
@@ -410,7 +410,9 @@ def leader_completeness(trace: Trace) -> Violation | None:
     return None
 
 
-def _incomplete(moment: Moment, leader: str, term: int, index: int, who: str, since: int, entry: Any) -> Violation:
+def _incomplete(
+    moment: ClusterState, leader: str, term: int, index: int, who: str, since: int, entry: Any
+) -> Violation:
     what = (f"{who} committed index {index + 1} in term {since} ({entry_in_words(entry)}), "
             f"but {leader} was elected leader of term {term} without it")  # fmt: skip
     return Violation.at(moment, "Leader Completeness", what, who, leader)

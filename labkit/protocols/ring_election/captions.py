@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside
 
 
 class Ring(Narrator):
@@ -15,7 +15,7 @@ class Ring(Narrator):
     needs = ("role", "leader", "number")
     minor = ("participant", "replies", "furthest")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._stopped: dict[Any, str] = {}  # which numbers go no further, and where
         self._began: float | None = None
@@ -23,7 +23,7 @@ class Ring(Narrator):
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node, mine, role = step.node, self.get(step.node, "number"), self.change(step, "role")
         labels = {flight.id: str(flight.message["number"]) for flight in step.sent if "number" in flight.message}
         if role and role[1] == "leader":
@@ -33,7 +33,7 @@ class Ring(Narrator):
                 return None
             self._began = step.time if self._began is None else self._began
             sends, many = "{} sends its number around the ring.", "{} send their numbers around the ring."
-            return [Beat((sends, node), ("Only the highest will come home.",), [node], labels=labels, many=many)]
+            return [Caption((sends, node), ("Only the highest will come home.",), [node], labels=labels, many=many)]
         number = step.flight.message.get("number")
         if number is None or step.flight.name.lower() in ("elected", "leader"):
             return aside(labels)
@@ -44,14 +44,14 @@ class Ring(Narrator):
         self._stopped[number] = node
         words = "{} stops at {}.", number, node
         why = "{} has {}, which is higher.", node, mine
-        return [Beat(words, why, [node], labels=arrived | labels, since=step.flight.time)]
+        return [Caption(words, why, [node], labels=arrived | labels, since=step.flight.time)]
 
-    def lead(self, step: Step, mine: Any, labels: dict[int, str]) -> Beat:
+    def lead(self, step: Step, mine: Any, labels: dict[int, str]) -> Caption:
         node, home = step.node, step.flight is not None and step.flight.message.get("number") == mine
         why: Words = ("Its number, {}, has come all the way round: nobody has stopped it.", mine) if home else ()
         ask = {"words": ["Who will lead?"], "answer": [node], "from": self._began or 0.0}
         words, title = ("{} leads.", node), ("{} is elected", node)
-        return Beat(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title, ask=ask)
+        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title, ask=ask)
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

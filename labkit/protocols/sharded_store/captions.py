@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.protocols.sharded_store.nodes.group import group_of
-from labkit.view.director import HEADLINE, Beat, Narrator, Step, Words, aside
+from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words, aside
 
 
 class Decisions(Narrator):
@@ -15,7 +15,7 @@ class Decisions(Narrator):
     names = {"configurations": ("configurations",)}
     needs = ("configurations",)
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         change = self.change(step, "configurations")
         if step.kind == "crash":
             return None
@@ -26,7 +26,7 @@ class Decisions(Narrator):
         moved = [shard for shard, group in new["owners"].items() if old["owners"].get(shard) != group]
         words: Words = "Configuration {} is decided.", new["number"]
         why: Words = ("{} of {} shards get a new owner.", len(moved), len(new["owners"]))
-        return [Beat(words, why, [step.node], HEADLINE, chapter=("Configuration {}", new["number"]))]
+        return [Caption(words, why, [step.node], HEADLINE, chapter=("Configuration {}", new["number"]))]
 
 
 class Shards(Narrator):
@@ -41,7 +41,7 @@ class Shards(Narrator):
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"] in ("Transact", "Prepare", "Vote", "Decision", "Outcome", "Install")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
         labels = {flight.id: label for flight in step.sent if (label := said(flight.message))}
@@ -50,7 +50,7 @@ class Shards(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].startswith("raft.") else None
 
-    def moved(self, step: Step, labels: dict[int, str]) -> list[Beat]:
+    def moved(self, step: Step, labels: dict[int, str]) -> list[Caption]:
         """The first server of a group to know that its group has more shards now, or fewer."""
         change, group = self.change(step, "owns"), group_of(step.node)
         others = [self.get(node, "owns") for node in self.members if group_of(node) == group and node != step.node]
@@ -64,13 +64,13 @@ class Shards(Narrator):
                 group,
                 gone,
             )
-            return [Beat(words, why, [step.node], labels=labels)]
+            return [Caption(words, why, [step.node], labels=labels)]
         if come := [str(shard) for shard in sorted(new - old)]:
             words = "Group {} has shard {} now." if len(come) == 1 else "Group {} has shards {} now.", group, come
-            return [Beat(words, (), [step.node], labels=labels)]
+            return [Caption(words, (), [step.node], labels=labels)]
         return []
 
-    def transaction(self, step: Step, labels: dict[int, str]) -> list[Beat]:
+    def transaction(self, step: Step, labels: dict[int, str]) -> list[Caption]:
         """A transaction on several shards begins or ends."""
         heard = step.flight.message if step.flight else {}
         for flight in step.sent:
@@ -81,11 +81,11 @@ class Shards(Narrator):
                     flight.message["transaction"]["client"],
                 )
                 why: Words = ("It asks the owner of each shard: can you do your part?",)
-                return [Beat(words, why, [step.node, flight.receiver], labels=labels)]
+                return [Caption(words, why, [step.node, flight.receiver], labels=labels)]
             if flight.message["$"] == "Outcome" and heard.get("$") == "Done":
                 committed = flight.message["committed"]
                 words = ("{}'s transaction is committed." if committed else "{}'s transaction is off.", flight.receiver)
-                return [Beat(words, (), [step.node, flight.receiver], labels=labels)]
+                return [Caption(words, (), [step.node, flight.receiver], labels=labels)]
         return []
 
 

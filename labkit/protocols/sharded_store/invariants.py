@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Set
 from typing import Any
 
 from labkit import Event, Trace
-from labkit.check import VIOLATED, Violation, Weather, events, session_history
+from labkit.check import VIOLATED, StablePeriod, Violation, events, session_history
 from labkit.protocols.sessions import Append, Get
 from labkit.protocols.sharded_store.nodes.controller import SHARDS
 from labkit.protocols.sharded_store.nodes.group import group_of
@@ -94,12 +94,12 @@ def two_owners(changes: Iterable[tuple[Event, Mapping[str, Set[int]]]]) -> Viola
 
 def all_owned(trace: Trace) -> Violation | None:
     """In the end, every shard has an owner."""
-    calm = Weather.at_end(trace).calm_since()
+    stable_from = StablePeriod.at_end(trace).stable_since()
     owned: dict[str, set[int]] = {}
     for _, now in owners(trace):
         owned = now
     lost = sorted(set(SHARDS).difference(*owned.values()))
-    if not owned or not lost or calm is None or trace.now < calm + SETTLED:
+    if not owned or not lost or stable_from is None or trace.now < stable_from + SETTLED:
         return None
-    what = f"nobody answers for shard {lost[0]}, after {trace.now - calm:.1f} s without any trouble"
+    what = f"nobody answers for shard {lost[0]}, after {trace.now - stable_from:.1f} s without any trouble"
     return Violation.at_end(trace, "Every shard is owned", what)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.shared_memory.process import MEMORY
-from labkit.view.director import HEADLINE, Beat, Narrator, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words, aside, short
 
 _STEP = re.compile(r"(?P<place>.+)\.(?P<op>\w+)\((?P<value>.*)\)$", re.DOTALL)
 
@@ -33,7 +33,7 @@ class SharedMemory(Narrator):
             return None
         return {"kind": "cells", "of": list(self.run.state.get(node, {}))}
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
         if step.node != MEMORY:
@@ -56,9 +56,9 @@ class SharedMemory(Narrator):
         since = None if step.flight is None or step.flight.sender != to else step.flight.time
         if since is not None and step.flight is not None:
             labels[step.flight.id] = f"{place}?" if op == "read" else f"{place} = {doing['value']}"
-        return [Beat(words, (), [to, MEMORY], labels=labels, since=since, key=f"{op} {place.split('[')[0]}")]
+        return [Caption(words, (), [to, MEMORY], labels=labels, since=since, key=f"{op} {place.split('[')[0]}")]
 
-    def finish(self, step: Step) -> Iterable[Beat] | None:
+    def finish(self, step: Step) -> Iterable[Caption] | None:
         """A process has done all its steps."""
         if "result" not in step.changed or step.changed["result"] is None:
             return None if "phase" in step.changed else ()
@@ -68,7 +68,7 @@ class SharedMemory(Narrator):
         why: Words = ("So has each one before.",) if known and all(other == result for other in known) else ()
         if known and not why:
             why = ("Others have returned {}.", short(known[0]))
-        return [Beat(("{} returns {}.", node, short(result)), why, [node], HEADLINE)]
+        return [Caption(("{} returns {}.", node, short(result)), why, [node], HEADLINE)]
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
 
 
 def fresh(change: tuple[Any, Any] | None) -> dict[str, Any]:
@@ -38,7 +38,7 @@ class Transactions(Narrator):
     needs = ("log", "decision")
     minor = ("last", "unacknowledged", "writes")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._ballots: dict[str, Ballot] = {}  # by transaction
         self._asked: set[str] = set()  # participants that asked what was decided
@@ -58,14 +58,16 @@ class Transactions(Narrator):
     def votes(self) -> dict[str, tuple[list[str], int]]:
         return {ballot.coordinator: (ballot.yes, ballot.asked) for ballot in self._ballots.values()}
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node, labels = step.node, {flight.id: self.label(flight.message) for flight in step.sent}
         if step.kind == "crash":
             return self.crash(step)
         if step.kind == "invoke" and step.sent and "key" in step.sent[0].message:
             to, said = step.sent[0].receiver, self.label(step.sent[0].message).removesuffix("?")
             return [
-                Beat(("{} asks {} to write {}.", node, to, said), (), [node, to], labels=labels, chapter=("{}", said))
+                Caption(
+                    ("{} asks {} to write {}.", node, to, said), (), [node, to], labels=labels, chapter=("{}", said)
+                )
             ]
         if step.kind in ("start", "invoke"):
             return None
@@ -86,13 +88,15 @@ class Transactions(Narrator):
             self._asked.add(node)
             words: Words = "{} asks the others what was decided.", node
             why: Words = ("It has voted yes, so it can neither commit nor abort by itself.",)
-            return [Beat(words, why, [node], labels=labels)]
+            return [Caption(words, why, [node], labels=labels)]
         if decided and node in self._asked and step.flight is not None:
             self._asked.discard(node)
             number, decision = next(iter(decided.items()))
             words = "{} learns that transaction {} {}.", node, number, "commits" if decision == "commit" else "aborts"
             told = {step.flight.id: str(decision)}
-            return [Beat(words, ("{} knew it.", step.flight.sender), [node, step.flight.sender], labels=told | labels)]
+            return [
+                Caption(words, ("{} knew it.", step.flight.sender), [node, step.flight.sender], labels=told | labels)
+            ]
         return aside(labels)
 
     def label(self, message: Mapping[str, Any]) -> str:
@@ -102,14 +106,14 @@ class Transactions(Narrator):
             return f"{short(message['key'], 8)} = {short(message.get('value'), 8)}?"
         return str(message.get("decision", {"decisionrequest": "what now?"}.get(message["$"].lower(), "done")))
 
-    def begin(self, step: Step, message: Mapping[str, Any], asked: int, labels: dict[int, str]) -> Beat:
+    def begin(self, step: Step, message: Mapping[str, Any], asked: int, labels: dict[int, str]) -> Caption:
         node, said = step.node, self.label(message).removesuffix("?")
         self._ballots[str(message["transaction"])] = Ballot(node, said, asked)
         words: Words = "{} asks all: can you write {}?", node, said
         why: Words = ("One no is enough to abort. Whoever says yes must wait for the decision.",)
-        return Beat(words, why, [node], labels=labels, chapter=("{}", said))
+        return Caption(words, why, [node], labels=labels, chapter=("{}", said))
 
-    def decide(self, step: Step, number: str, decision: str, labels: dict[int, str]) -> Beat:
+    def decide(self, step: Step, number: str, decision: str, labels: dict[int, str]) -> Caption:
         ballot = self._ballots.pop(number, Ballot(step.node, number, 0))
         commits = "commit" in str(decision)
         why: Words = ()
@@ -122,9 +126,9 @@ class Transactions(Narrator):
         words: Words = ("Transaction {} commits." if commits else "Transaction {} aborts.", number)
         title = ("{} is committed" if commits else "{} is aborted", ballot.said)
         nodes = [step.node, *ballot.yes]
-        return Beat(words, why, nodes, HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title)
+        return Caption(words, why, nodes, HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title)
 
-    def crash(self, step: Step) -> Iterable[Beat] | None:
+    def crash(self, step: Step) -> Iterable[Caption] | None:
         """Without its coordinator, a participant that has voted yes is in doubt."""
         self._ballots = {number: one for number, one in self._ballots.items() if one.coordinator != step.node}
         if self.name(step.node, "votes", step.before) is None:
@@ -133,7 +137,7 @@ class Transactions(Narrator):
         doubt = [node for node, log in logs.items() if isinstance(log, Mapping) and "yes" in log.values()]
         why: Words = ("{} have voted yes, and can't decide without it.", doubt) if len(doubt) > 1 else ()
         words, chapter = ("{}, the coordinator, crashes.", step.node), ("{} crashes", step.node)
-        return [Beat(words, why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
+        return [Caption(words, why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
 
 
 class Promises(Narrator):
@@ -142,7 +146,7 @@ class Promises(Narrator):
     names = {"accounts": ("accounts",), "in_doubt": ("in_doubt",)}
     needs = ("accounts", "in_doubt")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._ballots: dict[str, Ballot] = {}  # by transaction
         self._asked: set[tuple[str, str]] = set()
@@ -159,7 +163,7 @@ class Promises(Narrator):
     def votes(self) -> dict[str, tuple[list[str], int]]:
         return {ballot.coordinator: (ballot.yes, ballot.asked) for ballot in self._ballots.values()}
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node, labels = step.node, {flight.id: said_of(flight.message) for flight in step.sent}
         sent = {flight.name: flight for flight in reversed(step.sent)}
         heard = step.flight.message if step.flight else {}
@@ -168,10 +172,10 @@ class Promises(Narrator):
         if step.kind == "invoke" and "Transfer" in sent:
             said = said_of(sent["Transfer"].message)
             words: Words = "{} wants to move {}.", node, said
-            return [Beat(words, (), [node, COORDINATOR], labels=labels, chapter=("{}", said))]
+            return [Caption(words, (), [node, COORDINATOR], labels=labels, chapter=("{}", said))]
         if step.kind == "ok" and heard.get("$") == "Outcome":
             words = ("{} hears that it's done." if heard["committed"] else "{} hears that it's off.", node)
-            return [Beat(words, (), [node])]
+            return [Caption(words, (), [node])]
         messages = [heard, *(flight.message for flight in step.sent)]
         if step.kind in ("start", "invoke") or not any("transaction" in message for message in messages):
             return None
@@ -187,17 +191,17 @@ class Promises(Narrator):
             return self.doubt(step, str(sent["DecisionRequest"].message["transaction"]), labels)
         if "Vote" in sent and not sent["Vote"].message["yes"]:
             words = "{} votes no on transaction {}.", node, sent["Vote"].message["transaction"]
-            return [Beat(words, (), [node], labels=labels)]
+            return [Caption(words, (), [node], labels=labels)]
         return aside(labels)
 
-    def begin(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Beat:
+    def begin(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
         name, said, banks = str(message["transaction"]), said_of(message), list(message["changes"])
         self._ballots[name] = Ballot(step.node, said, len(banks))
         words: Words = "{} asks {}: can you do your part of transaction {}?", step.node, banks, name
         why: Words = ("One no is enough to call it off. Whoever says yes must wait for the decision.",)
-        return Beat(words, why, [step.node, *banks], labels=labels, chapter=("{}", said))
+        return Caption(words, why, [step.node, *banks], labels=labels, chapter=("{}", said))
 
-    def decide(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Beat:
+    def decide(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
         name, commit = str(message["transaction"]), message["commit"]
         ballot = self._ballots.pop(name)
         why: Words = ()
@@ -209,16 +213,16 @@ class Promises(Narrator):
             why = ("Not all votes have come in time.",)
         words: Words = ("Transaction {} is committed." if commit else "Transaction {} is off.", name)
         title = ("{} moved" if commit else "{} not moved", ballot.said)
-        return Beat(words, why, [step.node], HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title)
+        return Caption(words, why, [step.node], HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title)
 
-    def doubt(self, step: Step, name: str, labels: dict[int, str]) -> Iterable[Beat]:
+    def doubt(self, step: Step, name: str, labels: dict[int, str]) -> Iterable[Caption]:
         if (step.node, name) in self._asked:
             return aside(labels)
         self._asked.add((step.node, name))
         words: Words = "{} asks what became of transaction {}.", step.node, name
-        return [Beat(words, ("It has voted yes, so it can't decide by itself.",), [step.node], labels=labels)]
+        return [Caption(words, ("It has voted yes, so it can't decide by itself.",), [step.node], labels=labels)]
 
-    def crash(self, step: Step) -> Iterable[Beat] | None:
+    def crash(self, step: Step) -> Iterable[Caption] | None:
         """Without the coordinator, somebody may stay in doubt."""
         self._ballots.clear()
         doubt = [node for node in self.run.state if self.get(node, "in_doubt")]
@@ -228,7 +232,7 @@ class Promises(Narrator):
         if len(doubt) == 1:
             why = ("{} has promised something, and doesn't know what was decided.", doubt[0])
         chapter = ("{} crashes", step.node)
-        return [Beat(("The coordinator crashes.",), why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
+        return [Caption(("The coordinator crashes.",), why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
 
 
 def said_of(message: Mapping[str, Any]) -> str:

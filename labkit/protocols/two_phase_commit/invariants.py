@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from labkit import Event, Trace
-from labkit.check import Violation, Weather, events
+from labkit.check import StablePeriod, Violation, events
 
 
 def _decisions(event: Event) -> list[tuple[str, str, str]]:
@@ -90,9 +90,9 @@ def no_trivial_abort(trace: Trace) -> Violation | None:
 def all_decide(trace: Trace, seconds: float = 2.0) -> Violation | None:
     """AC5: if all failures are repaired and no new ones occur for long enough (`seconds`), all processes that voted
     reach a decision."""
-    weather = Weather.at_end(trace)
-    calm = weather.calm_since()
-    if calm is None:
+    stability = StablePeriod.at_end(trace)
+    stable_from = stability.stable_since()
+    if stable_from is None:
         return None
     voted: dict[tuple[str, str], float] = {}
     for event in events(trace, "send", "state"):
@@ -101,8 +101,8 @@ def all_decide(trace: Trace, seconds: float = 2.0) -> Violation | None:
         for node, transaction, _ in _decisions(event):
             voted.pop((node, transaction), None)
     for (node, transaction), since in sorted(voted.items(), key=lambda item: item[1]):
-        known = weather.moment.state.get(node, {}).get("decision") or {}
-        long = trace.now - max(calm, since)
+        known = stability.moment.state.get(node, {}).get("decision") or {}
+        long = trace.now - max(stable_from, since)
         if transaction not in map(str, known) and long >= seconds:
             what = f"{node} voted on transaction {transaction} and never decided, in {long:.2f} s without any failure"
             return Violation.at_end(trace, "AC5, all decide", what, node)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Beat, Narrator, Step, Words, short
+from labkit.view.director import Caption, Narrator, Step, Words, short
 
 
 def numbers(clock: Any) -> str:
@@ -27,7 +27,7 @@ class Clocks(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="clock")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         change = self.change(step, "clock")
         if change is None or step.kind == "start":
             return None
@@ -35,14 +35,14 @@ class Clocks(Narrator):
         labels = {flight.id: self.label(flight.message) for flight in step.sent}
         if step.flight is None:
             if not step.sent:
-                return [Beat(("{}'s clock goes to {}.", node, numbers(new)), ("Each event counts.",), [node])]
+                return [Caption(("{}'s clock goes to {}.", node, numbers(new)), ("Each event counts.",), [node])]
             words: Words = "{} sends {} to {}.", node, self.text(step.sent[0].message), step.sent[0].receiver
             why: Words = ("The message carries its clock: {}.", numbers(new))
-            return [Beat(words, why, [node, step.sent[0].receiver], labels=labels)]
+            return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
         stamp = self.get(node, "clock", step.flight.message)
         labels[step.flight.id] = self.label(step.flight.message)
         words = "{}'s clock goes to {}.", node, numbers(new)
-        return [Beat(words, self.because(node, old, stamp, new), [node, step.flight.sender], labels=labels)]
+        return [Caption(words, self.because(node, old, stamp, new), [node, step.flight.sender], labels=labels)]
 
     def because(self, node: str, old: Any, stamp: Any, new: Any) -> Words:
         """How the new time comes about, where it follows the rule."""

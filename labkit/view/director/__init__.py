@@ -1,12 +1,23 @@
 """The director turns a trace into a story: what happens, in sentences, at a pace at which one can follow.
 
 It reads a run step by step and asks narrators what to say. They are found in the `captions.py` of each
-reference protocol and of the current course's units and labs; `General` speaks for all other programs.
+reference protocol and of the current course's units and labs; `DefaultNarrator` speaks for all other programs.
 The cut decides what is told, and how long it stays on the screen. Captions, chapters, pace and steps all read the same
 beats.
 """
 
-from labkit.view.director.caption import ASIDE, DETAIL, HEADLINE, STEP, Beat, InFlight, Narrator, Stage, Step, aside
+from labkit.view.director.caption import (
+    ASIDE,
+    DETAIL,
+    HEADLINE,
+    STEP,
+    Caption,
+    InFlight,
+    Narrator,
+    RunState,
+    Step,
+    aside,
+)
 from labkit.view.director.stories import Director, narrators, story, told
 from labkit.view.director.templates import Words, duration, say, short
 
@@ -15,11 +26,11 @@ __all__ = [
     "DETAIL",
     "HEADLINE",
     "STEP",
-    "Beat",
+    "Caption",
     "Director",
     "InFlight",
     "Narrator",
-    "Stage",
+    "RunState",
     "Step",
     "Words",
     "aside",

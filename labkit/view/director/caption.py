@@ -13,7 +13,7 @@ ASIDE, DETAIL, STEP, HEADLINE = 0, 1, 2, 3  # weights; an aside has no caption, 
 
 
 @dataclass(slots=True)
-class Beat:
+class Caption:
     """One sentence of a story. `words` and `why` are a template and its values (see `words.say`).
 
     `nodes` are those that it is about, the main one first. `labels` are messages that matter, by id, with what each
@@ -36,11 +36,11 @@ class Beat:
     key: str = ""  # of what counts as the same when it is told again; the template, if none is given
 
 
-def aside(labels: dict[int, str], since: float | None = None, summary: Words = ()) -> list[Beat]:
+def aside(labels: dict[int, str], since: float | None = None, summary: Words = ()) -> list[Caption]:
     """What messages say, for the beat that is on the screen meanwhile: it gets no sentence of its own. `since`: when
     the message left that has arrived now, if one ought to see it fly. `summary`: how things stand now, for the caption
     where many such steps are shown together."""
-    return [Beat(summary or ("",), weight=ASIDE, labels=labels, since=since)]
+    return [Caption(summary or ("",), weight=ASIDE, labels=labels, since=since)]
 
 
 class InFlight(NamedTuple):
@@ -79,7 +79,7 @@ class Step(NamedTuple):
     notes: Sequence[str]
 
 
-class Stage:
+class RunState:
     """The cluster as it stands after the latest step, for narrators to look at."""
 
     def __init__(self, nodes: Iterable[str], drawn: Mapping[str, Mapping[str, Any]]):
@@ -102,7 +102,7 @@ class Narrator:
     needs: ClassVar[tuple[str, ...]] = ()
     minor: ClassVar[tuple[str, ...]] = ()  # attributes that need no words when they change
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         self.run = run
         self.known: set[str] = set()  # the nodes that turned out to be of this kind; the director keeps it
 
@@ -155,7 +155,7 @@ class Narrator:
             return None
         return step.before.get(name), step.changed[name]
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         """What to say of a step. None: it is not mine, and others may say something; no beats: it is mine, and does not
         matter."""
         return None

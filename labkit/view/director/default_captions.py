@@ -6,20 +6,20 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from labkit.engine.descriptions import sides
-from labkit.view.director.caption import DETAIL, HEADLINE, STEP, Beat, Narrator, Stage, Step
+from labkit.view.director.caption import DETAIL, HEADLINE, STEP, Caption, Narrator, RunState, Step
 from labkit.view.director.templates import Words, duration, short
 
 _SAYING = ("text", "value", "amount", "key", "name", "number")  # fields that tell what a message is about
 
 
-class General(Narrator):
+class DefaultNarrator(Narrator):
     """Speaks where no other narrator does. Of attributes that are minor to those who know a node it says nothing."""
 
-    def __init__(self, run: Stage, others: Collection[Narrator]):
+    def __init__(self, run: RunState, others: Collection[Narrator]):
         super().__init__(run)
         self._others = others
 
-    def tell(self, step: Step) -> Iterable[Beat]:
+    def tell(self, step: Step) -> Iterable[Caption]:
         fault = _FAULTS.get(step.kind)
         if step.time == 0.0 and step.kind in _SETTINGS:
             return ()
@@ -27,28 +27,28 @@ class General(Narrator):
             return fault(step)
         if step.notes:
             because = self.because(step)
-            return [Beat(("{}: {}", step.node, _ended(note)), because, [step.node]) for note in step.notes]
+            return [Caption(("{}: {}", step.node, _ended(note)), because, [step.node]) for note in step.notes]
         if not step.changed or step.kind == "start":
             return ()
         name = self.telling(step)
         if name is None:
             return ()
         words = change(step.node, name, step.before.get(name), step.changed[name])
-        return [self.brought(step, Beat(words, self.because(step), [step.node], DETAIL, key=f"{name} {words[0]}"))]
+        return [self.brought(step, Caption(words, self.because(step), [step.node], DETAIL, key=f"{name} {words[0]}"))]
 
     def speaks(self, step: Step) -> bool:
         """Whether the program has its own words for this: `drawn = {"says": {"rallies": "{} won {} rallies."}}`."""
         own = self.run.drawn.get(step.node, {}).get("says", {})
         return bool(own) and step.kind not in ("start", "crash") and any(name in own for name in step.changed)
 
-    def say(self, step: Step) -> list[Beat]:
+    def say(self, step: Step) -> list[Caption]:
         """What happened, in the program's words."""
         own = self.run.drawn[step.node]["says"]
-        beats = []
+        captions = []
         for name in [name for name in step.changed if name in own]:
             words = (own[name], *(step.node, short(step.changed[name]))[: own[name].count("{}")])
-            beats.append(self.brought(step, Beat(words, (), [step.node])))
-        return beats
+            captions.append(self.brought(step, Caption(words, (), [step.node])))
+        return captions
 
     def carried(self, node: str) -> dict[str, Any] | None:
         """The attribute that the class wants to have shown, or the first."""
@@ -76,7 +76,7 @@ class General(Narrator):
             return "Its timer {} went off.", step.data
         return ()
 
-    def brought(self, step: Step, beat: Beat) -> Beat:
+    def brought(self, step: Step, beat: Caption) -> Caption:
         """The beat begins when the message left that brings it about."""
         if step.flight is not None:
             beat.since = step.flight.time
@@ -128,14 +128,14 @@ def _ended(text: str) -> str:
 # --- what is done to the cluster, and by clients
 
 
-def _start(step: Step) -> Sequence[Beat]:
+def _start(step: Step) -> Sequence[Caption]:
     if step.data is None or step.data <= 1:
         return ()
     words = ("{} starts again.", step.node)
-    return [Beat(words, ("It knows only what is on its disk.",), [step.node], HEADLINE, "fault", chapter=words)]
+    return [Caption(words, ("It knows only what is on its disk.",), [step.node], HEADLINE, "fault", chapter=words)]
 
 
-def _crash(step: Step) -> Sequence[Beat]:
+def _crash(step: Step) -> Sequence[Caption]:
     if step.data == "removed":
         return ()  # the next event says so
     if step.data == "error":
@@ -143,15 +143,15 @@ def _crash(step: Step) -> Sequence[Beat]:
     else:
         words = ("{} crashes.", step.node)
     why = ("Whatever was in memory is lost.",)
-    return [Beat(words, why, [step.node], HEADLINE, "fault", chapter=words, many="{} crash.")]
+    return [Caption(words, why, [step.node], HEADLINE, "fault", chapter=words, many="{} crash.")]
 
 
-def _partition(step: Step) -> Sequence[Beat]:
+def _partition(step: Step) -> Sequence[Caption]:
     groups = step.data[3]
     words = ("The network splits: {}.", sides(groups))
     why = ("No message gets from one side to the other.",)
     nodes = [node for group in groups for node in group]
-    return [Beat(words, why, nodes, HEADLINE, "fault", chapter=("The network splits",))]
+    return [Caption(words, why, nodes, HEADLINE, "fault", chapter=("The network splits",))]
 
 
 _LINKS = {
@@ -165,7 +165,7 @@ _LINKS = {
 }
 
 
-def _link(step: Step) -> Sequence[Beat]:
+def _link(step: Step) -> Sequence[Caption]:
     one, other, _, settings = step.data
     name = next((name for name in _LINKS if settings.get(name)), None)
     if "schedule" in settings:
@@ -183,24 +183,24 @@ def _link(step: Step) -> Sequence[Beat]:
         words = (f"To and from {{}}, {what}.", one or other, *said)
     else:
         words = (f"{what[0].upper()}{what[1:]}.", *said)
-    return [Beat(words, (), [node for node in (one, other) if node], STEP, "fault")]
+    return [Caption(words, (), [node for node in (one, other) if node], STEP, "fault")]
 
 
-def _plain(template: str, why: str = "", weight: int = STEP) -> Callable[[Step], Sequence[Beat]]:
-    def tell(step: Step) -> Sequence[Beat]:
+def _plain(template: str, why: str = "", weight: int = STEP) -> Callable[[Step], Sequence[Caption]]:
+    def tell(step: Step) -> Sequence[Caption]:
         nodes = [] if step.node is None else [step.node]
         words = (template, *nodes)
-        return [Beat(words, (why,) if why else (), nodes, weight, "fault", chapter=words)]
+        return [Caption(words, (why,) if why else (), nodes, weight, "fault", chapter=words)]
 
     return tell
 
 
-def _slow(step: Step) -> Sequence[Beat]:
+def _slow(step: Step) -> Sequence[Caption]:
     seconds = step.data["seconds"]
     if seconds is None:
-        return [Beat(("{} is as fast as before.", step.node), (), [step.node], STEP, "fault")]
+        return [Caption(("{} is as fast as before.", step.node), (), [step.node], STEP, "fault")]
     return [
-        Beat(
+        Caption(
             ("{} becomes slow.", step.node),
             ("Each message takes it {}.", duration(seconds)),
             [step.node],
@@ -210,7 +210,7 @@ def _slow(step: Step) -> Sequence[Beat]:
     ]
 
 
-def _clock(step: Step) -> Sequence[Beat]:
+def _clock(step: Step) -> Sequence[Caption]:
     node, jump, rate = step.node, float(step.data.get("jump") or 0.0), step.data.get("rate", 1)
     words: Words = ("{}'s clock is right again.", node)
     if rate != 1:
@@ -218,36 +218,36 @@ def _clock(step: Step) -> Sequence[Beat]:
     elif offset := float(step.data.get("offset") or 0.0):
         words = "{}'s clock is {} ahead." if offset > 0 else "{}'s clock is {} behind.", node, duration(abs(offset))
     why = ("It jumped by {}.", duration(abs(jump))) if jump else ()
-    return [Beat(words, why, [node], STEP, "fault")]
+    return [Caption(words, why, [node], STEP, "fault")]
 
 
-def _invoke(step: Step) -> Sequence[Beat]:
+def _invoke(step: Step) -> Sequence[Caption]:
     to, _ = step.data
     labels = {flight.id: says(flight.message) for flight in step.sent[:1]}
     message = step.sent[0].message if step.sent else {"$": "something"}
-    return [Beat(("{} sends {} to {}.", step.node, says(message), to), (), [step.node, to], STEP, labels=labels)]
+    return [Caption(("{} sends {} to {}.", step.node, says(message), to), (), [step.node, to], STEP, labels=labels)]
 
 
-def _ok(step: Step) -> Sequence[Beat]:
+def _ok(step: Step) -> Sequence[Caption]:
     if step.flight is None:
         return ()
     answer = says(step.flight.message)
     words = ("{} has its answer: {}.", step.node, answer)
     nodes = [step.node, step.flight.sender]
-    return [Beat(words, (), nodes, DETAIL, labels={step.flight.id: answer}, since=step.flight.time)]
+    return [Caption(words, (), nodes, DETAIL, labels={step.flight.id: answer}, since=step.flight.time)]
 
 
-def _info(step: Step) -> Sequence[Beat]:
+def _info(step: Step) -> Sequence[Caption]:
     why = ("It may have been done, or not: {}.", short(step.data, 60))
-    return [Beat(("{} gets no answer.", step.node), why, [step.node])]
+    return [Caption(("{} gets no answer.", step.node), why, [step.node])]
 
 
-def _nothing(step: Step) -> Sequence[Beat]:
+def _nothing(step: Step) -> Sequence[Caption]:
     return ()
 
 
 _SETTINGS = ("link", "clock", "slow", "faulty")  # at the very beginning they set the scene: nothing happens yet
-_FAULTS: dict[str, Callable[[Step], Sequence[Beat]]] = {
+_FAULTS: dict[str, Callable[[Step], Sequence[Caption]]] = {
     "start": _start,
     "crash": _crash,
     "add": _plain("{} joins the cluster.", "The others know nothing of it until they are told.", HEADLINE),

@@ -7,7 +7,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from labkit.view.director.caption import ASIDE, Beat
+from labkit.view.director.caption import ASIDE, Caption
 from labkit.view.director.reader import Arrivals
 from labkit.view.director.templates import Words, duration, say
 
@@ -53,14 +53,14 @@ class Heard:
         return self._times[key] == 1
 
 
-class Cut:
+class Pacing:
     """Takes what narrators say, in order, and makes a film of it: beats that tile the run, as the frontend reads them.
 
     What is told again and again gets breaks, longer each time, and what happens in a break is folded into one beat.
     """
 
     def __init__(self, arrivals: Arrivals, names: dict[Any, str], votes: Callable[[], Votes]) -> None:
-        self.beats: list[Told] = []  # they tile the run up to `_edge`
+        self.captions: list[Told] = []  # they tile the run up to `_edge`
         self.stirred = -1.0  # when a public attribute changed last
         self._edge = 0.0
         self._open: Told | None = None  # the beat that begins there, if one does
@@ -76,7 +76,7 @@ class Cut:
         self._usual = 0.0  # virtual seconds that such flights take, about
         self._chapter: Words = ()
 
-    def add(self, beat: Beat, time: float, sent: float | None, rest: float) -> None:
+    def add(self, beat: Caption, time: float, sent: float | None, rest: float) -> None:
         """Tell what happens at a time, or fold it. `sent`: when the message left that brought it about; `rest`: when
         the messages that come of it will have arrived."""
         if sent is not None and (beat.weight > ASIDE or beat.since is not None):
@@ -104,7 +104,7 @@ class Cut:
         if votes := self._votes():
             self._open["votes"] = {node: {"from": list(who), "need": need} for node, (who, need) in votes.items()}
         self._rest = max(since, time, min(rest, time + HELD))
-        if not self.beats and not beat.labels and rest <= time:
+        if not self.captions and not beat.labels and rest <= time:
             self._rest = math.inf  # an opening stays until something happens
 
     def _count(self, time: float) -> None:
@@ -116,7 +116,7 @@ class Cut:
                 if new := [[one, time] for one in who if one not in known]:
                     shown[node].setdefault("later", []).extend(new)
 
-    def _begin(self, beat: Beat, time: float, sent: float | None) -> float:
+    def _begin(self, beat: Caption, time: float, sent: float | None) -> float:
         """When a beat begins. The one before stays as long as something that matters is under way."""
         since = max(time if beat.since is None else beat.since, self._earliest())
         if sent is not None:
@@ -134,7 +134,7 @@ class Cut:
             self._folds += 1
             self._settle(max(time, self._earliest()) + MOMENT)
 
-    def _join(self, beat: Beat, time: float, rest: float) -> bool:
+    def _join(self, beat: Caption, time: float, rest: float) -> bool:
         """An untold beat lends its messages to the one that is on the screen, if it is close to it."""
         if self._open is None or time > self._rest + 2 * self._usual:
             return False
@@ -143,7 +143,7 @@ class Cut:
             self._open.setdefault("messages", []).extend([id, label] for id, label in beat.labels.items())
         return True
 
-    def _merge(self, beat: Beat) -> None:
+    def _merge(self, beat: Caption) -> None:
         """Another node does the same at the same instant."""
         told = self._open
         assert told is not None
@@ -169,7 +169,7 @@ class Cut:
     def _settle(self, end: float) -> bool:
         """Nothing that is still to come will change the beats up to here. Returns whether the last one is a gap."""
         tiles = self._tiles(end)
-        self.beats += tiles
+        self.captions += tiles
         self._film += sum(tile["seconds"] for tile in tiles)
         self._edge, self._open, self._untold = end, None, 0
         self._arrivals.forget(end)
@@ -200,7 +200,7 @@ class Cut:
                     tile["seconds"]
                     * max(0.0, min(arrived, tile["to"]) - max(sent, tile["from"]))
                     / (tile["to"] - tile["from"])
-                    for tile in self.beats[-4:]
+                    for tile in self.captions[-4:]
                 )
                 seconds = max(seconds, (FLIGHT - seen) / part)
         return round(min(seconds, LONGEST), 2)
@@ -230,7 +230,7 @@ class Cut:
         kind = "same" if stirred or common else "quiet"
         return {"from": start, "to": end, "weight": 1, "kind": kind, "seconds": round(seconds, 2), "words": words}
 
-    def _shape(self, beat: Beat, since: float, time: float, gap: bool) -> Told:
+    def _shape(self, beat: Caption, since: float, time: float, gap: bool) -> Told:
         """A beat as the frontend reads it. It begins a chapter if it says so, or after a gap."""
         told: Told = {"from": since, "kind": beat.kind, "weight": beat.weight, "words": list(beat.words)}
         if time > since:
@@ -243,10 +243,10 @@ class Cut:
             told["messages"] = [[id, label] for id, label in beat.labels.items()]
         if beat.ask:
             told["ask"] = beat.ask
-        chapter = beat.chapter or (beat.words if gap or not self.beats else ())
+        chapter = beat.chapter or (beat.words if gap or not self.captions else ())
         if chapter and chapter != self._chapter:
             if gap:
-                self.beats[-1]["chapter"] = _heading(self.beats[-1]["words"])
+                self.captions[-1]["chapter"] = _heading(self.captions[-1]["words"])
             told["chapter"] = _heading(beat.title or chapter)
             self._chapter = chapter
         elif beat.title:

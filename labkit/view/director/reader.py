@@ -9,7 +9,7 @@ from itertools import chain
 from typing import Any
 
 from labkit.engine.trace import WIDTH, Trace
-from labkit.view.director.caption import InFlight, Stage, Step
+from labkit.view.director.caption import InFlight, RunState, Step
 from labkit.view.parts import inner, inner_message, inner_state
 
 _SILENT = frozenset({"set", "cancel", "disk", "wait", "retime"})  # nobody sees these happen
@@ -47,7 +47,7 @@ class Reader:
     hear of it (`wanted` is asked once for each class of messages).
     """
 
-    def __init__(self, trace: Trace, run: Stage, wanted: Callable[[Any, InFlight], bool]):
+    def __init__(self, trace: Trace, run: RunState, wanted: Callable[[Any, InFlight], bool]):
         self._trace, self._run, self._wanted = trace, run, wanted
         self._read = 0  # events
         self._parts = {id: drawn["part"] for id, drawn in run.drawn.items() if "part" in drawn}

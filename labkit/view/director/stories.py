@@ -10,11 +10,11 @@ from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
 from labkit.catalog.plugins import CaptionWarning, caption_modules
-from labkit.engine.state import Moment
+from labkit.engine.state import ClusterState
 from labkit.engine.trace import Trace
-from labkit.view.director.caption import HEADLINE, Beat, InFlight, Narrator, Stage, Step
-from labkit.view.director.default_captions import General
-from labkit.view.director.pacing import Cut
+from labkit.view.director.caption import HEADLINE, Caption, InFlight, Narrator, RunState, Step
+from labkit.view.director.default_captions import DefaultNarrator
+from labkit.view.director.pacing import Pacing
 from labkit.view.director.reader import Reader
 from labkit.view.director.templates import say
 
@@ -36,20 +36,20 @@ class Director:
 
     def __init__(self, trace: Trace, kinds: Iterable[type[Narrator]] | None = None):
         self._trace = trace
-        self._run = Stage(trace.members(Moment()), trace.drawn)
+        self._run = RunState(trace.members(ClusterState()), trace.drawn)
         self._narrators: list[Narrator] = []
         for kind in narrators() if kinds is None else kinds:
             try:
                 self._narrators.append(kind(self._run))
             except Exception as error:
                 _report(kind, error, 0.0)
-        self._general = General(self._run, self._narrators)
+        self._general = DefaultNarrator(self._run, self._narrators)
         self._carries: dict[str, dict[str, Any]] = {}
         self._marks = 0  # how many of the trace's were told
-        self._cast: dict[str, tuple[int, list[Narrator]]] = {}  # for each node, those who know its kind
+        self._matching: dict[str, tuple[int, list[Narrator]]] = {}  # for each node, those who know its kind
         self._names: dict[Any, str] = {}  # of messages, by class
         self._reader = Reader(trace, self._run, self._wanted)
-        self._cut = Cut(self._reader.arrivals, self._names, self._votes)
+        self._cut = Pacing(self._reader.arrivals, self._names, self._votes)
 
     def since(self, have: int = 0) -> dict[str, Any]:
         """The story for somebody who has its first `have` beats: from beat `start` on it may be another."""
@@ -63,8 +63,8 @@ class Director:
                     self._carry(step.node)  # it may crash before anybody asks
         self._tell_marks(math.inf)
         tail = self._cut.tail(max(self._trace.now, self._run.time))
-        start = min(max(0, have - 3), len(self._cut.beats))
-        return {"start": start, "beats": self._cut.beats[start:] + tail, "carries": self.carries()}
+        start = min(max(0, have - 3), len(self._cut.captions))
+        return {"start": start, "beats": self._cut.captions[start:] + tail, "carries": self.carries()}
 
     def _tell_marks(self, before: float) -> None:
         """Violations and other marks are beats, each when it happened. One that is put on the past comes too late."""
@@ -75,7 +75,7 @@ class Director:
                 words = ("{}", mark["label"])
                 nodes = mark.get("nodes", ())
                 kind = "violation" if mark["kind"] == "violation" else "step"
-                self._cut.add(Beat(words, (), nodes, HEADLINE, kind, chapter=words), mark["time"], None, 0.0)
+                self._cut.add(Caption(words, (), nodes, HEADLINE, kind, chapter=words), mark["time"], None, 0.0)
 
     def carries(self) -> dict[str, Any]:
         """What each node carries: what the narrator says who knows it, else the attribute that matters most."""
@@ -98,7 +98,7 @@ class Director:
         if self._general.speaks(step):
             self._cut_in(step, self._general.say(step))
             return
-        beats: list[Beat] | None = None
+        captions: list[Caption] | None = None
         node = step.node
         if step.kind == "invoke":  # of what a client wants, the node knows more
             node = step.data[0]
@@ -106,9 +106,9 @@ class Director:
             node = step.flight.sender
         for narrator in list(self._who_knows(node)):
             said = self._guarded(narrator, _captions, narrator, step)
-            if _weight(said) > _weight(beats):
-                beats = said
-        self._cut_in(step, list(self._general.tell(step)) if beats is None else beats)
+            if _weight(said) > _weight(captions):
+                captions = said
+        self._cut_in(step, list(self._general.tell(step)) if captions is None else captions)
 
     def _guarded(self, narrator: Narrator, method: Callable[..., Result], *arguments: Any) -> Result | None:
         """Call a narrator's code. If it raises an exception, report that and do not use the narrator again."""
@@ -117,16 +117,16 @@ class Director:
         except Exception as error:
             if narrator in self._narrators:
                 self._narrators.remove(narrator)
-                self._cast.clear()
+                self._matching.clear()
             _report(type(narrator), error, self._run.time)
             return None
 
-    def _cut_in(self, step: Step, beats: list[Beat]) -> None:
-        if not beats:
+    def _cut_in(self, step: Step, captions: list[Caption]) -> None:
+        if not captions:
             return
         rest = max((flight.due or step.time for flight in step.sent), default=step.time)
         sent = None if step.flight is None else step.flight.time
-        for beat in beats:
+        for beat in captions:
             self._cut.add(beat, step.time, sent, rest)
 
     def _votes(self) -> dict[str, tuple[list[str], int]]:
@@ -139,16 +139,16 @@ class Director:
         if node is None:
             return []
         state = self._run.state.get(node)
-        size, cast = self._cast.get(node, (-1, []))
+        size, matching = self._matching.get(node, (-1, []))
         if state is not None and len(state) != size:
-            cast = [one for one in list(self._narrators) if self._guarded(one, one.knows, node, state)]
-            for narrator in cast:
+            matching = [one for one in list(self._narrators) if self._guarded(one, one.knows, node, state)]
+            for narrator in matching:
                 narrator.known.add(node)
-            self._cast[node] = len(state), cast
-        return cast
+            self._matching[node] = len(state), matching
+        return matching
 
 
-def _captions(narrator: Narrator, step: Step) -> list[Beat] | None:
+def _captions(narrator: Narrator, step: Step) -> list[Caption] | None:
     """What a narrator says about a step. Each template is tried here, so that one that does not fit is reported."""
     said = narrator.tell(step)
     captions = None if said is None else list(said)
@@ -172,9 +172,9 @@ def _report(kind: type[Narrator], error: Exception, time: float) -> None:
     )  # fmt: skip
 
 
-def _weight(beats: list[Beat] | None) -> int:
+def _weight(captions: list[Caption] | None) -> int:
     """What there is to say of a step: nothing, not even that it doesn't matter; that it doesn't; or something."""
-    return -2 if beats is None else max((beat.weight for beat in beats), default=-1)
+    return -2 if captions is None else max((beat.weight for beat in captions), default=-1)
 
 
 def story(trace: Trace | dict[str, Any]) -> dict[str, Any]:

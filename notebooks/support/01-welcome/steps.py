@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation, events, no_errors
 
 LONG = 3600.0  # seconds after which nobody hopes any more
@@ -84,12 +84,12 @@ def patience(find: Callable[[str], Any]) -> str:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "rumour",
         ("Chatterbox",),
         Part("rumour", "Everybody hears the rumour", 1, spread, (no_errors, everybody_hears)),
         spoken,
         seeds=range(1, 13),
     ),
-    CourseStep("patience", ("Ada",), patience),
+    StepCheck("patience", ("Ada",), patience),
 )

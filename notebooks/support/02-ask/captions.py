@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
 
 
 class Calls(Narrator):
@@ -15,7 +15,7 @@ class Calls(Narrator):
     needs = ("data",)
     minor = ("store.answers", "store.done", "number", "waiting")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._asked: dict[tuple[str, Any], int] = {}  # by client and number, how often
         self._done: set[tuple[str, str, Any]] = set()  # by server, client and number
@@ -39,7 +39,7 @@ class Calls(Narrator):
         values = [short(value, 8) for name, value in command.items() if name != "$"]
         return f"{command.get('$', '')}({', '.join(values)})"
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash", "invoke", "ok"):
             return None
         node, heard = step.node, step.flight
@@ -54,11 +54,11 @@ class Calls(Narrator):
         labels = {request.id: self.said(request.message)}
         if self._asked[call] == 1:
             words: Words = "{} asks {}: {}.", node, request.receiver, self.said(request.message)
-            return [Beat(words, (), [node, request.receiver], labels=labels)]
+            return [Caption(words, (), [node, request.receiver], labels=labels)]
         why: Words = ("It has no answer yet: the request or the reply is lost, or only late.",)
-        return [Beat(("{} asks again.", node), why, [node, request.receiver], labels=labels)]
+        return [Caption(("{} asks again.", node), why, [node, request.receiver], labels=labels)]
 
-    def serve(self, step: Step) -> Beat:
+    def serve(self, step: Step) -> Caption:
         """A request has arrived, maybe not for the first time."""
         node, flight = step.node, step.flight
         assert flight is not None
@@ -70,14 +70,14 @@ class Calls(Narrator):
         if self.change(step, "data"):
             if before:
                 words: Words = "{} does it again: {}!", node, said
-                return Beat(words, ("It has done the same request before.",), [node], HEADLINE, labels=labels)
-            return Beat(("{} does it: {}.", node, said), (), [node, flight.sender], labels=labels)
+                return Caption(words, ("It has done the same request before.",), [node], HEADLINE, labels=labels)
+            return Caption(("{} does it: {}.", node, said), (), [node, flight.sender], labels=labels)
         if before:
             words = "{} doesn't do it again.", node
             why: Words = ("It has seen this request before.",)
             if step.sent:
                 why = ("It has seen this request before. It only repeats its answer.",)
-            return Beat(words, why, [node, flight.sender], labels=labels)
+            return Caption(words, why, [node, flight.sender], labels=labels)
         return aside(labels)[0]
 
 

@@ -7,7 +7,7 @@ from collections import Counter
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation, events, no_errors
 
 YEAR, ORDERS = 60.0, 100  # seconds in which Ann orders so many coffees
@@ -96,7 +96,7 @@ def settled(trace: Trace) -> str:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "retry",
         ("Stubborn",),
         Part(
@@ -105,11 +105,11 @@ STEPS = (
             1,
             year,
             (no_errors, every_cup),
-            cast={"shop": "Shop", "ann": "Stubborn"},
+            roles={"shop": "Shop", "ann": "Stubborn"},
         ),
         retried,
     ),
-    CourseStep(
+    StepCheck(
         "once",
         ("Careful",),
         Part(
@@ -118,7 +118,7 @@ STEPS = (
             1,
             year,
             (no_errors, paid_once),
-            cast={"shop": "Careful", "ann": "Stubborn"},
+            roles={"shop": "Careful", "ann": "Stubborn"},
         ),
         settled,
     ),

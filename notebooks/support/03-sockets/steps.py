@@ -9,7 +9,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation, events, no_errors
 
 ORDERS = ["coffee", "tea", {"cake": 2}]
@@ -86,8 +86,8 @@ def in_order(trace: Trace) -> Violation | None:
 
 
 STEPS = (
-    CourseStep("frames", ("read_frame",), frames),
-    CourseStep(
+    StepCheck("frames", ("read_frame",), frames),
+    StepCheck(
         "order",
         ("PoliteChat",),
         Part("order", "The words come in order", 1, chat, (no_errors, in_order), size=2, latency=(0.005, 0.025)),

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from labkit import Cluster, Event, Trace, latency
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation
 
 RADIOS = {
@@ -100,8 +100,8 @@ def calmed(trace: Trace) -> Violation | None:
     back = [event.time for event in trace.select("start", node="boat")][1:]
     if not back or trace.now < back[0] + EVERY + LONGEST + GRACE:
         return None
-    calm = back[0] + EVERY + LONGEST + GRACE
-    sounding = [sounds for event, sounds in alarms(trace) if event.time <= calm][-1:]
+    stable_from = back[0] + EVERY + LONGEST + GRACE
+    sounding = [sounds for event, sounds in alarms(trace) if event.time <= stable_from][-1:]
     if sounding != [True]:
         return None
     what = f"She has been sailing again since {back[0]:.0f} s, and has called, and the alarm still sounds"
@@ -119,13 +119,13 @@ def missed(trace: Trace) -> str:
 
 
 STEPS = (
-    CourseStep("timeout", ("patience",), patience),
-    CourseStep(
+    StepCheck("timeout", ("patience",), patience),
+    StepCheck(
         "silence",
         ("Listener",),
         Part(
             "silence", "Somebody notices when she falls silent", 1, capsize,
-            (has_alarm, no_false_alarm, noticed, calmed), cast={"boat": "Beacon", "guard": "Listener"},
+            (has_alarm, no_false_alarm, noticed, calmed), roles={"boat": "Beacon", "guard": "Listener"},
             latency=(0.2, LONGEST),
         ),
         missed,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Stage, Step, Words, aside, duration, short
+from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, duration, short
 
 
 class Views(Narrator):
@@ -21,26 +21,26 @@ class Views(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].lower() == "view" else None
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         primary = self.change(step, "primary")
         if step.kind == "start" or not (primary or self.change(step, "backup")):
             return None
         node, now, backup = step.node, self.get(step.node, "primary"), self.get(step.node, "backup")
         old = primary[0] if primary else None
         if now is None:
-            return [Beat(("Nobody is the primary now.",), (), [node], HEADLINE)]
+            return [Caption(("Nobody is the primary now.",), (), [node], HEADLINE)]
         why: Words = ("{} decides who serves.", node)
         heard = self.run.heard.get((node, old)) if old else None
         if heard is not None and heard < step.time:
             why = ("{} hasn't heard from {} for {}.", node, old, duration(step.time - heard))
         if not primary:
             words: Words = "{} becomes the backup of {}.", backup, now
-            return [Beat(words if backup else ("{} has no backup now.", now), why, [now, backup or now])]
+            return [Caption(words if backup else ("{} has no backup now.", now), why, [now, backup or now])]
         words = "{} becomes the primary.", now
         if backup:
             words = "{} becomes the primary, {} its backup.", now, backup
         ask = {"words": ["Who will be the primary?"], "answer": [now], "from": step.time}
-        return [Beat(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now), ask=ask)]
+        return [Caption(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now), ask=ask)]
 
 
 class Copies(Narrator):
@@ -49,7 +49,7 @@ class Copies(Narrator):
     names = {"role": ("role",), "backup": ("backup",), "view": ("view",), "store": ("store", "data", "value")}
     needs = ("role", "backup", "view")
 
-    def __init__(self, run: Stage):
+    def __init__(self, run: RunState):
         super().__init__(run)
         self._asked: Words = ()
 
@@ -59,21 +59,21 @@ class Copies(Narrator):
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"].lower() in ("forward", "copy", "done")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node, sent = step.node, {flight.name.lower(): flight for flight in step.sent}
         if step.kind == "start":
             return None
         if "copy" in sent:
             copy = sent["copy"]
             words, why = ("{} gives {} a copy of everything.", node, copy.receiver), ("Only then can it take over.",)
-            return [Beat(words, why, [node, copy.receiver], labels={copy.id: "everything"})]
+            return [Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"})]
         if "forward" in sent:
             copy = sent["forward"]
             command = copy.message.get("request", {}).get("command", {})
             said = f"{command['key']} = {short(command['value'], 8)}" if "value" in command else "do this"
             words = "{} passes it on to {}.", node, copy.receiver
             why = ("Only a backup that has everything can take over.",)
-            return [Beat(words, why, [node, copy.receiver], labels={copy.id: said})]
+            return [Caption(words, why, [node, copy.receiver], labels={copy.id: said})]
         if "done" in sent:
             return aside({sent["done"].id: "done"})
         return () if self.change(step, "role") or self.change(step, "view") or self.change(step, "store") else None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation, events
 
 SEATS = 40  # that each fan wants
@@ -101,19 +101,19 @@ def one_seller(trace: Trace) -> str:
 
 SOLD = (office_sells, sold_once, served)
 STEPS = (
-    CourseStep(
+    StepCheck(
         "wait for the backup",
         ("Careful",),
         Part("wait", "No seat is sold twice, whatever gets lost", 1, fire, SOLD,
-             cast={"office": "Careful", "backup": "Backup", **FANS}),
+             roles={"office": "Careful", "backup": "Backup", **FANS}),
         all_sold,
         seeds=range(1, 9),
     ),
-    CourseStep(
+    StepCheck(
         "one seller",
         ("Firm",),
         Part("one seller", "Only one office sells", 1, cable, SOLD,
-             cast={"office": "Careful", "backup": "Firm", **FANS}),
+             roles={"office": "Careful", "backup": "Firm", **FANS}),
         one_seller,
     ),
 )  # fmt: skip

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Beat, Narrator, Step, Words, aside, short
+from labkit.view.director import Caption, Narrator, Step, Words, aside, short
 
 
 def said(message: Any) -> str:
@@ -46,7 +46,7 @@ class Ordered(Narrator):
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "log", of="delivered")
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         node = step.node
         if step.kind in ("start", "crash", "invoke", "ok"):
             return None
@@ -57,7 +57,7 @@ class Ordered(Narrator):
         if texts and texts[0] in labels.values():
             own = step.flight is None or step.flight.sender not in self.run.nodes
             said_so = ("{} says {}." if own else "{} passes {} on.", node, texts[0])
-            return [Beat(said_so, ("It tells all others.",), [node], labels=arrived | labels)]
+            return [Caption(said_so, ("It tells all others.",), [node], labels=arrived | labels)]
         if not delivered:
             if not held:
                 return aside(labels) if step.changed else None
@@ -67,11 +67,11 @@ class Ordered(Narrator):
                 else ()
             )
             words: Words = "{} holds {} back.", node, texts[0]
-            return [Beat(words, why, [node], labels=arrived | labels)]
+            return [Caption(words, why, [node], labels=arrived | labels)]
         words = "{} delivers {}.", node, texts
         late = len(texts) > 1
         why = ("What was held back may follow now.",) if late else ()
-        return [Beat(words, why, [node], labels=arrived, key=f"deliver {late}")]
+        return [Caption(words, why, [node], labels=arrived, key=f"deliver {late}")]
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

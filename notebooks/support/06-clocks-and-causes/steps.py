@@ -7,18 +7,18 @@ from collections.abc import Iterator
 from typing import Any
 
 from labkit import Cluster, Event, Trace
-from labkit.authoring import CourseStep, Part, request
+from labkit.authoring import Part, StepCheck, request
 from labkit.check import Violation, moments_of
 
-CALM = 1.0  # seconds: longer than any message takes
+STABLE = 1.0  # seconds: longer than any message takes
 CLOCKED = 30  # Ann's clock begins at 60, and there are four changes
 
 
-def write(cluster: Cluster, *changes: tuple[str, str], then: float = CALM) -> None:
+def write(cluster: Cluster, *changes: tuple[str, str], then: float = STABLE) -> None:
     """Each of these people types a text at the same moment."""
     cluster.advance(cluster.now)  # so that the phones are there
     for who, text in changes:
-        cluster.client(who.capitalize()).invoke(who, request(cluster, "Typed", text=text), timeout=CALM / 2)
+        cluster.client(who.capitalize()).invoke(who, request(cluster, "Typed", text=text), timeout=STABLE / 2)
     cluster.run(then)
 
 
@@ -35,9 +35,9 @@ def all_at_once(cluster: Cluster) -> None:
     write(cluster, ("bob", "oat milk"))
     write(cluster, ("ann", "oat milk, eggs"), ("bob", "oat milk, beer"))
     write(cluster, ("cleo", "oat milk, eggs, beer"))
-    cluster.link("ann", "cleo", latency=5 * CALM)
+    cluster.link("ann", "cleo", latency=5 * STABLE)
     write(cluster, ("ann", "cake"), then=0.1)
-    write(cluster, ("bob", "two cakes"), then=6 * CALM)
+    write(cluster, ("bob", "two cakes"), then=6 * STABLE)
 
 
 class Changes:
@@ -155,21 +155,21 @@ def merged(trace: Trace) -> str:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "numbers",
         ("Counting",),
         Part(
             "numbers", "The last change is everywhere", 1, in_turns, (newest_everywhere, counted),
-            cast={"ann": "Counting", "bob": "Counting", "cleo": "Counting"},
+            roles={"ann": "Counting", "bob": "Counting", "cleo": "Counting"},
         ),
         agreed,
     ),
-    CourseStep(
+    StepCheck(
         "seen",
         ("Sharing",),
         Part(
             "seen", "Nothing is lost, and nothing old is kept", 1, all_at_once, (none_lost,),
-            cast={"ann": "Sharing", "bob": "Sharing", "cleo": "Sharing"},
+            roles={"ann": "Sharing", "bob": "Sharing", "cleo": "Sharing"},
         ),
         merged,
     ),

@@ -7,7 +7,7 @@ import random
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part, request
+from labkit.authoring import Part, StepCheck, request
 from labkit.check import Violation
 
 CITIES = ("paris", "tokyo")
@@ -17,8 +17,8 @@ LONGEST = 9.0  # seconds that a copy takes from one city to the other
 
 def hop(cluster: Cluster) -> None:
     """Ann changes a note in Paris, and looks in Tokyo. Bob, who has seen nothing, looks there too."""
-    draw = random.Random(cluster.seed)
-    cluster.link("paris", "tokyo", latency=draw.uniform(3.0, LONGEST))
+    rng = random.Random(cluster.seed)
+    cluster.link("paris", "tokyo", latency=rng.uniform(3.0, LONGEST))
     cluster.run(0.1)
     ann, bob = cluster.client("Ann"), cluster.client("Bob")
     written = ann.invoke("paris", request(cluster, "Write", key="dinner", value="pizza"), timeout=None)
@@ -72,13 +72,13 @@ def waited(trace: Trace) -> str:
 
 def quarrel(cluster: Cluster) -> None:
     """Ann in Paris and Bob in Tokyo write at nearly the same time, and then nobody does."""
-    draw = random.Random(cluster.seed)
-    cluster.link("paris", "tokyo", latency=draw.uniform(2.0, LONGEST))
+    rng = random.Random(cluster.seed)
+    cluster.link("paris", "tokyo", latency=rng.uniform(2.0, LONGEST))
     cluster.run(0.1)
     ann, bob = ("Ann", "paris", "pizza"), ("Bob", "tokyo", "sushi")
     for name, city, dinner in (ann, bob) if cluster.seed % 2 else (bob, ann):
         cluster.client(name).invoke(city, request(cluster, "Write", key="dinner", value=dinner), timeout=None)
-        cluster.run(draw.uniform(0.1, 1.0))
+        cluster.run(rng.uniform(0.1, 1.0))
     cluster.run(2 * LONGEST)
 
 
@@ -110,21 +110,21 @@ def agreed(trace: Trace) -> str:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "fresh",
         ("Patient",),
         Part(
             "fresh", "Ann reads what she wrote", 1, hop, (never_older, answered),
-            cast={"paris": "Patient", "tokyo": "Patient"},
+            roles={"paris": "Patient", "tokyo": "Patient"},
         ),
         waited,
     ),
-    CourseStep(
+    StepCheck(
         "agree",
         ("Agreeing",),
         Part(
             "agree", "Both cities say the same in the end", 1, quarrel, (agree,),
-            cast={"paris": "Agreeing", "tokyo": "Agreeing"},
+            roles={"paris": "Agreeing", "tokyo": "Agreeing"},
         ),
         agreed,
     ),

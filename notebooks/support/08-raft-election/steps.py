@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation, events, moments_of
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety
@@ -100,12 +100,12 @@ def _after(night: Callable[[Cluster], Any], program: type) -> Trace:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "one vote each",
         ("Voter",),
         Part("votes", "Never two leaders", 1, morning, (one_leads, somebody_leads)),
         elected,
         seeds=MORNINGS,
     ),
-    CourseStep("a bad night", ("night",), night),
+    StepCheck("a bad night", ("night",), night),
 )

@@ -8,8 +8,8 @@ from itertools import combinations
 from typing import Any
 
 from labkit import Cluster, Event, Node, Trace
-from labkit.authoring import CourseStep, Part
-from labkit.check import Moment, Violation, events, show
+from labkit.authoring import Part, StepCheck
+from labkit.check import ClusterState, Violation, events, show
 from labkit.explore import Report, Script, explore
 
 from .whole_logs import AlmostRaft, Write
@@ -134,7 +134,7 @@ def succeeded(trace: Trace) -> str:
 # --- Figure 8
 
 
-def promises_kept(moment: Moment) -> str | None:
+def promises_kept(moment: ClusterState) -> str | None:
     """Whoever leads has all that earlier leaders have called final."""
     for earlier, old in moment.state.items():
         final = old["log"][: old["commit_index"]]
@@ -145,10 +145,10 @@ def promises_kept(moment: Moment) -> str | None:
     return None
 
 
-def stage(leader: str, *logs: str) -> Callable[[Moment], bool]:
+def stage(leader: str, *logs: str) -> Callable[[ClusterState], bool]:
     """A goal for the search: this server leads, and n1, n2 and n3 have just these names in their logs."""
 
-    def reached(moment: Moment) -> bool:
+    def reached(moment: ClusterState) -> bool:
         states = moment.state
         latest = max(states, key=lambda id: (states[id]["role"] == "leader", states[id]["term"]))
         held = [" ".join(entry["command"] for entry in states[id]["log"]) for id in SERVERS]
@@ -196,19 +196,19 @@ def figure_8(find: Callable[[str], Any]) -> tuple[str, Trace]:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "three have it",
         ("Sure",),
         Part("three have it", "A majority has it", 1, evening, (three_have_it, ann_is_told)),
         told,
         seeds=range(1, 9),
     ),
-    CourseStep(
+    StepCheck(
         "who may lead",
         ("Choosy",),
         Part("who may lead", "Nobody is missing", 1, loose_cable, (nobody_is_missing, somebody_leads)),
         succeeded,
         seeds=range(1, 13),
     ),
-    CourseStep("figure 8", ("pictures",), figure_8),
+    StepCheck("figure 8", ("pictures",), figure_8),
 )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep
+from labkit.authoring import StepCheck
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 ORDERS = 10
@@ -92,4 +92,4 @@ def _judge(cluster: Cluster, leader: str, crashed: str) -> None:
     raise AssertionError(crashed + (why if crashed else why[0].upper() + why[1:]))
 
 
-STEPS = (CourseStep("one coin", ("Lucky",), coin), CourseStep("ten metres", ("Careful",), once))
+STEPS = (StepCheck("one coin", ("Lucky",), coin), StepCheck("ten metres", ("Careful",), once))

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Fault, Trace
-from labkit.authoring import CourseStep, Part, request
+from labkit.authoring import Part, StepCheck, request
 from labkit.check import Violation, moments_of
 from labkit.protocols.raft import AddServer, Raft, RemoveServer
 from labkit.protocols.raft.invariants import leader_of
@@ -167,13 +167,13 @@ def one_line(find: Callable[[str], Any]) -> str:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "tidy up",
         ("Tidy",),
-        Part("till", "The till remembers", 1, power_cut, (adds_up, tidied_up), cast={"till": "Tidy"}),
+        Part("till", "The till remembers", 1, power_cut, (adds_up, tidied_up), roles={"till": "Tidy"}),
         counted,
         seeds=range(FULL - 1, FULL + 5),
     ),
-    CourseStep("two changes", ("bad_luck",), bad_luck),
-    CourseStep("one line", ("Fixed",), one_line),
+    StepCheck("two changes", ("bad_luck",), bad_luck),
+    StepCheck("one line", ("Fixed",), one_line),
 )

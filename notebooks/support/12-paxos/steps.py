@@ -6,7 +6,7 @@ import random
 from typing import Any
 
 from labkit import Cluster, Event, Trace
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation, events
 
 ACCEPTORS, PROPOSERS = ("alpha", "beta", "gamma"), ("ann", "bob", "cho")
@@ -32,10 +32,10 @@ def one_by_one(cluster: Cluster) -> None:
 
 def all_at_once(cluster: Cluster) -> None:
     """Three proposers at nearly the same time; some messages take much longer than others."""
-    draw = random.Random(f"{cluster.seed}/letters")
+    rng = random.Random(f"{cluster.seed}/letters")
     for proposer in PROPOSERS:
         for acceptor in ACCEPTORS:
-            cluster.link(proposer, acceptor, latency=(0.001, draw.choice([0.01, 0.05, 0.2])))
+            cluster.link(proposer, acceptor, latency=(0.001, rng.choice([0.01, 0.05, 0.2])))
     cluster.advance(1.5)
 
 
@@ -159,21 +159,21 @@ def kept(trace: Trace) -> str:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "ask first",
         ("Asking",),
         Part("ask first", "What was chosen stays chosen", 1, one_by_one,
              (only_what_is_chosen, one_value, highest_succeeds),
-             cast=dict.fromkeys(ACCEPTORS, "Reporting") | dict.fromkeys(PROPOSERS, "Asking")),
+             roles=dict.fromkeys(ACCEPTORS, "Reporting") | dict.fromkeys(PROPOSERS, "Asking")),
         one_sign,
         seeds=(1, 2, 3, 5),
     ),
-    CourseStep(
+    StepCheck(
         "keep a promise",
         ("Faithful",),
         Part("promise", "One value, however slow the letters are", 1, all_at_once,
              (promises_kept, one_value, highest_succeeds),
-             cast=dict.fromkeys(ACCEPTORS, "Faithful") | dict.fromkeys(PROPOSERS, "Asking")),
+             roles=dict.fromkeys(ACCEPTORS, "Faithful") | dict.fromkeys(PROPOSERS, "Asking")),
         kept,
         seeds=range(1, 9),
     ),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Beat, Narrator, Step, Words, aside
+from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words, aside
 
 
 def owners_of(configurations: Any) -> list[list[str | None]]:
@@ -24,7 +24,7 @@ class Configurations(Narrator):
         found = self.get(node, "configs", attributes)
         return isinstance(found, list | Mapping) and len(owners_of(found)) == len(found)
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         change = self.change(step, "configs")
         if step.kind == "start" or change is None:
             return None
@@ -43,7 +43,7 @@ class Configurations(Narrator):
             words = "Configuration {}: all shards begin at {}.", number, sorted(map(str, {*now}))
         elif None not in old:
             words = "Configuration {} begins, and no shard has to move.", number
-        return [Beat(words, (), [step.node, *to], HEADLINE, chapter=("Configuration {}", number))]
+        return [Caption(words, (), [step.node, *to], HEADLINE, chapter=("Configuration {}", number))]
 
 
 class Shards(Narrator):
@@ -66,7 +66,7 @@ class Shards(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].lower() in ("config", "getconfig") else None
 
-    def tell(self, step: Step) -> Iterable[Beat] | None:
+    def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
         sent = [flight for flight in step.sent if self.wants(flight.message)]
@@ -77,12 +77,12 @@ class Shards(Narrator):
             why: Words = (
                 ("{} sent it.", step.flight.sender) if step.flight and step.flight.sender in self.members else ()
             )
-            return [Beat(words, why, [step.node], labels=labels)]
+            return [Caption(words, why, [step.node], labels=labels)]
         if gone := sorted(int(shard) for shard in before or {} if shard not in now):
             others = [node for node in self.members if node != step.node and self._has(node, gone[0])]
             why = ("{} has it.", others[0]) if others and len(gone) == 1 else ()
             words = "{} drops shards {}." if len(gone) > 1 else "{} drops shard {}.", step.node, gone
-            return [Beat(words, why, [step.node, *others[:1]], labels=labels)]
+            return [Caption(words, why, [step.node, *others[:1]], labels=labels)]
         if sent:
             shards = sorted({int(flight.message["shard"]) for flight in sent})
             to = list(dict.fromkeys(flight.receiver for flight in sent))
@@ -92,7 +92,7 @@ class Shards(Narrator):
                 shards,
                 to,
             )
-            return [Beat(words, (), [step.node, *to], labels=labels)]
+            return [Caption(words, (), [step.node, *to], labels=labels)]
         return aside(labels) if self.change(step, "config") else None
 
     def _has(self, node: str, shard: int) -> bool:

@@ -7,11 +7,11 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation, events, no_errors
 
 FOUR = ["n1", "n2", "n3", "n4"]
-CUSTOMERS = [f"customer {n}" for n in range(2_000)]
+USERS = [f"customer {n}" for n in range(2_000)]
 THINGS = 100  # that Ann puts into her basket
 TRIES = 15  # to hand it over: if three in ten messages get lost, hardly anybody needs more
 
@@ -19,24 +19,24 @@ TRIES = 15  # to hand it over: if three in ten messages get lost, hardly anybody
 def stays(find: Callable[[str], Any]) -> str:
     """Only what the new server takes over may move, and all get about as much."""
     place, five = find("place"), [*FOUR, "n5"]
-    before = {customer: place(customer, list(FOUR)) for customer in CUSTOMERS}
-    after = {customer: place(customer, list(five)) for customer in CUSTOMERS}
+    before = {user: place(user, list(FOUR)) for user in USERS}
+    after = {user: place(user, list(five)) for user in USERS}
     if strange := [home for home in after.values() if home not in five]:
         raise AssertionError(f"place returned {strange[0]!r}. It should return one of the servers, such as 'n1'")
     shares = Counter(after.values())
     poor, rich = min(five, key=lambda server: shares[server]), max(five, key=lambda server: shares[server])
     if shares[rich] > 2 * shares[poor]:
         raise AssertionError(
-            f"{rich} has {shares[rich]} of {len(CUSTOMERS):,} baskets, and {poor} has {shares[poor]}: share them evenly"
+            f"{rich} has {shares[rich]} of {len(USERS):,} baskets, and {poor} has {shares[poor]}: share them evenly"
         )
-    moved = [customer for customer in CUSTOMERS if before[customer] != after[customer]]
-    if among := [customer for customer in moved if after[customer] != "n5"]:
+    moved = [user for user in USERS if before[user] != after[user]]
+    if among := [user for user in moved if after[user] != "n5"]:
         who = among[0]
         raise AssertionError(
             f"{len(among)} baskets move from one old server to another: {who}'s, say, from {before[who]} to "
             f"{after[who]}. Only n5 is new"
         )
-    return f"{100 * len(moved) / len(CUSTOMERS):.0f} of 100 baskets move, all of them to the new server."
+    return f"{100 * len(moved) / len(USERS):.0f} of 100 baskets move, all of them to the new server."
 
 
 def moving_day(cluster: Cluster) -> None:
@@ -106,12 +106,12 @@ def moved(trace: Trace) -> str:
 
 
 STEPS = (
-    CourseStep("stay where you are", ("place",), stays),
-    CourseStep(
+    StepCheck("stay where you are", ("place",), stays),
+    StepCheck(
         "one owner",
         ("Mover",),
         Part("one owner", "A basket moves, and nothing is lost", 1, moving_day, (one_owner, nothing_missing, all_there),
-             (no_errors,), cast={"old": "Mover", "new": "Mover", "ann": "Ann", "boss": "Boss"}),
+             (no_errors,), roles={"old": "Mover", "new": "Mover", "ann": "Ann", "boss": "Boss"}),
         moved,
         seeds=range(2, 14),
     ),

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part, request
+from labkit.authoring import Part, StepCheck, request
 from labkit.check import Violation, events
 
 COMPANIES = {"airline": "seat", "hotel": "room"}
@@ -96,12 +96,12 @@ def _after(luck: Callable[[Cluster], Any], agency: Any, company: Any) -> tuple[T
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "both or none",
         ("Careful",),
         Part("both or none", "Nobody has half a trip", 1, summer, (both_or_none, nothing_held, people_travel),
-             cast={"agency": "Careful", "airline": "Holding", "hotel": "Holding"}),
+             roles={"agency": "Careful", "airline": "Holding", "hotel": "Holding"}),
         travelled,
     ),
-    CourseStep("bad luck", ("bad_luck",), bad_luck),
+    StepCheck("bad luck", ("bad_luck",), bad_luck),
 )  # fmt: skip

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation, events
 
 EUROS = 100  # that Ann and Bob put in together
@@ -72,13 +72,13 @@ def collide(find: Callable[[str], Any]) -> str:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "one at a time",
         ("LockedBank",),
         Part("lock", "All the euros are there", 1, save, (one_holder, nothing_lost),
-             cast={"bank": "LockedBank", "ann": "Polite", "bob": "Polite"}),
+             roles={"bank": "LockedBank", "ann": "Polite", "bob": "Polite"}),
         saved,
         seeds=(1, 2),
     ),
-    CourseStep("make them collide", ("careful",), collide),
+    StepCheck("make them collide", ("careful",), collide),
 )  # fmt: skip

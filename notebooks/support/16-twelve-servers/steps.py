@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Program, answered, client_random, drive
+from labkit.authoring import Program, StepCheck, answered, client_random, drive
 from labkit.protocols.sessions import Cas, Command
 from labkit.protocols.sharded_store import SHARDS, Controller, Join, Outcome, Server, Transact, shard_of
 
@@ -21,8 +21,8 @@ Order = Callable[[str, list[str]], list[list[Command]]]
 
 def tell(cluster: Cluster, order: Any) -> Program:
     """Send an order to the controller's servers until their leader has answered."""
-    draw, leader = client_random(cluster, f"{cluster.now}"), None
-    while not answered(asked := (yield leader or draw.choice(CONTROLLERS), order, 0.3)):
+    rng, leader = client_random(cluster, f"{cluster.now}"), None
+    while not answered(asked := (yield leader or rng.choice(CONTROLLERS), order, 0.3)):
         leader = getattr(asked and asked.reply, "leader", None)
 
 
@@ -48,10 +48,10 @@ def evening(order: Order, seed: int = 1, trouble: Callable[[Cluster], Any] = lam
     cluster, served = theatre(seed), list[str]()
 
     def couple(name: str) -> Program:
-        draw = client_random(cluster, name)
-        first = draw.randrange(len(SEATS) - 1)
+        rng = client_random(cluster, name)
+        first = rng.randrange(len(SEATS) - 1)
         for serial, commands in enumerate(order(name, SEATS[first : first + 2]), 1):
-            while not answered((yield draw.choice(SERVERS), Transact(commands=commands, serial=serial), 1.0)):
+            while not answered((yield rng.choice(SERVERS), Transact(commands=commands, serial=serial), 1.0)):
                 yield 0.01
         served.append(name)
 
@@ -102,9 +102,9 @@ def together(find: Callable[[str], Any]) -> tuple[str, Trace]:
     )
 
 
-def buys(cluster: Cluster, customer: str, seat: str) -> bool:
+def buys(cluster: Cluster, user: str, seat: str) -> bool:
     """Whether somebody gets an answer in time."""
-    commands: list[Command] = [Cas(key=seat, old=None, new=customer)]
+    commands: list[Command] = [Cas(key=seat, old=None, new=user)]
     done: list[bool] = []
 
     def asks() -> Program:
@@ -114,7 +114,7 @@ def buys(cluster: Cluster, customer: str, seat: str) -> bool:
             yield 0.01
         done.append(True)
 
-    drive(cluster, {customer: asks()}, PATIENCE, lambda: bool(done))
+    drive(cluster, {user: asks()}, PATIENCE, lambda: bool(done))
     return bool(done)
 
 
@@ -141,4 +141,4 @@ def closed(find: Callable[[str], Any]) -> tuple[str, Trace]:
     return f"Ten of twelve servers run, and Ann can't have {seat}. Bob has no trouble with {other}.", cluster.trace
 
 
-STEPS = (CourseStep("together", ("together",), together), CourseStep("close a seat", ("victims",), closed))
+STEPS = (StepCheck("together", ("together",), together), StepCheck("close a seat", ("victims",), closed))

@@ -10,7 +10,7 @@ from itertools import combinations
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import CourseStep, Part
+from labkit.authoring import Part, StepCheck
 from labkit.check import Violation, events, no_errors, show
 from labkit.protocols.gfs import Files
 
@@ -98,9 +98,9 @@ def counted(trace: Trace) -> str:
 WORKERS = {"master": "Master", "coordinator": "Coordinator"} | dict.fromkeys(SERVERS, "Counting")
 
 STEPS = (
-    CourseStep("three copies", ("place",), three_copies),
-    CourseStep("each once", ("each_once",), each_once),
-    CourseStep(
+    StepCheck("three copies", ("place",), three_copies),
+    StepCheck("each once", ("each_once",), each_once),
+    StepCheck(
         "count the words",
         ("Counting",),
         Part(
@@ -110,7 +110,7 @@ STEPS = (
             count,
             (words_counted, there_is_a_result),
             (no_errors,),
-            cast=WORKERS,
+            roles=WORKERS,
         ),
         counted,
         seeds=(1,),

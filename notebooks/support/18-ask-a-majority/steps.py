@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit import Cluster, Event, Trace
-from labkit.authoring import CourseStep, Part, request, several
+from labkit.authoring import Part, StepCheck, request, several
 from labkit.check import Violation, events
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
@@ -124,19 +124,19 @@ def _evening(phone: str) -> dict[str, str]:
 
 
 STEPS = (
-    CourseStep(
+    StepCheck(
         "ask enough",
         ("Sure",),
         Part("ask enough", "Bob's phone knows every gate that was announced", 1, announced,
-             (says_a_gate, never_goes_back), cast=_evening("Sure")),
+             (says_a_gate, never_goes_back), roles=_evening("Sure")),
         asked_enough,
         seeds=range(1, 9),
     ),
-    CourseStep(
+    StepCheck(
         "write back",
         ("Honest",),
         Part("write back", "What one phone says, the next one knows", 1, half_told,
-             (says_a_gate, never_goes_back), cast=_evening("Honest")),
+             (says_a_gate, never_goes_back), roles=_evening("Honest")),
         written_back,
         seeds=range(1, 9),
     ),

@@ -19,8 +19,8 @@ from pathlib import Path
 from labkit.catalogue import FOLDER
 
 from labkit import Cluster, Node, nemesis
-from labkit.authoring.exercise import Build, Part, SearchedPart
-from tests.protocols.tried import tried_exercises, tried_protocols
+from labkit.authoring.exercise import Build, ModelCheckedPart, Part
+from tests.harness.suites import LABS, PROTOCOLS, lab_suite, protocol_suite
 
 FILE = Path(__file__).with_name("digests.json")
 SEEDS = (1, 2)
@@ -66,8 +66,8 @@ def alone(program: type[Node], faulty: bool) -> str:
 
 def mistakes() -> Iterator[tuple[str, Callable[[], str]]]:
     """Every mistake in a reference protocol with its clients and faults, and the same run of the correct protocol."""
-    for answers in tried_protocols():
-        for name, mistake in answers.mistakes.items():
+    for answers in map(protocol_suite, PROTOCOLS):
+        for name, mistake in answers.mutants.items():
             for part in mistake.loses:
                 for program, how in ((answers.wrong(name), "as it is"), (answers.solution, "corrected")):
                     run = partial(answers.run, program, part, mistake.seed)
@@ -76,10 +76,10 @@ def mistakes() -> Iterator[tuple[str, Callable[[], str]]]:
 
 def exercises() -> Iterator[tuple[str, Callable[[], str]]]:
     """The reference answer of every exercise, in every part."""
-    for answers in tried_exercises():
+    for answers in map(lab_suite, LABS):
         build, name = answers.build(answers.solution), answers.exercise.name
         for part in answers.exercise.parts:
-            if isinstance(part, SearchedPart):
+            if isinstance(part, ModelCheckedPart):
                 judge = partial(part.judge, build, [1], answers.exercise.nodes)
                 yield f"{name} {part.name}", lambda judge=judge: text(judge())
                 continue

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import Cluster, LabkitError, Message, Node, on
-from labkit.check.liveness import Weather
+from labkit.check.liveness import StablePeriod
 from labkit.engine.corruption import alter, mix
 from tests.engine.faults.broken_nodes import Letter, Number, Source, came, numbers
 
@@ -42,7 +42,7 @@ def test_the_bandwidth_of_a_cluster_is_not_a_fault_and_is_back_after_one():
     cluster.link("n1", "n2", bandwidth=None)
     cluster.run(3.0)
     assert came(cluster) == came(cluster.fork()) == [(n, round(1.05 + 0.1 * (n + 1), 6)) for n in range(10)]
-    assert Weather.at_end(cluster.trace).peace
+    assert StablePeriod.at_end(cluster.trace).is_stable
     with pytest.raises(LabkitError, match="bytes a second, above zero"):
         Cluster(Burst, size=2, bandwidth=0)
 
@@ -234,15 +234,15 @@ def test_links_refuse_what_they_cannot_do():
 
 
 def test_a_message_without_contents_cannot_be_altered_and_is_dropped():
-    class Beat(Message):
+    class Caption(Message):
         pass
 
     class Heart(Node):
         def start(self):
             self.beats = 0
-            self.broadcast(Beat())
+            self.broadcast(Caption())
 
-        @on(Beat)
+        @on(Caption)
         def beat(self, msg, sender):
             self.beats += 1
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 from labkit import Cluster
-from labkit.authoring import STEP, Exercise, Part, Program, Storm, client_random, drive
+from labkit.authoring import STEP, Exercise, Nemesis, Part, Program, client_random, drive
 from labkit.check import answers_linearizable, clients_served
 from labkit.protocols.abd import Read, Write
 
@@ -14,12 +14,12 @@ linearizable = answers_linearizable("register")
 
 def reader_and_writer(cluster: Cluster, name: str) -> Program:
     """A client that reads and writes one register at any server."""
-    draw, number = client_random(cluster, name), 0
+    rng, number = client_random(cluster, name), 0
     while True:
-        yield draw.uniform(0, 0.08)
+        yield rng.uniform(0, 0.08)
         number += 1
-        request = Read(key="x") if draw.random() < 0.6 else Write(key="x", value=f"{name}.{number}")
-        yield draw.choice(cluster.ids), request, 0.3
+        request = Read(key="x") if rng.random() < 0.6 else Write(key="x", value=f"{name}.{number}")
+        yield rng.choice(cluster.ids), request, 0.3
 
 
 def storm(cluster: Cluster) -> None:
@@ -29,12 +29,12 @@ def storm(cluster: Cluster) -> None:
 
 def reboots(cluster: Cluster) -> None:
     """Servers are restarted all the time while four clients are at work."""
-    draw = random.Random(f"{cluster.seed}/reboots")
-    every = draw.choice([0.02, 0.05, 0.1])
+    rng = random.Random(f"{cluster.seed}/reboots")
+    every = rng.choice([0.02, 0.05, 0.1])
 
     def reboot() -> None:
-        if cluster.now < 2.0 and draw.random() < STEP / every:
-            cluster.restart(draw.choice(cluster.ids))
+        if cluster.now < 2.0 and rng.random() < STEP / every:
+            cluster.restart(rng.choice(cluster.ids))
 
     drive(cluster, {name: reader_and_writer(cluster, name) for name in ("c1", "c2", "c3", "c4")}, 3.5, reboot)
 
@@ -43,13 +43,13 @@ def turns(cluster: Cluster) -> None:
     """One client, one operation after the other, each at any server; and another server is cut off from the moment at
     which the last operation was done. Whoever was told that a value is written reads it, or a later one, from any
     majority. Now and then a second client writes at the server that is cut off: nobody else has that value yet."""
-    draw, client, other = random.Random(f"{cluster.seed}/turns"), cluster.client("c1"), cluster.client("c2")
+    rng, client, other = random.Random(f"{cluster.seed}/turns"), cluster.client("c1"), cluster.client("c2")
     for number in range(40):
-        asked, cut_off = draw.sample(cluster.ids, 2)
+        asked, cut_off = rng.sample(cluster.ids, 2)
         cluster.partition({cut_off}, set(cluster.ids) - {cut_off})
-        if draw.random() < 0.3 and not any(operation.outcome == "pending" for operation in other.operations):
+        if rng.random() < 0.3 and not any(operation.outcome == "pending" for operation in other.operations):
             other.invoke(cut_off, Write(key="x", value=f"c2.{number}"), timeout=0.5)
-        client.call(asked, Write(key="x", value=f"c1.{number}") if draw.random() < 0.3 else Read(key="x"), timeout=0.5)
+        client.call(asked, Write(key="x", value=f"c1.{number}") if rng.random() < 0.3 else Read(key="x"), timeout=0.5)
 
 
 PROPERTIES = (linearizable, clients_served(1.0))
@@ -58,8 +58,8 @@ SLOW = (0.005, 0.06)
 exercise = Exercise(
     "A register on a quorum of servers", ("Register",),
     (
-        Part("storm", "A storm", 1, storm, PROPERTIES, size=3, storm=Storm(2.0), latency=SLOW),
-        Part("four", "A storm, with four servers", 1, storm, PROPERTIES, size=4, storm=Storm(2.0), latency=SLOW),
+        Part("storm", "A storm", 1, storm, PROPERTIES, size=3, nemesis=Nemesis(2.0), latency=SLOW),
+        Part("four", "A storm, with four servers", 1, storm, PROPERTIES, size=4, nemesis=Nemesis(2.0), latency=SLOW),
         Part("turns", "A different majority for each operation", 1, turns, PROPERTIES, size=3, latency=SLOW),
         Part("reboots", "Servers are restarted all the time", 1, reboots, PROPERTIES, size=3, latency=SLOW),
     ),

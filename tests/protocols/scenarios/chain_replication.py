@@ -16,28 +16,28 @@ from labkit.protocols.sessions import Append, Get, Put
 def client(cluster: Cluster, name: str) -> Program:
     """It sends updates to the head and queries to the tail. When it does not know them it asks any server, and follows
     what it is told."""
-    draw, serial = client_random(cluster, name), 0
+    rng, serial = client_random(cluster, name), 0
     serves: dict[str, str | None] = {}  # whom it sends queries, and whom updates
     while True:
-        yield draw.uniform(0, 0.05)
-        if draw.random() < 0.2:
+        yield rng.uniform(0, 0.05)
+        if rng.random() < 0.2:
             serves.clear()
         serial += 1
         value = f"{name}.{serial}"
-        update = draw.choice([Put(key="x", value=value, serial=serial), Append(key="y", value=value, serial=serial)])
-        request = draw.choice([update, Get(key="x"), Get(key="y")])
+        update = rng.choice([Put(key="x", value=value, serial=serial), Append(key="y", value=value, serial=serial)])
+        request = rng.choice([update, Get(key="x"), Get(key="y")])
         kind = "query" if isinstance(request, Get) else "update"
-        while not answered(operation := (yield serves.get(kind) or draw.choice(cluster.ids), request, 0.25)):
+        while not answered(operation := (yield serves.get(kind) or rng.choice(cluster.ids), request, 0.25)):
             serves[kind] = getattr(operation and operation.reply, "leader", None)
             yield 0.01
 
 
 def storm(cluster: Cluster) -> None:
     """Three clients at work. For two seconds servers crash, up to two at a time, and start again; then all is calm."""
-    draw = random.Random(f"{cluster.seed}/storm")
+    rng = random.Random(f"{cluster.seed}/storm")
     servers = cluster.ids[1:]
     back: dict[str, float] = {}  # when each server that is down starts again
-    due = draw.uniform(0.2, 0.5)
+    due = rng.uniform(0.2, 0.5)
 
     def crash() -> None:
         nonlocal due
@@ -49,20 +49,20 @@ def storm(cluster: Cluster) -> None:
         nodes: Any = cluster.nodes
         members = [server for server in servers if cluster.up(server) and nodes[server].role != "new"]
         if len(members) > 2:
-            server = draw.choice(members)
+            server = rng.choice(members)
             cluster.crash(server)
-            back[server] = cluster.now + draw.uniform(0.01, 0.6)
-            due = cluster.now + draw.choice([0.03, 0.3, 0.6])
+            back[server] = cluster.now + rng.uniform(0.01, 0.6)
+            due = cluster.now + rng.choice([0.03, 0.3, 0.6])
 
     drive(cluster, {name: client(cluster, name) for name in ("c1", "c2", "c3")}, 3.5, crash)
 
 
 def reader(cluster: Cluster, name: str) -> Program:
     """A client that reads again and again, from any server that answers."""
-    draw = client_random(cluster, name)
+    rng = client_random(cluster, name)
     while True:
-        yield draw.uniform(0, 0.01)
-        yield draw.choice(cluster.ids[1:]), Get(key=draw.choice(["x", "y"])), 0.25
+        yield rng.uniform(0, 0.01)
+        yield rng.choice(cluster.ids[1:]), Get(key=rng.choice(["x", "y"])), 0.25
 
 
 def new_tail(cluster: Cluster) -> None:
@@ -79,7 +79,7 @@ NODES = {"n1": "Master"} | dict.fromkeys(("n2", "n3", "n4", "n5"), "Server")
 exercise = Exercise(
     "Chain replication", ("Server",),
     (
-        Part("storm", "Servers crash, and join again", 1, storm, (*PROPERTIES, clients_served(1.0)), cast=NODES),
-        Part("new tail", "A new server joins at the end", 1, new_tail, PROPERTIES, cast=NODES),
+        Part("storm", "Servers crash, and join again", 1, storm, (*PROPERTIES, clients_served(1.0)), roles=NODES),
+        Part("new tail", "A new server joins at the end", 1, new_tail, PROPERTIES, roles=NODES),
     ),
 )  # fmt: skip

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 from labkit import Cluster
-from labkit.authoring import Exercise, Part, Program, Storm, client_random, drive
+from labkit.authoring import Exercise, Nemesis, Part, Program, client_random, drive
 from labkit.check import answers_linearizable, clients_served
 from labkit.engine import latency
 from labkit.protocols.lease_lock import Add, Read
@@ -16,12 +16,12 @@ linearizable = answers_linearizable("set")
 
 def member(cluster: Cluster, name: str) -> Program:
     """A client that adds elements to the set, and reads it, through any worker."""
-    draw, number = client_random(cluster, name), 0
+    rng, number = client_random(cluster, name), 0
     while True:
-        yield draw.uniform(0, 0.1)
+        yield rng.uniform(0, 0.1)
         number += 1
-        request = Add(value=f"{name}.{number}") if draw.random() < 0.7 else Read()
-        yield draw.choice(cluster.ids[2:]), request, 0.7
+        request = Add(value=f"{name}.{number}") if rng.random() < 0.7 else Read()
+        yield rng.choice(cluster.ids[2:]), request, 0.7
 
 
 def storm(cluster: Cluster) -> None:
@@ -31,13 +31,13 @@ def storm(cluster: Cluster) -> None:
 
 def outages(cluster: Cluster) -> None:
     """The same, while the storage is down now and then, so that some leases run out before the work is done."""
-    draw = random.Random(f"{cluster.seed}/outages")
+    rng = random.Random(f"{cluster.seed}/outages")
     change = [0.2]
 
     def switch() -> None:
         if cluster.now >= change[0]:
             (cluster.crash if cluster.up("n2") and cluster.now < 4.0 else cluster.restart)("n2")
-            change[0] = cluster.now + draw.uniform(0.1, 0.6) if cluster.now < 4.0 else 10.0
+            change[0] = cluster.now + rng.uniform(0.1, 0.6) if cluster.now < 4.0 else 10.0
 
     drive(cluster, {name: member(cluster, name) for name in ("c1", "c2", "c3", "c4")}, 6.5, switch)
 
@@ -49,15 +49,15 @@ PROPERTIES = (*SAFETY, clients_served(1.0, fair=False))
 exercise = Exercise(
     "A lock with leases", ("Worker",),
     (
-        Part("storm", "A storm", 1, storm, PROPERTIES, cast=NODES, storm=Storm(4.0)),
+        Part("storm", "A storm", 1, storm, PROPERTIES, roles=NODES, nemesis=Nemesis(4.0)),
         # A worker that is paused cannot know that its lease is over: then only fencing helps.
-        Part("pauses", "Workers are paused, and crash", 1, storm, PROPERTIES, cast=NODES,
-             storm=Storm(4.0, ("pause", "crash", "delay"), down=3)),
-        Part("outages", "The storage is down now and then", 1, outages, (*PROPERTIES, mutual_exclusion), cast=NODES,
-             storm=Storm(4.0, ("crash", "loss", "delay", "duplicate", "reorder"), down=3), latency=(0.005, 0.05)),
-        Part("slow", "The network is slow", 1, outages, (*SAFETY, mutual_exclusion), cast=NODES,
+        Part("pauses", "Workers are paused, and crash", 1, storm, PROPERTIES, roles=NODES,
+             nemesis=Nemesis(4.0, ("pause", "crash", "delay"), down=3)),
+        Part("outages", "The storage is down now and then", 1, outages, (*PROPERTIES, mutual_exclusion), roles=NODES,
+             nemesis=Nemesis(4.0, ("crash", "loss", "delay", "duplicate", "reorder"), down=3), latency=(0.005, 0.05)),
+        Part("slow", "The network is slow", 1, outages, (*SAFETY, mutual_exclusion), roles=NODES,
              latency=latency.Exponential(mean=0.08)),
-        Part("clocks", "Clocks jump", 1, outages, (*PROPERTIES, mutual_exclusion), cast=NODES,
-             storm=Storm(4.0, ("clock", "loss"), down=3)),
+        Part("clocks", "Clocks jump", 1, outages, (*PROPERTIES, mutual_exclusion), roles=NODES,
+             nemesis=Nemesis(4.0, ("clock", "loss"), down=3)),
     ),
 )  # fmt: skip

@@ -6,7 +6,7 @@ import random
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Exercise, Part, Storm, drive
+from labkit.authoring import Exercise, Nemesis, Part, drive
 from labkit.check import answers_linearizable, clients_served
 from labkit.protocols.multi_paxos import MultiPaxos  # noqa: F401 (the exercise's first class)
 from labkit.protocols.multi_paxos.invariants import one_command_each
@@ -26,26 +26,26 @@ def leader_of(cluster: Cluster) -> str | None:
 def gaps(cluster: Cluster) -> None:
     """Clients with several commands on their way, while one leader after the other is cut off or restarted: so the next
     one may know of a command, and not of the one before."""
-    draw = random.Random(f"{cluster.seed}/gaps")
+    rng = random.Random(f"{cluster.seed}/gaps")
     due, cut = [0.4], [False]
 
-    def strike() -> None:
+    def inject() -> None:
         leader = leader_of(cluster)
         if cluster.now < due[0] or cluster.now > 2.5:
             return
         if cut[0]:
             cluster.heal()
             cut[0] = False
-        elif leader is not None and draw.random() < 0.5:
+        elif leader is not None and rng.random() < 0.5:
             cluster.restart(leader)
         elif leader is not None:
-            friend = draw.choice([id for id in cluster.ids if id != leader])
-            cluster.partition({leader, *draw.choice([(), (friend,)])})
+            friend = rng.choice([id for id in cluster.ids if id != leader])
+            cluster.partition({leader, *rng.choice([(), (friend,)])})
             cut[0] = True
-        due[0] = cluster.now + draw.uniform(0.05, 0.5)
+        due[0] = cluster.now + rng.uniform(0.05, 0.5)
 
     def step() -> None:
-        strike()
+        inject()
         if cluster.now > 2.5 and cut[0]:
             cluster.heal()
             cut[0] = False
@@ -62,8 +62,8 @@ SLOW = (0.005, 0.08)  # seconds from node to node: so that several proposals are
 exercise = Exercise(
     "A replicated log with Multi-Paxos", ("MultiPaxos",),
     (
-        Part("storm", "A storm", 1, storm, PROPERTIES, size=3, storm=Storm()),
-        Part("five", "A storm, with five servers", 1, storm, PROPERTIES, size=5, storm=Storm()),
+        Part("storm", "A storm", 1, storm, PROPERTIES, size=3, nemesis=Nemesis()),
+        Part("five", "A storm, with five servers", 1, storm, PROPERTIES, size=5, nemesis=Nemesis()),
         Part("gaps", "One leader after the other fails, with commands on their way", 1, gaps, PROPERTIES, size=3,
              latency=SLOW),
     ),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 from labkit import Cluster
-from labkit.authoring import STEP, Exercise, Part, Program, Storm, answered, client_random, drive
+from labkit.authoring import STEP, Exercise, Nemesis, Part, Program, answered, client_random, drive
 from labkit.check import answers_linearizable, clients_served
 from labkit.protocols.paxos import Propose
 from labkit.protocols.paxos.invariants import Consensus, agreement, validity
@@ -15,16 +15,16 @@ linearizable = answers_linearizable(Consensus())
 
 def proposer(cluster: Cluster, name: str) -> Program:
     """A client that proposes a value to some node, until it is told what was chosen; and then asks all of them."""
-    draw = client_random(cluster, name)
-    yield draw.uniform(0, 0.3)
+    rng = client_random(cluster, name)
+    yield rng.uniform(0, 0.3)
     for _ in range(6):
-        operation = yield draw.choice(cluster.ids), Propose(value=name), draw.choice([0.1, 0.5])
+        operation = yield rng.choice(cluster.ids), Propose(value=name), rng.choice([0.1, 0.5])
         if answered(operation):
             break
-        yield draw.uniform(0, 0.2)
+        yield rng.uniform(0, 0.2)
     while True:
-        yield draw.uniform(0.1, 0.5)
-        yield draw.choice(cluster.ids), Propose(value=name), 0.5
+        yield rng.uniform(0.1, 0.5)
+        yield rng.choice(cluster.ids), Propose(value=name), 0.5
 
 
 def storm(cluster: Cluster) -> None:
@@ -37,12 +37,12 @@ def storm(cluster: Cluster) -> None:
 
 def reboots(cluster: Cluster) -> None:
     """Nodes are restarted all the time, for 2 s, while three clients propose; then calm."""
-    draw = random.Random(f"{cluster.seed}/reboots")
-    every = draw.choice([0.02, 0.05, 0.1])
+    rng = random.Random(f"{cluster.seed}/reboots")
+    every = rng.choice([0.02, 0.05, 0.1])
 
     def reboot() -> None:
-        if cluster.now < 2.0 and draw.random() < STEP / every:
-            cluster.restart(draw.choice(cluster.ids))
+        if cluster.now < 2.0 and rng.random() < STEP / every:
+            cluster.restart(rng.choice(cluster.ids))
 
     drive(cluster, {name: proposer(cluster, name) for name in ("c1", "c2", "c3")}, 4.5, reboot)
 
@@ -53,8 +53,8 @@ SLOW = (0.005, 0.15)  # seconds from node to node: as long as a proposer is pati
 exercise = Exercise(
     "Paxos", ("Paxos",),
     (
-        Part("storm", "A storm", 1, storm, PROPERTIES, size=3, storm=Storm(2.0), latency=SLOW),
-        Part("four", "A storm, with four nodes", 1, storm, PROPERTIES, size=4, storm=Storm(2.0), latency=SLOW),
+        Part("storm", "A storm", 1, storm, PROPERTIES, size=3, nemesis=Nemesis(2.0), latency=SLOW),
+        Part("four", "A storm, with four nodes", 1, storm, PROPERTIES, size=4, nemesis=Nemesis(2.0), latency=SLOW),
         Part("reboots", "Nodes are restarted all the time", 1, reboots, PROPERTIES, size=3, latency=SLOW),
     ),
 )  # fmt: skip

@@ -8,7 +8,7 @@ from itertools import count
 from typing import Any
 
 from labkit import Cluster, Fault
-from labkit.authoring import Exercise, Part, Program, Storm, client_random, drive
+from labkit.authoring import Exercise, Nemesis, Part, Program, client_random, drive
 from labkit.check import answers_linearizable, by_name, clients_served
 from labkit.protocols import raft
 from labkit.protocols.raft import AddServer, ChangeMembers, RemoveServer, TransferLeadership
@@ -31,7 +31,7 @@ from labkit.protocols.raft.invariants import (
 from labkit.protocols.sessions import Command, Done, Get, Put
 from tests.protocols.scenarios.raft_log import store_client, storm
 
-CALM = 3.0  # when the storm is over
+STABLE = 3.0  # when the storm is over
 CLIENTS = ("c1", "c2", "c3")
 
 
@@ -51,44 +51,44 @@ class SmallLeases(raft.RaftWithLeases):
 
 def crashes_at_writes(cluster: Cluster) -> Callable[[], None]:
     """Now and then, a server crashes between two writes to its disk, and comes back a little later."""
-    draw = random.Random(f"{cluster.seed}/writes")
+    rng = random.Random(f"{cluster.seed}/writes")
 
     def step() -> None:
         down = [id for id in cluster.ids if not cluster.up(id)]
-        if down and (cluster.now > CALM or draw.random() < 0.1):
+        if down and (cluster.now > STABLE or rng.random() < 0.1):
             cluster.restart(down[0])
-        elif not down and cluster.now < CALM and draw.random() < 0.05:
-            id = draw.choice(cluster.ids)
-            cluster.do(Fault(cluster.now, "crash", id, when=("write", id, draw.randint(1, 4))))
+        elif not down and cluster.now < STABLE and rng.random() < 0.05:
+            id = rng.choice(cluster.ids)
+            cluster.do(Fault(cluster.now, "crash", id, when=("write", id, rng.randint(1, 4))))
 
     return step
 
 
 def crashes(cluster: Cluster) -> None:
     """Three clients at work in a storm of 3 s, with crashes at any write, and in the calm after it."""
-    drive(cluster, {name: store_client(cluster, name) for name in CLIENTS}, CALM + 1.5, crashes_at_writes(cluster))
+    drive(cluster, {name: store_client(cluster, name) for name in CLIENTS}, STABLE + 1.5, crashes_at_writes(cluster))
 
 
 def operator(cluster: Cluster) -> Program:
     """Somebody who changes the members again and again, until the storm is over. In the end all servers are members, so
     that each can tell clients who leads."""
-    draw, number, founders = client_random(cluster, "operator"), len(cluster.ids), cluster.ids
-    while cluster.now < CALM:
-        yield draw.uniform(0.05, 0.4)
+    rng, number, founders = client_random(cluster, "operator"), len(cluster.ids), cluster.ids
+    while cluster.now < STABLE:
+        yield rng.uniform(0.05, 0.4)
         leader = leader_of(cluster) or founders[0]
-        wish = draw.randrange(5)
+        wish = rng.randrange(5)
         if wish == 0 and len(cluster.ids) < number + 2:
             new = f"n{len(cluster.ids) + 1}"
             cluster.add(new, peers=[leader])
             yield leader, AddServer(server=new), 1.0
         elif wish == 1:
-            yield leader, TransferLeadership(to=draw.choice(cluster.ids)), 0.5
+            yield leader, TransferLeadership(to=rng.choice(cluster.ids)), 0.5
         elif wish == 2:
-            some = draw.sample(cluster.ids, draw.randint(2, len(cluster.ids)))
+            some = rng.sample(cluster.ids, rng.randint(2, len(cluster.ids)))
             yield leader, ChangeMembers(members=some), 1.0
         else:
-            change = draw.choice([AddServer, RemoveServer])
-            yield leader, change(server=draw.choice(cluster.ids)), 1.0
+            change = rng.choice([AddServer, RemoveServer])
+            yield leader, change(server=rng.choice(cluster.ids)), 1.0
     done = None
     while done is None or done.reply != Done():
         yield 0.02
@@ -98,7 +98,7 @@ def operator(cluster: Cluster) -> Program:
 def members(cluster: Cluster) -> None:
     """Clients at work, and an operator who adds, removes and replaces servers in the storm."""
     programs = {name: store_client(cluster, name) for name in CLIENTS[:2]} | {"operator": operator(cluster)}
-    drive(cluster, programs, CALM + 2.5)
+    drive(cluster, programs, STABLE + 2.5)
 
 
 def next_leader(cluster: Cluster, *others: str) -> str:
@@ -127,14 +127,14 @@ def loyal_reader(cluster: Cluster) -> Program:
 def old_leaders(cluster: Cluster, drift: float = 0.0) -> None:
     """One leader after the other is cut off with a reader who trusts it, while others write elsewhere. The clocks of
     the others gain on the leader's, by this share."""
-    draw = random.Random(f"{cluster.seed}/old leaders")
+    rng = random.Random(f"{cluster.seed}/old leaders")
     change = [0.5, 0.25]  # when to cut the next one off, and when to let it come back
 
     def step() -> None:
         leader = leader_of(cluster)
         if cluster.now >= change[0] and leader:
             cluster.partition({leader})
-            change[:] = cluster.now + draw.uniform(0.9, 1.1), cluster.now + 0.75
+            change[:] = cluster.now + rng.uniform(0.9, 1.1), cluster.now + 0.75
         elif 0 < change[1] <= cluster.now:
             cluster.heal()
             change[1] = 0.0
@@ -165,12 +165,12 @@ def new_leaders(cluster: Cluster) -> None:
 
 def forgetful_voter(cluster: Cluster) -> None:
     """One follower misses its leader, and the other restarts just after it has heard from it."""
-    draw = random.Random(f"{cluster.seed}/voter")
+    rng = random.Random(f"{cluster.seed}/voter")
     leader = next_leader(cluster)
-    voter, candidate = draw.sample([id for id in cluster.ids if id != leader], 2)
+    voter, candidate = rng.sample([id for id in cluster.ids if id != leader], 2)
     cluster.advance(cluster.now + 0.1)
     cluster.link(leader, candidate, cut=True)
-    cluster.advance(cluster.now + draw.uniform(0.3, 0.6))
+    cluster.advance(cluster.now + rng.uniform(0.3, 0.6))
     cluster.partition({leader})
     cluster.restart(voter)
     drive(cluster, {"writer": writer(cluster), "reader": loyal_reader(cluster)}, 0.5, every=0.002)
@@ -178,14 +178,14 @@ def forgetful_voter(cluster: Cluster) -> None:
 
 def far_behind(cluster: Cluster) -> None:
     """A server misses so much that the others have discarded it; then it has to take part."""
-    draw = random.Random(f"{cluster.seed}/behind")
+    rng = random.Random(f"{cluster.seed}/behind")
     clients = {name: store_client(cluster, name, pause=0.01) for name in CLIENTS}
     leader = next_leader(cluster)
-    late = draw.choice([id for id in cluster.ids if id != leader])
+    late = rng.choice([id for id in cluster.ids if id != leader])
     cluster.partition({late})
     drive(cluster, clients, 1.5)
     cluster.heal()
-    cluster.advance(cluster.now + draw.uniform(0.0, 0.15))
+    cluster.advance(cluster.now + rng.uniform(0.0, 0.15))
     cluster.restart(late)
     cluster.crash(next(id for id in cluster.ids if id not in (late, leader_of(cluster))))
     drive(cluster, {name: store_client(cluster, name) for name in ("c4", "c5", "c6")}, 1.5)
@@ -204,11 +204,11 @@ def astray(cluster: Cluster) -> None:
 
 def comes_back(cluster: Cluster) -> None:
     """A follower is cut off for a while, and comes back to a leader that never lost its majority."""
-    draw = random.Random(f"{cluster.seed}/back")
+    rng = random.Random(f"{cluster.seed}/back")
     leader = next_leader(cluster)
     cluster.advance(cluster.now + 0.1)
-    cluster.partition({draw.choice([id for id in cluster.ids if id != leader])})
-    cluster.advance(cluster.now + draw.uniform(0.5, 1.5))
+    cluster.partition({rng.choice([id for id in cluster.ids if id != leader])})
+    cluster.advance(cluster.now + rng.uniform(0.5, 1.5))
     cluster.heal()
     cluster.advance(cluster.now + 1.0)
 
@@ -260,32 +260,32 @@ SAFETY: tuple[Any, ...] = (
 PROPERTIES = (*SAFETY, clients_served(1.0, of_the_store))
 
 
-def cast(name: str, size: int) -> dict[str, str]:
+def roles(name: str, size: int) -> dict[str, str]:
     return {f"n{number}": name for number in range(1, size + 1)}
 
 
-SMALL, FIVE, LEASES = cast("Small", 3), cast("Small", 5), cast("SmallLeases", 3)
+SMALL, FIVE, LEASES = roles("Small", 3), roles("Small", 5), roles("SmallLeases", 3)
 FAST = (0.001, 0.002)
 
 exercise = Exercise(
     "Raft, complete", ("Raft",),
     (
-        Part("storm", "A storm", 1, storm, PROPERTIES, cast=FIVE, storm=Storm()),
-        Part("writes", "A storm, with crashes at any write", 1, crashes, PROPERTIES, cast=SMALL, storm=Storm()),
+        Part("storm", "A storm", 1, storm, PROPERTIES, roles=FIVE, nemesis=Nemesis()),
+        Part("writes", "A storm, with crashes at any write", 1, crashes, PROPERTIES, roles=SMALL, nemesis=Nemesis()),
         Part("members", "Servers come and go in a storm", 1, members, (*SAFETY, clients_served(2.0, of_the_store)),
-             cast=cast("Small", 4), storm=Storm()),
-        Part("leases", "A storm for leases, which leaves the clocks alone", 1, crashes, PROPERTIES, cast=LEASES,
-             storm=Storm(kinds=("crash", "pause", "partition", "loss", "delay", "duplicate", "reorder"))),
+             roles=roles("Small", 4), nemesis=Nemesis()),
+        Part("leases", "A storm for leases, which leaves the clocks alone", 1, crashes, PROPERTIES, roles=LEASES,
+             nemesis=Nemesis(kinds=("crash", "pause", "partition", "loss", "delay", "duplicate", "reorder"))),
         Part("reads", "A client reads from leaders that were replaced", 1, old_leaders,
-             (*PROPERTIES, leads_with_a_majority), cast=SMALL, latency=FAST),
-        Part("drift", "The same with leases, and clocks that drift", 1, drift, PROPERTIES, cast=LEASES, latency=FAST),
-        Part("early", "A client reads from a leader that has just been elected", 1, new_leaders, SAFETY, cast=SMALL),
-        Part("voter", "A follower restarts while its leader has a lease", 1, forgetful_voter, SAFETY, cast=LEASES,
+             (*PROPERTIES, leads_with_a_majority), roles=SMALL, latency=FAST),
+        Part("drift", "The same with leases, and clocks that drift", 1, drift, PROPERTIES, roles=LEASES, latency=FAST),
+        Part("early", "A client reads from a leader that has just been elected", 1, new_leaders, SAFETY, roles=SMALL),
+        Part("voter", "A follower restarts while its leader has a lease", 1, forgetful_voter, SAFETY, roles=LEASES,
              latency=FAST),
-        Part("behind", "A server is so late that it needs a snapshot", 1, far_behind, PROPERTIES, cast=SMALL),
-        Part("astray", "A deposed leader needs a snapshot in place of its own entries", 1, astray, SAFETY, cast=SMALL),
-        Part("back", "A follower comes back", 1, comes_back, (*SAFETY, undisturbed), cast=FIVE),
-        Part("2015", "Two leaders change one server each", 1, two_changes, SAFETY, cast=cast("Small", 4)),
-        Part("joint", "A change of all servers stops halfway", 1, joint, PROPERTIES, cast=SMALL),
+        Part("behind", "A server is so late that it needs a snapshot", 1, far_behind, PROPERTIES, roles=SMALL),
+        Part("astray", "A deposed leader needs a snapshot in place of its own entries", 1, astray, SAFETY, roles=SMALL),
+        Part("back", "A follower comes back", 1, comes_back, (*SAFETY, undisturbed), roles=FIVE),
+        Part("2015", "Two leaders change one server each", 1, two_changes, SAFETY, roles=roles("Small", 4)),
+        Part("joint", "A change of all servers stops halfway", 1, joint, PROPERTIES, roles=SMALL),
     ),
 )  # fmt: skip

@@ -8,7 +8,7 @@ from itertools import count
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Exercise, Part, Program, Storm, answered, client_random, drive
+from labkit.authoring import Exercise, Nemesis, Part, Program, answered, client_random, drive
 from labkit.check import answers_linearizable, clients_served
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.raft.invariants import (
@@ -30,7 +30,7 @@ from labkit.protocols.sessions import Append, Cas, Command, Get, Put
 linearizable = answers_linearizable("kv")
 
 
-def commands(draw: random.Random, name: str) -> Iterator[Command]:
+def commands(rng: random.Random, name: str) -> Iterator[Command]:
     """What a client asks of the store, for ever: it reads and writes one key, and appends to another."""
     for serial in count(1):
         value = f"{name}.{serial}"
@@ -41,23 +41,23 @@ def commands(draw: random.Random, name: str) -> Iterator[Command]:
             Get(key="y"),
             Cas(key="x", old=None, new=value, serial=serial),
         ]
-        yield draw.choice(wishes)
+        yield rng.choice(wishes)
 
 
 def store_client(cluster: Cluster, name: str, pause: float = 0.1, patience: float = 0.4) -> Program:
     """A client that asks again under the same serial number when no answer comes, and follows the servers' word on who
     leads."""
-    draw, server = client_random(cluster, name), cluster.ids[0]
-    wishes = commands(draw, name)
+    rng, server = client_random(cluster, name), cluster.ids[0]
+    wishes = commands(rng, name)
     while True:
-        yield draw.uniform(0, 2 * pause)
+        yield rng.uniform(0, 2 * pause)
         request = next(wishes)
         for _ in range(8):
             operation = yield server, request, patience
             if answered(operation):
                 break
             hint = getattr(operation.reply, "leader", None) if operation is not None else None
-            server = hint or draw.choice(cluster.ids)
+            server = hint or rng.choice(cluster.ids)
             yield 0.02
 
 
@@ -69,7 +69,7 @@ def storm(cluster: Cluster) -> None:
 def figure_8(cluster: Cluster) -> None:
     """A leader is cut off before its entry is elsewhere, and so is the next one; the first comes back, spreads what it
     has, and is cut off again; then the second comes back (Figure 8, with three servers)."""
-    draw = random.Random(f"{cluster.seed}/figure 8")
+    rng = random.Random(f"{cluster.seed}/figure 8")
 
     def leads(*others: str | None) -> str:
         cluster.run(until=lambda cluster: leader_of(cluster) not in (None, *others), limit=1.0)
@@ -80,7 +80,7 @@ def figure_8(cluster: Cluster) -> None:
     second = leads(first)
     cluster.partition({second})
     leads(second)
-    cluster.advance(cluster.now + draw.uniform(0.03, 0.15))
+    cluster.advance(cluster.now + rng.uniform(0.03, 0.15))
     cluster.partition({first})
     leads(first)
     cluster.advance(cluster.now + 0.1)
@@ -89,11 +89,11 @@ def figure_8(cluster: Cluster) -> None:
 def left_behind(cluster: Cluster) -> None:
     """A leader is cut off with a command that nobody else has, while the others elect a leader, twice; then it comes
     back."""
-    draw = random.Random(f"{cluster.seed}/left behind")
+    rng = random.Random(f"{cluster.seed}/left behind")
 
     def leads(*others: str | None) -> str:
         cluster.run(until=lambda cluster: leader_of(cluster) not in (None, *others), limit=1.0)
-        cluster.advance(cluster.now + draw.uniform(0.03, 0.15))
+        cluster.advance(cluster.now + rng.uniform(0.03, 0.15))
         return leader_of(cluster) or "n1"
 
     first = leads()
@@ -124,7 +124,7 @@ def quiet(cluster: Cluster) -> None:
 
 def deposed_leaders(cluster: Cluster) -> None:
     """Each leader is cut off for a while, with a patient client that waits for its answer, while others go on."""
-    draw = random.Random(f"{cluster.seed}/deposed")
+    rng = random.Random(f"{cluster.seed}/deposed")
     change, healthy = [0.3], [True]
 
     def cut_off() -> None:
@@ -136,7 +136,7 @@ def deposed_leaders(cluster: Cluster) -> None:
         else:
             cluster.heal()
         healthy[0] = not healthy[0]
-        change[0] = cluster.now + draw.choice([0.2, 0.4, 0.6])
+        change[0] = cluster.now + rng.choice([0.2, 0.4, 0.6])
 
     patience = {"c1": 1.5, "c2": 0.1, "c3": 0.1}
     drive(cluster, {name: store_client(cluster, name, 0.03, long) for name, long in patience.items()}, 3.0, cut_off)
@@ -144,14 +144,14 @@ def deposed_leaders(cluster: Cluster) -> None:
 
 def failovers(cluster: Cluster) -> None:
     """Two clients at work, while one leader after the other is rebooted, and another takes its place."""
-    draw = random.Random(f"{cluster.seed}/failovers")
-    due = [draw.uniform(0.4, 0.6)]
+    rng = random.Random(f"{cluster.seed}/failovers")
+    due = [rng.uniform(0.4, 0.6)]
 
     def reboot() -> None:
         leader = leader_of(cluster)
         if leader is not None and cluster.now >= due[0]:
             cluster.restart(leader)
-            due[0] = cluster.now + draw.uniform(0.3, 0.6)
+            due[0] = cluster.now + rng.uniform(0.3, 0.6)
 
     drive(cluster, {name: store_client(cluster, name, pause=0.1, patience=0.2) for name in ("c1", "c2")}, 2.0, reboot)
 
@@ -178,14 +178,14 @@ class OneAtATime(RaftLog):
 SMALL_STEPS = dict.fromkeys(("n1", "n2", "n3"), "OneAtATime")
 
 exercise = Exercise(
-    "A replicated log with Raft", ("Raft",),
+    "A replicated log with Raft", ("RaftLog",),
     (
-        Part("storm", "A storm", 1, storm, PROPERTIES, size=3, storm=Storm()),
-        Part("four", "A storm, with four servers", 1, storm, PROPERTIES, size=4, storm=Storm()),
-        Part("five", "A storm, with five servers", 1, storm, PROPERTIES, size=5, storm=Storm()),
-        Part("figure 8", "Two leaders are cut off in turn (Figure 8)", 1, figure_8, SAFETY, cast=SMALL_STEPS),
+        Part("storm", "A storm", 1, storm, PROPERTIES, size=3, nemesis=Nemesis()),
+        Part("four", "A storm, with four servers", 1, storm, PROPERTIES, size=4, nemesis=Nemesis()),
+        Part("five", "A storm, with five servers", 1, storm, PROPERTIES, size=5, nemesis=Nemesis()),
+        Part("figure 8", "Two leaders are cut off in turn (Figure 8)", 1, figure_8, SAFETY, roles=SMALL_STEPS),
         Part("behind", "A leader comes back with an entry that nobody else has", 1, left_behind, SAFETY,
-             cast=SMALL_STEPS, latency=(0.01, 0.06)),
+             roles=SMALL_STEPS, latency=(0.01, 0.06)),
         Part("deposed", "Each leader is cut off for a while", 1, deposed_leaders, PROPERTIES, size=3),
         Part("failovers", "One leader after the other is restarted", 1, failovers, PROPERTIES, size=3),
         Part("stale", "Only one of the survivors can lead", 1, stale_survivor, (*SAFETY, a_leader_in_time), size=3,

@@ -6,7 +6,7 @@ import random
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import STEP, Exercise, Part, Program, Storm, client_random, drive
+from labkit.authoring import STEP, Exercise, Nemesis, Part, Program, client_random, drive
 from labkit.check import clients_served
 from labkit.protocols.two_phase_commit import Transact
 from labkit.protocols.two_phase_commit.invariants import (
@@ -20,11 +20,11 @@ from labkit.protocols.two_phase_commit.invariants import (
 
 def client(cluster: Cluster, name: str) -> Program:
     """A client that asks the coordinator for one transaction after the other, on two keys."""
-    draw, number = client_random(cluster, name), 0
+    rng, number = client_random(cluster, name), 0
     while True:
-        yield draw.uniform(0, 0.4)
+        yield rng.uniform(0, 0.4)
         number += 1
-        yield "n1", Transact(key=draw.choice(["x", "y"]), value=f"{name}.{number}"), 0.5
+        yield "n1", Transact(key=rng.choice(["x", "y"]), value=f"{name}.{number}"), 0.5
 
 
 def storm(cluster: Cluster) -> None:
@@ -35,12 +35,12 @@ def storm(cluster: Cluster) -> None:
 
 def reboots(cluster: Cluster) -> None:
     """Nodes are restarted all the time for 2 s, the coordinator too; then 3 s of calm."""
-    draw = random.Random(f"{cluster.seed}/reboots")
-    every = draw.choice([0.03, 0.1, 0.2])
+    rng = random.Random(f"{cluster.seed}/reboots")
+    every = rng.choice([0.03, 0.1, 0.2])
 
     def reboot() -> None:
-        if cluster.now < 2.0 and draw.random() < STEP / every:
-            cluster.restart(draw.choice(cluster.ids))
+        if cluster.now < 2.0 and rng.random() < STEP / every:
+            cluster.restart(rng.choice(cluster.ids))
 
     drive(cluster, {name: client(cluster, name) for name in ("c1", "c2")}, 4.0, reboot)
     cluster.advance(cluster.now + 1.0)
@@ -48,10 +48,10 @@ def reboots(cluster: Cluster) -> None:
 
 def one_client(cluster: Cluster) -> None:
     """One client, while the coordinator is restarted now and then for half a second; then a second of calm."""
-    draw = random.Random(f"{cluster.seed}/reboots")
+    rng = random.Random(f"{cluster.seed}/reboots")
 
     def reboot() -> None:
-        if draw.random() < STEP / 0.1:
+        if rng.random() < STEP / 0.1:
             cluster.restart("n1")
 
     drive(cluster, {"c1": client(cluster, "c1")}, 0.5, reboot)
@@ -81,13 +81,13 @@ THREE = {"n1": "Coordinator", "n2": "Participant", "n3": "Participant"}
 exercise = Exercise(
     "Two-phase commit", ("Coordinator", "Participant"),
     (
-        Part("storm", "A storm, then calm", 1, storm, PROPERTIES, cast=FOUR, storm=Storm(down=3)),
-        Part("reboots", "Nodes are restarted all the time", 1, reboots, PROPERTIES, cast=FOUR,
-             storm=Storm(2.0, ("loss", "delay", "cut"))),
-        Part("late", "Messages come late", 1, storm, PROPERTIES, cast=FOUR,
-             storm=Storm(kinds=("delay", "loss", "crash"), down=3), latency=(0.005, 0.09)),
-        Part("quiet", "Nothing goes wrong", 1, quiet, PROPERTIES, cast=FOUR),
+        Part("storm", "A storm, then calm", 1, storm, PROPERTIES, roles=FOUR, nemesis=Nemesis(down=3)),
+        Part("reboots", "Nodes are restarted all the time", 1, reboots, PROPERTIES, roles=FOUR,
+             nemesis=Nemesis(2.0, ("loss", "delay", "cut"))),
+        Part("late", "Messages come late", 1, storm, PROPERTIES, roles=FOUR,
+             nemesis=Nemesis(kinds=("delay", "loss", "crash"), down=3), latency=(0.005, 0.09)),
+        Part("quiet", "Nothing goes wrong", 1, quiet, PROPERTIES, roles=FOUR),
         Part("one client", "The coordinator is restarted now and then", 1, one_client, (*PROPERTIES, all_decide_soon),
-             cast=THREE),
+             roles=THREE),
     ),
 )  # fmt: skip

@@ -5,13 +5,13 @@ import pytest
 
 from labkit.authoring.result_view import result_html, result_text
 from labkit.shared_memory import process, search
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
 NAME = "mutual-exclusion"
 
 
 def judged(source, parts, seeds=1):
-    return answers(NAME).judge(answers(NAME).solution + "\n" + source, range(seeds), parts)
+    return lab_suite(NAME).judge(lab_suite(NAME).solution + "\n" + source, range(seeds), parts)
 
 
 @pytest.mark.parametrize("body", ["pass", "await self.step()"])
@@ -38,11 +38,11 @@ def test_a_lock_whose_processes_never_try_gets_nothing():
 
 
 def test_a_failure_is_the_shortest_schedule_as_a_table_a_picture_and_a_test():
-    tried = answers(NAME)
-    source = tried.wrong("gives way before it says that it wants to enter")
-    result = tried.judge(source, range(1), {"two"})
+    suite = lab_suite(NAME)
+    source = suite.wrong("gives-way-before-it-says-that-it-wants-to-enter")
+    result = suite.judge(source, range(1), {"two"})
     failure = result.parts[0].failure
-    space = tried.namespace(source)
+    space = suite.namespace(source)
     assert len(failure.steps) == len(search(space["TwoLock"], 2).finding.run.schedule)
     assert "The shortest schedule" in result_text(result)
     assert "labkit-replay" in result_html(result)
@@ -61,7 +61,7 @@ def test_a_program_that_says_of_all_its_states_that_they_are_one_is_found_out(mo
 def test_the_given_locks_are_those_that_the_schedules_are_judged_by():
     from labkit.labs.mutual_exclusion.checks import LOCKS
 
-    given = answers(NAME).namespace("")
+    given = lab_suite(NAME).namespace("")
     for name, lock in (("Careless", LOCKS["careless"]), ("Hyman", LOCKS["hyman"])):
         mine, theirs = search(given[name], 2), search(lock, 2)
         assert mine.finding.run.schedule == theirs.finding.run.schedule

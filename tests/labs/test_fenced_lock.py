@@ -6,13 +6,13 @@ import re
 import pytest
 
 from labkit.authoring.result_view import result_text
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
-LOCK = answers("fenced-lock")
+LOCK = lab_suite("fenced-lock")
 
 
 def test_a_lock_without_fencing_is_still_a_lock():
-    unfenced = LOCK.wrong("lets in everybody")
+    unfenced = LOCK.wrong("lets-in-everybody")
     points = {part.name: part.points for part in LOCK.judge(unfenced, range(2)).parts}
     assert points["exclusion"] == 3 and points["crash"] == 2 and points["fence"] == 0
 
@@ -42,7 +42,7 @@ def test_a_storage_that_shows_something_else_than_lines_loses_its_parts_and_is_t
 
 
 def test_a_failure_is_made_small_and_is_a_test():
-    unfenced = LOCK.wrong("lets in everybody")
+    unfenced = LOCK.wrong("lets-in-everybody")
     (part,) = LOCK.judge(unfenced, range(2), {"fence"}, shrinking=120).parts
     assert len(part.failure.steps) < part.failure.before
     with pytest.raises(AssertionError, match=re.escape(part.failure.message)):

@@ -8,9 +8,9 @@ from labkit.labs.bully.rules import asks_first, falls_quiet, highest_leads, is_t
 
 from labkit import Cluster, Fault
 from labkit.authoring.result_view import result_text
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
-BULLY = answers("bully")
+BULLY = lab_suite("bully")
 
 
 @pytest.mark.parametrize(
@@ -33,7 +33,7 @@ def test_what_the_assumptions_do_not_cover_is_not_judged():
 
 
 def test_a_failure_keeps_to_the_assumptions_and_is_a_test_that_fails_until_the_bug_is_gone():
-    wrong = BULLY.wrong("waits for ever after an answer")
+    wrong = BULLY.wrong("waits-for-ever-after-an-answer")
     (part,) = BULLY.judge(wrong, range(10), {"during"}, shrinking=40).parts
     assert {fault.action for fault in part.failure.faults} <= {"crash", "link"}
     assert any(fault.action == "crash" for fault in part.failure.faults)

@@ -7,9 +7,9 @@ import pytest
 from labkit import LabkitError
 from labkit.course import check, load
 from labkit.protocols.raft.invariants import election_safety
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
-RPC = answers("rpc")
+RPC = lab_suite("rpc")
 
 
 def judged(program, part, seeds=4, shrinking=4):
@@ -18,12 +18,12 @@ def judged(program, part, seeds=4, shrinking=4):
 
 def test_a_part_is_won_by_who_masters_only_that():
     """A server that does everything twice still answers everybody."""
-    assert judged(RPC.wrong("does what comes twice twice"), "retries").passed
+    assert judged(RPC.wrong("does-what-comes-twice-twice"), "retries").passed
 
 
-@pytest.mark.parametrize("name", ["keeps nothing on the disk", "knows a request by its number alone"])
+@pytest.mark.parametrize("name", ["keeps-nothing-on-the-disk", "knows-a-request-by-its-number-alone"])
 def test_a_failure_is_a_test_that_gives_the_same_violation_again(name):
-    failure = judged(RPC.wrong(name), next(iter(RPC.mistakes[name].loses)), shrinking=20).failure
+    failure = judged(RPC.wrong(name), next(iter(RPC.mutants[name].loses)), shrinking=20).failure
     with pytest.raises(AssertionError) as raised:
         exec(failure.test, RPC.namespace(RPC.wrong(name)))
     assert failure.message in str(raised.value)
@@ -31,7 +31,7 @@ def test_a_failure_is_a_test_that_gives_the_same_violation_again(name):
 
 
 def test_a_failure_is_made_small():
-    failure = judged(RPC.wrong("keeps nothing on the disk"), "crash", shrinking=60).failure
+    failure = judged(RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=60).failure
     assert [fault.action for fault in failure.faults] == ["restart"]
     assert len(failure.steps) < failure.before
 
@@ -47,7 +47,7 @@ def test_check_takes_the_class_from_the_notebook():
 
 
 def test_results_are_the_same_every_time():
-    program = RPC.wrong("does what comes twice twice")
+    program = RPC.wrong("does-what-comes-twice-twice")
     first, second = judged(program, "order", 3), judged(program, "order", 3)
     assert first.to_json() == second.to_json()
     assert first.failure.document == second.failure.document
@@ -61,12 +61,12 @@ def test_an_exercise_has_another_version_when_another_module_judges_it():
     assert replace(exercise, parts=(changed,)).version != replace(exercise, parts=(retries,)).version
 
 
-@pytest.mark.parametrize("name", ["does not reply to what comes twice", "never asks again"])
+@pytest.mark.parametrize("name", ["does-not-reply-to-what-comes-twice", "never-asks-again"])
 def test_who_is_never_answered_is_told_why_by_one_lost_message(name):
     """Nobody is blamed for messages that never arrive: the reference answer passes the run that is handed out."""
     mistake = RPC.wrong(name)
     result = judged(mistake, "retries", shrinking=60)
-    assert RPC.mistakes[name].loses["retries"] in result.told
+    assert RPC.mutants[name].loses["retries"] in result.told
     assert [what for _, _, what, _ in result.failure.steps if "is lost" in what] and len(result.failure.steps) <= 6
     exec(result.failure.test, RPC.namespace(RPC.solution))
 

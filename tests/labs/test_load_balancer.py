@@ -4,9 +4,9 @@ import pytest
 
 from labkit.course import check
 from labkit.errors import LabkitError
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
-BALANCER = answers("load-balancer")
+BALANCER = lab_suite("load-balancer")
 TWO_OF = """def choose(self, msg, without=None):
         if not msg.customer:
             return min(self.random.sample(self.servers, 2), key=self.open.get)
@@ -21,18 +21,18 @@ def judged(source, part, seeds=1, shrinking=2):
 
 def test_a_part_is_won_by_who_masters_only_that():
     """A balancer without baskets still spreads its orders."""
-    assert judged(BALANCER.wrong("a basket anywhere"), "spread").passed
+    assert judged(BALANCER.wrong("a-basket-anywhere"), "spread").passed
 
 
 def test_taking_turns_loses_the_tail_and_two_choices_less():
     two = BALANCER.solution.replace("def choose(self, msg, without=None):", TWO_OF)
-    assert judged(BALANCER.wrong("takes turns"), "tail", seeds=3).points < judged(two, "tail", seeds=3).points
+    assert judged(BALANCER.wrong("takes-turns"), "tail", seeds=3).points < judged(two, "tail", seeds=3).points
 
 
 def test_a_failure_is_a_test_that_gives_the_same_violation_again():
-    failure = judged(BALANCER.wrong("no bound"), "sticky", shrinking=4).failure
+    failure = judged(BALANCER.wrong("no-bound"), "sticky", shrinking=4).failure
     with pytest.raises(AssertionError) as raised:
-        exec(failure.test, BALANCER.namespace(BALANCER.wrong("no bound")))
+        exec(failure.test, BALANCER.namespace(BALANCER.wrong("no-bound")))
     assert failure.message in str(raised.value)
     exec(failure.test, BALANCER.namespace(BALANCER.solution))  # without the bug it passes
 

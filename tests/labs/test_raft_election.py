@@ -10,12 +10,12 @@ from labkit.authoring.result_view import result_text
 from labkit.course import check, load
 from labkit.protocols.raft import RaftElection as Reference
 from labkit.protocols.raft.invariants import election_safety
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
-RAFT = answers("raft-election")
+RAFT = lab_suite("raft-election")
 HANDLERS = RAFT.node(RAFT.solution)
-FORGETFUL = RAFT.node(RAFT.wrong("forgets its term and vote in a crash"))
-FICKLE = RAFT.node(RAFT.wrong("votes twice in a term"))
+FORGETFUL = RAFT.node(RAFT.wrong("forgets-its-term-and-vote-in-a-crash"))
+FICKLE = RAFT.node(RAFT.wrong("votes-twice-in-a-term"))
 
 
 def judged(program, seeds=4):
@@ -58,8 +58,8 @@ def test_a_mistake_has_one_picture_though_it_loses_many_parts():
 
 
 def test_a_failure_is_announced_before_any_further_run():
-    trial, made, heard = answers("raft-election"), [], []
-    build = trial.build(trial.wrong("never times out"))
+    trial, made, heard = lab_suite("raft-election"), [], []
+    build = trial.build(trial.wrong("never-times-out"))
 
     def counted(**options):
         made.append(options["seed"])
@@ -92,7 +92,7 @@ def test_check_takes_the_class_from_the_notebook():
 
 
 def test_who_does_not_wait_for_the_leader_is_told_so_in_a_few_steps():
-    (part,) = RAFT.judge(RAFT.wrong("does not wait for the leader"), range(2), ["quiet"], shrinking=60).parts
+    (part,) = RAFT.judge(RAFT.wrong("does-not-wait-for-the-leader"), range(2), ["quiet"], shrinking=60).parts
     assert "ms ago, and stood for election all the same" in part.message
     assert "begins anew" in part.failure.hint and "begins anew" not in part.message, (
         "the cure comes when it is asked for"

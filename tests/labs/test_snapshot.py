@@ -3,9 +3,9 @@
 import pytest
 
 from labkit.authoring.result_view import result_text
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
-BANK = answers("snapshot")
+BANK = lab_suite("snapshot")
 
 
 @pytest.mark.parametrize(
@@ -28,7 +28,7 @@ class Bank(Branch):
 
 
 def test_a_failure_is_made_small_and_keeps_the_order_of_the_channels():
-    naive = BANK.wrong("naive: records the branches only")
+    naive = BANK.wrong("naive-records-the-branches-only")
     (part,) = BANK.judge(naive, range(4), {"channels"}, shrinking=60).parts
     failure = part.failure
     assert "is lost" in failure.message and "until the channel's marker" in failure.hint

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
-DETECTOR = answers("failure-detector")
+DETECTOR = lab_suite("failure-detector")
 
 HEARTBEATS = '''
 class Detector(Node):
@@ -75,7 +75,7 @@ def test_nothing_is_won_by_doing_nothing(start, told):
 
 
 def test_a_failure_is_a_test_that_gives_the_same_violation_again():
-    alone = DETECTOR.wrong("asks nobody else")
+    alone = DETECTOR.wrong("asks-nobody-else")
     failure = judged(alone, "link", seeds=1, shrinking=20).failure
     with pytest.raises(AssertionError) as raised:
         exec(failure.test, DETECTOR.namespace(alone))

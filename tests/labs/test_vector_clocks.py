@@ -5,9 +5,9 @@ import re
 import pytest
 
 from labkit.authoring.result_view import result_text
-from tests.protocols.tried import answers
+from tests.harness.suites import lab_suite
 
-CHAT = answers("vector-clocks")
+CHAT = lab_suite("vector-clocks")
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ def test_parts_without_the_comparison_count_before_it_is_written():
 
 
 def test_a_failure_is_made_small_and_can_be_had_again():
-    forgetful = CHAT.wrong("forgets what waits")
+    forgetful = CHAT.wrong("forgets-what-waits")
     (part,) = CHAT.judge(forgetful, range(6), {"restart"}, shrinking=60).parts
     failure = part.failure
     assert sum(fault.action == "restart" for fault in failure.faults) == 1, "shrunk to the restart that matters"

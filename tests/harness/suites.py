@@ -1,0 +1,43 @@
+"""The mutation suites of the stock course's labs and of the reference protocols, each read once."""
+
+import importlib
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from labkit.authoring.exercise import Part
+from labkit.authoring.mutation import MutationSuite
+from labkit.authoring.variants import Variant
+from labkit.catalog import read_course
+from labkit.explore import Report, explore
+
+REPOSITORY = Path(__file__).parents[2]
+COURSE = read_course(REPOSITORY)
+LABS = [lab.name for lab in COURSE.labs]
+PROTOCOLS = sorted(file.stem for file in (REPOSITORY / "tests/protocols/scenarios").glob("*.py"))
+
+
+@cache
+def lab_suite(name: str) -> MutationSuite:
+    """The lab of this name, with its correct solutions, mutants and cheats."""
+    return MutationSuite.of_lab(name)
+
+
+@cache
+def protocol_suite(name: str) -> MutationSuite:
+    """A reference protocol with its scenarios and mutants, from the files of this name in `tests/protocols`."""
+    scenarios, mutants = (
+        importlib.import_module(f"tests.protocols.{kind}.{name}") for kind in ("scenarios", "mutants")
+    )
+    package = importlib.import_module(f"labkit.protocols.{name.replace('raft_log', 'raft')}")
+    names = vars(package) | vars(scenarios)
+    return MutationSuite(replace(scenarios.exercise, name=name), mutants=mutants.MUTANTS, names=names)
+
+
+def search(suite: MutationSuite, program: Variant, part: str, **options: Any) -> Report:
+    """Let the explorer look for a run of this program that violates a property of the part."""
+    found = suite.part(part)
+    assert isinstance(found, Part)
+    faults = found.faults if found.nemesis is None else found.nemesis.kinds or True  # the explorer has its own nemesis
+    return explore(found.maker(suite.build(program)), found.drive, found.properties, faults=faults, **options)
