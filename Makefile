@@ -1,9 +1,10 @@
 # labkit's commands: `make` lists them. Everything is installed into .venv, nothing outside this folder.
 .DEFAULT_GOAL := help
-.PHONY: help lab install dev test lint types tests bench bench-explore bench-view notebooks check-notebooks clean
+.PHONY: help lab install dev test test-all lint types tests bench bench-explore bench-view notebooks check-notebooks clean
 
 VENV := .venv
 RUN := $(VENV)/bin/python -m
+PYTEST := $(RUN) pytest -n 2 --dist loadgroup
 PIP := $(RUN) pip install --quiet --disable-pip-version-check
 WELCOME := notebooks/01-welcome.ipynb
 
@@ -38,28 +39,36 @@ install: $(LAB) ## Install labkit into .venv
 
 dev: $(DEV) ## Install labkit and what its tests need into .venv
 
-test: lint types tests ## Check everything: format, lint, types, tests
+test: lint types ## Check format, lint and types, and run the quick tests: about five minutes
+	@echo "Running the quick tests (pytest)."
+	@$(PYTEST) -m "not slow"
+
+test-all: test ## The same, and then the slow tests: every mutant, every notebook, the browser
+	@echo "Running the slow tests (pytest)."
+	@$(PYTEST) -m slow
 
 lint: $(DEV) ## Check format and lint
 	@echo "Checking format and lint (ruff)."
 	@$(RUN) ruff check . && $(RUN) ruff format --check .
+	@echo "Checking that imports point one way (import-linter)."
+	@$(VENV)/bin/lint-imports --no-cache
 	@echo "Checking the frontend's format and lint (deno)."
 	@$(call deno,fmt --check --quiet && $(VENV)/bin/deno lint --quiet)
 
 types: $(DEV) ## Check types
 	@echo "Checking types (mypy)."
-	@$(RUN) mypy
+	@$(RUN) tests.repo.course_types
 	@echo "Checking the frontend's types (deno)."
 	@$(call deno,check --quiet labkit/view/frontend)
 
-tests: $(DEV) ## Run the tests alone; TEST_ARGS="tests/repo -k name" chooses among them
+tests: $(DEV) ## Run tests alone, quick or slow; TEST_ARGS="tests/repo -k name" chooses among them
 	@echo "Running the tests (pytest)."
-	@$(RUN) pytest -n 2 --dist loadgroup $(TEST_ARGS)
+	@$(PYTEST) $(TEST_ARGS)
 
 bench: $(BENCH) ## Measure labkit beside its peers, in a few minutes; BENCH_ARGS="messages" prints one table alone
 	@$(RUN) bench $(BENCH_ARGS)
 
-bench-explore: $(BENCH) ## Search for every mistake in labkit/concepts: runs, seconds, length before and after; BENCH_ARGS="--only raft"
+bench-explore: $(BENCH) ## Search for the bug in every mutant: runs, seconds, length before and after; BENCH_ARGS="--only raft"
 	@$(RUN) bench.bugs $(BENCH_ARGS)
 
 bench-view: $(DEV) ## Measure the picture in headless Chromium: frames a second, opening, scrubbing; BENCH_ARGS="--json FILE"

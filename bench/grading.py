@@ -25,9 +25,8 @@ from typing import Any
 import nbformat
 
 from bench.peers import bare
-from labkit.authoring.labs import exercises
-from labkit.authoring.mutation import of_exercise, stub
-from labkit.catalog import cells
+from labkit.authoring.mutation import MutationSuite
+from labkit.catalog import cells, current_course
 
 ROOT = Path(__file__).parents[1]
 KINDS = ["right"] * 10 + ["mistake"] * 8 + ["cheat", "untouched"]
@@ -35,7 +34,7 @@ KINDS = ["right"] * 10 + ["mistake"] * 8 + ["cheat", "untouched"]
 
 def hand_in(exercise: str, program: str, path: Path) -> None:
     """Write the exercise's notebook with this program in its last solution cell, and nothing in the others."""
-    notebook = nbformat.read(ROOT / "exercises" / f"{exercise}.ipynb", as_version=4)
+    notebook = nbformat.read(current_course().lab(exercise).notebook, as_version=4)
     *others, last = [cell for cell in notebook.cells if cells.role(cell) == "solution"]
     for cell in others:
         cell.source = "pass"
@@ -64,10 +63,10 @@ def graded(programs: Mapping[str, tuple[str, str]]) -> tuple[dict[str, Any], flo
 
 def grade(exercise: str, wrong: int) -> tuple[float, list[float]]:
     """Processor seconds for the right answer, and for so many wrong ones, spread evenly over the list of mistakes."""
-    trial = of_exercise(ROOT / "solutions" / f"{exercise}.ipynb")
-    names, programs = list(trial.mutants), {"right": (exercise, trial.solution)}
+    suite = MutationSuite.of_lab(exercise)
+    names, programs = list(suite.mutants), {"right": (exercise, suite.solution)}
     for number in range(wrong):
-        programs[f"wrong-{number}"] = exercise, str(trial.wrong(names[int((number + 0.5) * len(names) / wrong)]))
+        programs[f"wrong-{number}"] = exercise, str(suite.wrong(names[int((number + 0.5) * len(names) / wrong)]))
     grades, _ = graded(programs)
     return grades.pop("right")["cpu"], [grade["cpu"] for grade in grades.values()]
 
@@ -76,13 +75,12 @@ def mixed_class(labs: Sequence[str], size: int) -> dict[str, tuple[str, str]]:
     """Each student's exercise and program. A student's name begins with the kind of program."""
     draw, programs = random.Random(0), {}
     for first, lab in enumerate(labs):
-        solved = ROOT / "solutions" / f"{lab}.ipynb"
-        trial = of_exercise(solved)
+        suite = MutationSuite.of_lab(lab)
         choices = {
-            "right": list(trial.correct.values()),
-            "mistake": [str(trial.wrong(name)) for name in trial.mutants],
-            "cheat": [str(trial.wrong(name)) for name in trial.cheats],
-            "untouched": [stub(solved)],
+            "right": list(suite.correct.values()),
+            "mistake": [str(suite.wrong(name)) for name in suite.mutants],
+            "cheat": [str(suite.wrong(name)) for name in suite.cheats],
+            "untouched": [suite.stub],
         }
         for number in range(first, size, len(labs)):
             kind = KINDS[len(programs) % len(KINDS)]
@@ -118,11 +116,12 @@ def main() -> None:
     parser.add_argument("--wrong", type=int, default=3, help="wrong answers for each exercise (default 3)")
     parser.add_argument("--class", dest="size", type=int, metavar="N", help="grade one mixed class of N students")
     options = parser.parse_args()
+    labs = options.exercises or [lab.name for lab in current_course().labs]
     if options.size:
-        grade_class(options.exercises or exercises(), options.size)
+        grade_class(labs, options.size)
         return
     print(f"{'exercise':<20} {'right':>8} {'wrong, median':>14} {'slowest':>8} {'bare loop':>14}")
-    for exercise in options.exercises or exercises():
+    for exercise in labs:
         before = pace()
         right, wrong = grade(exercise, max(1, options.wrong))
         times = f"{right:6.1f} s {median(wrong):12.1f} s {max(wrong):6.1f} s"

@@ -20,8 +20,8 @@ from tests.harness.loops import no_running_loop
 # A shell has the tests that it runs in the background ignore Ctrl-C, and so would all that they start.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
-# Tests use the stock course wherever they run; `monkeypatch` gives a test another one, or none.
-os.environ["LABKIT_COURSE"] = str(Path(__file__).parents[1])
+# Tests use the stock course wherever they run, unless they choose another one.
+STOCK_COURSE = os.environ["LABKIT_COURSE"] = str(Path(__file__).resolve().parents[1])
 
 IN_CI = os.environ.get("CI", "").lower() in {"1", "true", "yes"}
 
@@ -40,6 +40,13 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if "browser" in fixtures:
             item.add_marker(pytest.mark.browser)
             item.add_marker(pytest.mark.xdist_group("browser"))
+
+
+@pytest.fixture(autouse=True)
+def _stock_course_afterwards() -> Iterator[None]:
+    """`--course` and `use_course` set the variable for the whole process."""
+    yield
+    os.environ["LABKIT_COURSE"] = STOCK_COURSE
 
 
 @pytest.fixture(autouse=True)

@@ -64,7 +64,8 @@ RESTARTS = (
 )  # fmt: skip
 APART = (Injection(cut_off, 0, 1.0), Injection(with_a_friend, 0, 1.0), Injection(with_a_friend, 1, 0.1))
 WORST = (
-    Injection(cut_off, 0, 0.6, early=True), Injection(crash, 0, BLINK), Injection(crash, 1, BLINK), Injection(cut_off, 0, 0.6)
+    Injection(cut_off, 0, 0.6, early=True), Injection(crash, 0, BLINK), Injection(crash, 1, BLINK),
+    Injection(cut_off, 0, 0.6),
 )  # fmt: skip
 
 

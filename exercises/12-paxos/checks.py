@@ -410,8 +410,8 @@ exercise = Exercise(
     "Paxos", ("Paxos", "schedules"),
     (
         ModelCheckedPart("crash", "Break it: a promise that doesn't survive a crash", 1, chooses_two("crash"), DATA),
-        ModelCheckedPart("first", "Break it: a proposer that takes the first value it hears of", 1, chooses_two("first"),
-                     DATA),
+        ModelCheckedPart("first", "Break it: a proposer that takes the first value it hears of", 1,
+                         chooses_two("first"), DATA),
         ModelCheckedPart("uninvited", "Break it: an acceptor that lacks one line", 2, chooses_two("uninvited"), DATA),
         Part("alone", "A group of one decides, and remembers", 1, alone, ALL, roles={"n1": "Paxos"}),
         Part("one", "Several want different things, and all are told the same", 3, competition, ALL, roles=FIVE,

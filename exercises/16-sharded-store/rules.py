@@ -162,7 +162,7 @@ def _steps(request: Any, reply: Any) -> dict[str, Any] | None:
 @or_by_itself
 def serializable(trace: Trace) -> Violation | None:
     """Customers can't tell the store from a single server that does one transaction after the other."""
-    from labkit.check.transactions import serializable as judged
+    from labkit.check import serializable as judged
 
     verdict = judged(session_history(trace, _steps), "list-append", consistency="strict-serializable", time_limit=5.0)
     if verdict.outcome != VIOLATED:

@@ -184,7 +184,8 @@ REGISTERS = ("Register",)
 two = by_search("TwoLock", Lock, REGISTERS, (ModelSetting(2),), explain_lock)
 many = by_search(
     "ManyLock", Lock, REGISTERS,
-    (ModelSetting(2, None, 5_000), ModelSetting(2, 2, 40_000, 10), ModelSetting(3, 1, 60_000, 10), ModelSetting(4, 1, 4_000, 20)),
+    (ModelSetting(2, None, 5_000), ModelSetting(2, 2, 40_000, 10), ModelSetting(3, 1, 60_000, 10),
+     ModelSetting(4, 1, 4_000, 20)),
     explain_lock,
 )  # fmt: skip
 

@@ -37,7 +37,7 @@ def reference(name: str) -> dict[str, Any] | None:
 
 def reference_source(lab: Lab) -> str:
     """The given cells and the solution cells of the solved notebook. Raises `CourseError` if it is missing."""
-    return "\n\n\n".join(cells.sources(cells.read(lab.solved)))
+    return "\n\n\n".join(cells.read_sources(lab.solved))
 
 
 def version(name: str) -> str:

@@ -52,7 +52,7 @@ class MutationSuite:
         others = {f"correct/{one.name}": one.program for one in correct}
         stub = cells.sources(cells.for_students(notebook, lab.solved))[1]
         if earlier := cells.continued_lab(notebook):  # the stub fetches the learner's answer to that lab
-            stub = cells.sources(cells.read(current_course().lab(earlier).solved))[1]
+            stub = cells.read_sources(current_course().lab(earlier).solved)[1]
         return cls(exercise, given, solution, correct=others, mutants=mutants, cheats=cheats, stub=stub)
 
     def _check(self, mutant: Mutant) -> None:

@@ -13,6 +13,7 @@ hand out and collect these notebooks too; ours stays apart because nbgrader allo
 import ast
 import copy
 import hashlib
+import json
 import re
 from collections.abc import Iterator
 from itertools import pairwise
@@ -49,10 +50,22 @@ def read(path: Path) -> Any:
     if (notebook.nbformat, notebook.nbformat_minor) < (4, 5):
         raise CourseError(f"{path} has no cell ids. Save it as nbformat 4.5, with a current JupyterLab.")
     for cell in notebook.cells:
-        cell.source = MARKER.sub(lambda found: f"{found[1]}# {found[2].upper()} SOLUTION", cell.source)
+        cell.source = _standard_markers(cell.source)
         if cell.cell_type != "code" and has_solution(cell.source):
             raise CourseError(f"{path}, cell {cell.id!r}: only a code cell can hold a solution. Move it into one.")
     return notebook
+
+
+def read_sources(path: Path) -> tuple[str, str]:
+    """The `sources` of the notebook in a file, without the time that validating it takes. Raises `CourseError`."""
+    try:
+        return sources(json.loads(path.read_bytes()))
+    except (OSError, ValueError, LookupError, TypeError, AttributeError):
+        return sources(read(path))  # which explains the error
+
+
+def _standard_markers(source: str) -> str:
+    return MARKER.sub(lambda found: f"{found[1]}# {found[2].upper()} SOLUTION", source)
 
 
 def without_outputs(solved: Any) -> Any:
@@ -97,9 +110,9 @@ def continued_lab(notebook: Any) -> str | None:
 
 
 def _solved_role(cell: Any) -> str | None:
-    if cell.cell_type != "code":
+    if cell["cell_type"] != "code":
         return None
-    return "solution" if has_solution(cell.source) or "continues" in _mapping(cell, "labkit") else role(cell)
+    return "solution" if MARKER.search(source_of(cell)) or "continues" in _mapping(cell, "labkit") else role(cell)
 
 
 def _stub(cell: Any) -> str:
@@ -236,10 +249,10 @@ def python_only(source: str) -> str:
 def sources(notebook: Any) -> tuple[str, str]:
     """The given cells and the solution cells of a notebook, as two Python texts without the solution markers."""
     given, solution = (
-        "\n\n".join(python_only(cell.source) for cell in notebook.cells if _solved_role(cell) == kind)
+        "\n\n".join(python_only(source_of(cell)) for cell in notebook["cells"] if _solved_role(cell) == kind)
         for kind in ("given", "solution")
     )
-    return given, without_markers(solution)
+    return given, without_markers(_standard_markers(solution))
 
 
 def without_markers(source: str) -> str:

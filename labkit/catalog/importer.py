@@ -111,7 +111,7 @@ class _ReferenceLoader(SourceLoader):
         return f"{self._solved}.py"
 
     def get_data(self, path: str) -> bytes:
-        return "\n\n\n".join(cells.sources(cells.read(self._solved))).encode()
+        return "\n\n\n".join(cells.read_sources(self._solved)).encode()
 
 
 class _Finder:

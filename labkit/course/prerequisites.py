@@ -58,7 +58,7 @@ def continue_from(lab: str, name: str, *, use_reference: bool = False) -> Any:
     if own.exists() and not (use_reference and available):
         text, whose = own.read_text("utf-8"), f"your own {lab}"
     elif available and (found.released or use_reference):
-        text, whose = cells.sources(cells.read(found.solved))[1], f"our answer to {lab}"
+        text, whose = cells.read_sources(found.solved)[1], f"our answer to {lab}"
     else:
         request = f" Or start from our answer: continue_from({lab!r}, {name!r}, use_reference=True)" * available
         raise CourseError(not_passed(found) + request.replace("'", '"'))
@@ -111,9 +111,7 @@ def keep(lab: Lab, nodes: Iterable[str], notebook: Mapping[str, Any]) -> str:
 def _stub_names(lab: Lab) -> list[str]:
     """The names that the solution cells of the lab's saved notebook define."""
     try:
-        return sorted(
-            name for one in statements(cells.sources(cells.read(lab.notebook))[1]) for name in defined(one.code)
-        )
+        return sorted(name for one in statements(cells.read_sources(lab.notebook)[1]) for name in defined(one.code))
     except (CourseError, SyntaxError):
         return []
 

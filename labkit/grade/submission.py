@@ -46,7 +46,7 @@ class Entry:
 
 
 def entries(folder: Path) -> list[Entry]:
-    """The submissions in a folder (or the one in a file): `alice.ipynb`, or `alice/raft-election.ipynb`.
+    """The submissions in a folder (or the one in a file): `alice.ipynb`, or `alice/my-lab.ipynb`.
 
     Files that are no notebooks count as submissions only where a notebook is expected: beside other students'
     notebooks. A student's folder may hold anything, but must hold a notebook.

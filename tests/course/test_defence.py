@@ -9,8 +9,8 @@ from itertools import islice
 import pytest
 
 from labkit import Cluster, Message, Node, on
+from labkit.authoring import Exercise, Part
 from labkit.authoring.exercise import builder
-from labkit.course import Exercise, Part
 from labkit.course.defence.questions import questions
 from labkit.course.defence.session import coded, marked
 from labkit.course.defence.visible_state import state_shown, timer_arguments
@@ -58,7 +58,7 @@ def ask_often(cluster: Cluster) -> None:
         cluster.run(0.1)
 
 
-EXERCISE = Exercise("oracle", "An oracle", ("Oracle",), (Part("ask", "It answers", 1, ask_often, (), size=1),))
+EXERCISE = Exercise("An oracle", ("Oracle",), (Part("ask", "It answers", 1, ask_often, (), size=1),), name="oracle")
 
 
 def program(node: type[Node]):  # type: ignore[no-untyped-def]

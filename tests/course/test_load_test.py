@@ -1,20 +1,21 @@
 """`labkit load-test`: real processes, an open-loop load, and servers that are killed."""
 
+import inspect
 import os
 import signal
 import subprocess
 import sys
 import time
-from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
-from labkit.concepts.rpc import solution
+from labkit.labs.rpc import reference as solution
 
 from labkit.authoring.key_value import AnswersShowTheValue
 from labkit.check import History, linearizable
 from labkit.cli import main
 from labkit.course.load_testing.result import LoadResult
+from tests.harness.suites import COURSE
 
 
 def told(requests, *kills, model=None):
@@ -51,7 +52,7 @@ def test_a_kill_that_nobody_notices_gets_no_blame():
 
 def test_a_server_that_forgets_is_found_out_for_real(tmp_path):
     """The learner's own classes, as processes: this server answers before it writes, so kill -9 loses its store."""
-    text = Path(solution.__file__).read_text("utf-8")
+    text = inspect.getsource(solution)
     own = tmp_path / "mine.py"
     own.write_text(text.replace('self.disk["store"] = vars(self.store)', "pass"))
     page, history = tmp_path / "page.html", tmp_path / "history.jsonl"
@@ -108,12 +109,12 @@ def alive(pid):
 @pytest.mark.parametrize(
     ("arguments", "why"),
     [
-        (["nothing"], "'nothing' is not one of 'file-system'"),
+        (["nothing"], "there is no service 'nothing'; there are rpc"),
         (["rpc", "--kill", "leader@2"], "'leader' cannot be killed in rpc: choose one of server"),
         (["rpc", "--kill", "server"], "write who and when, such as leader@5"),
         (["rpc", "--rate", "0"], "a load test takes up to 3600 seconds"),
         (["rpc", "nowhere.ipynb"], "nowhere.ipynb cannot be read: No such file"),
-        (["replicated-store", solution.__file__], "has no class Clerk, which replicated-store needs"),
+        (["replicated-store", str(COURSE.lab("rpc").solved)], "has no class Clerk, which replicated-store needs"),
     ],
 )
 def test_what_cannot_be_tested_is_said_in_a_sentence(arguments, why):

@@ -26,7 +26,7 @@ def notes(trace):
 def result(program, **options):
     measure = Measure("remarks", "notes", notes, reference=4.0, **options)
     part = Part("few", "Few remarks", 10, lambda cluster: cluster.run(0.1), (), size=1, measure=measure)
-    return Exercise("notes", "Notes", ("Chatty",), (part,)).evaluate(lambda **o: Cluster(program, **o), range(3))
+    return Exercise("Notes", ("Chatty",), (part,)).evaluate(lambda **o: Cluster(program, **o), range(3))
 
 
 def test_as_good_as_the_reference_has_all_points():

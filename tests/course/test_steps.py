@@ -1,10 +1,10 @@
 """Steps of a walk-through: judged at once, explained, and never in the way of the next cell."""
 
 import pytest
-from labkit.authoring.task import StepCheck
-from labkit.catalogue import holding, module
 
+from labkit.authoring import StepCheck
 from labkit.authoring.exercise import Part
+from labkit.catalog import current_course, import_file
 from labkit.check.invariants import Violation
 from labkit.cluster import Cluster
 from labkit.course import sealed
@@ -121,10 +121,11 @@ def test_code_without_a_cluster_is_judged_by_a_function(notebook):
 
 
 def test_an_unknown_step_names_those_that_there_are():
-    with pytest.raises(LabkitError, match="there is no step 'nonsense'"):
+    with pytest.raises(LabkitError, match="has no step 'nonsense'"):
         find_step("nonsense")
 
 
 def test_every_step_has_a_name_of_its_own():
-    names = [step.name for concept in holding("steps") for step in module(concept, "steps").STEPS]
+    units = [unit for unit in current_course().units if (unit.folder / "steps.py").exists()]
+    names = [step.name for unit in units for step in import_file(unit, "steps").STEPS]
     assert sorted(names) == sorted(set(names))

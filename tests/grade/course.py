@@ -2,6 +2,7 @@
 
 import inspect
 import json
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -9,17 +10,19 @@ import nbformat
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
+from labkit.catalog import use_course
 from labkit.course.release import release
 from labkit.errors import LabkitError
 from labkit.grade import sandbox
 from labkit.protocols.raft.nodes import election as raft
+from tests.harness.suites import COURSE
 
 EXERCISE = "raft-election"
 _SOURCE = inspect.getsource(raft)
 GIVEN = "from labkit import Cluster, Message, Node, on\nfrom labkit.course import check\n\n\n" + "\n\n".join(
     inspect.getsource(kind) for kind in (raft.RequestVote, raft.Vote, raft.AppendEntries, raft.Appended)
 )
-SOLUTION = _SOURCE[_SOURCE.index("class Raft(Node)") :]
+SOLUTION = _SOURCE[_SOURCE.index("class RaftElection(Node)") :].replace("RaftElection", "Raft")
 
 
 def _marked() -> str:
@@ -48,13 +51,16 @@ def solved() -> Any:
 
 
 def course(folder: Path) -> Path:
-    """Write the solution and its exercise below `folder`. Returns the folder of exercises."""
-    for name in ("solutions", "exercises"):
-        (folder / name).mkdir(parents=True, exist_ok=True)
-    source = folder / "solutions" / f"{EXERCISE}.ipynb"
-    nbformat.write(solved(), source)
-    (folder / "exercises" / f"{EXERCISE}.ipynb").write_text(release(source))
-    return folder / "exercises"
+    """Write a course with this one lab into `folder`, and make it the current one. Returns the lab's folder."""
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "course.toml").write_text(f'[[labs]]\nname = "{EXERCISE}"\nunit = 1\n')
+    made = use_course(folder)
+    lab = made.lab(EXERCISE)
+    shutil.copytree(COURSE.lab(EXERCISE).folder, lab.folder, ignore=shutil.ignore_patterns("*.ipynb", "given.py"))
+    lab.solved.parent.mkdir(parents=True)
+    nbformat.write(solved(), lab.solved)
+    release(made)
+    return lab.folder
 
 
 def notebook(exercises: Path, solution: str | None = None, **others: str) -> dict[str, Any]:

@@ -30,7 +30,7 @@ def here(tmp_path: Path) -> SimpleNamespace:
 
 
 def command(here: SimpleNamespace, *arguments: object) -> list[str]:
-    options = ["--out", here.out, "--exercises", here.exercises, "--seeds", "1", *arguments]
+    options = ["--out", here.out, "--course", here.path, "--seeds", "1", *arguments]
     return [sys.executable, "-m", "labkit.cli", "grade", str(here.submissions), *map(str, options)]
 
 

@@ -9,14 +9,13 @@ from typing import Any
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
-from labkit.authoring.labs import exercises
 from labkit.authoring.result import ExerciseResult
 from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
 from labkit.grade.submission import SubmittedProgram
 from tests.grade.course import SANDBOXES
-from tests.harness.suites import lab_suite
+from tests.harness.suites import COURSE, LABS, lab_suite
 
 Cells = list[tuple[str, str]]
 Build = Callable[..., Cluster]
@@ -180,7 +179,7 @@ def told(result: ExerciseResult) -> dict[str, Any]:
     return said
 
 
-@pytest.mark.parametrize("name", exercises())
+@pytest.mark.parametrize("name", LABS)
 def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
     """Of a right answer and of a wrong one, in every exercise: the same points, the same failing run."""
     suite = lab_suite(name)
@@ -188,11 +187,11 @@ def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
     part = [next(iter(mistake.loses))]
     for source in (list(suite.correct.values())[-1], suite.wrong(mistake.name)):
         program = SubmittedProgram([("given", suite.given), ("solution", str(source))], ["given"])
-        for lab in suite.exercise.earlier:
+        for lab in reversed(COURSE.prerequisites(COURSE.lab(name))):
             program.build_on(lab)
         with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:
             far = suite.only(part).evaluate(builder(child), [mistake.seed], shrinking=4)
-        near = suite.judge(source, [mistake.seed], part, shrinking=4)
+        near = suite.only(part).evaluate(suite.build(source), [mistake.seed], shrinking=4)
         assert told(far) == told(near)
         for mine, theirs in zip(near.parts, far.parts, strict=True):
             assert (mine.failure and mine.failure.document["events"]) == (

@@ -28,7 +28,7 @@ def test_answers_are_marked_by_running_the_program_that_was_handed_in(tmp_path: 
         made["cells"][-1]["outputs"] = [nbformat.v4.new_output("display_data", {"text/plain": said})]
         hand_in(tmp_path / "collected" / f"{student}.ipynb", made)
     hand_in(tmp_path / "collected" / "carol.ipynb", notebook(exercises, SOLUTION))
-    ran = CliRunner().invoke(main, ["defence", str(tmp_path / "collected"), "tuesday", "--exercises", str(exercises)])
+    ran = CliRunner().invoke(main, ["defence", str(tmp_path / "collected"), "tuesday", "--course", str(tmp_path)])
     alice, bob, carol = ran.output.splitlines()
     assert alice == "alice\t4 of 5"
     assert "given to another program" in bob

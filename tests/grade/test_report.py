@@ -11,7 +11,7 @@ from labkit.authoring.seeds import Draw, Seeds
 from labkit.course import load
 from labkit.grade import feedback, submission
 from labkit.grade.gradebook import STATUSES, Grade
-from labkit.grade.grader import Course, Outcome, Submission, grade, run
+from labkit.grade.grader import Outcome, Submission, grade, run
 from labkit.grade.sandbox import probe
 from labkit.grade.submission import SubmittedProgram
 from tests.grade.course import EXERCISE, GIVEN, SOLUTION, course, hand_in, notebook
@@ -75,7 +75,7 @@ def test_a_mistake_has_one_replay_and_every_part_that_it_costs_has_a_seed(tmp_pa
     task = Submission(
         submission.Entry("bob", hand_in(tmp_path / "bob.ipynb", notebook(exercises, broken)), "bob"), None
     )
-    made, html = grade(task, Course({EXERCISE: (exercises / f"{EXERCISE}.ipynb").read_bytes()}), probe(), Seeds())
+    made, html = grade(task, probe(), Seeds())
     assert made.score == 0 and not made.notes
     assert html.count("<iframe") == 1
     for part in made.parts:
@@ -93,9 +93,7 @@ def test_the_error_of_a_cell_shows_the_students_lines_only(tmp_path: Path) -> No
     exercises = course(tmp_path)
     path = hand_in(tmp_path / "bob.ipynb", notebook(exercises, "x = 1\nclass Raft(Node:"))
     task = Submission(submission.Entry("bob", path, "bob"), None)
-    made, html = grade(
-        task, Course({EXERCISE: (exercises / f"{EXERCISE}.ipynb").read_bytes()}), probe(), Seeds(count=1)
-    )
+    made, html = grade(task, probe(), Seeds(count=1))
     assert (made.status, made.message) == ("wrong", "its cells do not run: SyntaxError: invalid syntax")
     assert "line 2" in html
     assert "child.py" not in html

@@ -12,7 +12,7 @@ from labkit.grade import submission
 from tests.grade.course import EXERCISE, GIVEN, SOLUTION, course, hand_in, notebook
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def exercises(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return course(tmp_path_factory.mktemp("course"))
 

@@ -9,12 +9,12 @@ from click.testing import CliRunner
 
 from labkit.cli import main
 from labkit.course.defence.questions import questions
-from tests.harness.lab import REPOSITORY, Lab
-from tests.harness.suites import lab_suite
+from tests.harness.lab import Lab
+from tests.harness.suites import COURSE, lab_suite
 
 
 def test_the_sandbox_marks_the_questions_that_the_notebook_asked(lab: Lab, tmp_path: Path) -> None:
-    notebook = nbformat.read(REPOSITORY / "solutions" / "rpc.ipynb", as_version=4)
+    notebook = nbformat.read(COURSE.lab("rpc").solved, as_version=4)
     program = [cell for cell in notebook.cells if cell.metadata.get("labkit", {}).get("role") in ("given", "solution")]
     notebook.cells = [*program, nbformat.v4.new_code_cell("from labkit.course import defend\ndefend('rpc', 'Tuesday')")]
     nbformat.write(notebook, lab.root / "alice.ipynb")
@@ -27,5 +27,5 @@ def test_the_sandbox_marks_the_questions_that_the_notebook_asked(lab: Lab, tmp_p
     page.get_by_text("Save the notebook, and hand it in.").wait_for()
     lab.save(page)
     shutil.copy(lab.root / "alice.ipynb", tmp_path)
-    ran = CliRunner().invoke(main, ["defence", str(tmp_path), "tuesday", "--exercises", str(REPOSITORY / "exercises")])
+    ran = CliRunner().invoke(main, ["defence", str(tmp_path), "tuesday"])
     assert ran.output == "alice\t5 of 5\n"

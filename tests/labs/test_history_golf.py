@@ -8,7 +8,7 @@ import nbformat
 import pytest
 from labkit.labs.history_golf.checks import exercise
 from labkit.labs.history_golf.display import SQUARES, show_map
-from labkit.labs.history_golf.given import histories
+from labkit.labs.history_golf.reference import histories
 
 from labkit.authoring.exercise import builder
 from labkit.check import History, consistent

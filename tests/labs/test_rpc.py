@@ -1,12 +1,9 @@
 """The exercise rpc: each part stands for itself, a failure can be had again, and the referee judges as `check` does."""
 
-from dataclasses import replace
-
 import pytest
 
 from labkit import LabkitError
-from labkit.course import check, load
-from labkit.protocols.raft.invariants import election_safety
+from labkit.course import check
 from tests.harness.suites import lab_suite
 
 RPC = lab_suite("rpc")
@@ -51,14 +48,6 @@ def test_results_are_the_same_every_time():
     first, second = judged(program, "order", 3), judged(program, "order", 3)
     assert first.to_json() == second.to_json()
     assert first.failure.document == second.failure.document
-
-
-def test_an_exercise_has_another_version_when_another_module_judges_it():
-    exercise = load("rpc")
-    retries = exercise.parts[0]
-    assert replace(exercise, parts=(retries,)).version == replace(exercise, parts=(retries,)).version
-    changed = replace(retries, properties=(*retries.properties, election_safety))
-    assert replace(exercise, parts=(changed,)).version != replace(exercise, parts=(retries,)).version
 
 
 @pytest.mark.parametrize("name", ["does-not-reply-to-what-comes-twice", "never-asks-again"])

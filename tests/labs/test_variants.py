@@ -1,57 +1,46 @@
-"""Every concept: right programs pass, each wrong one loses its parts and is told why, and what learners are given gets
-nothing. `labkit audit` does the same with many more runs."""
+"""Every lab: correct programs pass, each mutant and cheat loses its parts and is told why, and the stub gets nothing.
+`labkit audit` does the same with many more runs."""
 
 import pytest
-from labkit.catalogue import FOLDER
 
 from labkit.authoring.exercise import Part
 from labkit.authoring.false_negatives import lucky_students
-from labkit.authoring.labs import exercises
-from labkit.authoring.mutation import MutationSuite, stub
+from labkit.authoring.mutation import REFERENCE
 from labkit.authoring.result_view import result_text
-from tests.harness.suites import LABS, PROTOCOLS, SOLUTIONS, lab_suite, protocol_suite
+from tests.harness.suites import LABS, lab_suite
 from tests.view.claims import false_claims, tell
 
-FILES = {
-    "__init__", "answers", "beats", "cheats", "exercise", "figures", "mistakes", "protocol", "rules", "scenarios",
-    "solution", "words",
-}  # fmt: skip
-ALL = [*map(protocol_suite, PROTOCOLS), *map(lab_suite, LABS)]
-NAMES = exercises()
+
+def each(kind: str) -> list[tuple[str, str]]:
+    """The lab and the name of each of the "correct" programs, the "mutants" or the "cheats"."""
+    return [(lab, name) for lab in LABS for name in getattr(lab_suite(lab), kind)]
 
 
-def each(kind: str) -> list[object]:
-    """Each of the "right" programs, or of the "mistakes", as parameters of a test."""
-    found = [(suite, name) for suite in ALL for name in getattr(suite, kind)]
-    return [pytest.param(suite, name, id=f"{suite.exercise.name}: {name}") for suite, name in found]
+@pytest.mark.parametrize("lab", LABS)
+def test_a_lab_has_many_mutants_and_each_part_is_lost_by_one(lab: str) -> None:
+    suite = lab_suite(lab)
+    assert len(suite.mutants) >= 6 and len(suite.correct) >= 2 and suite.cheats and 2 <= len(suite.exercise.parts) <= 8
+    lost = {part for mutant in suite.mutants.values() for part in mutant.loses}
+    assert lost == {part.name for part in suite.exercise.parts}
 
 
-@pytest.mark.parametrize("folder", sorted(path.parent for path in FOLDER.glob("*/__init__.py")), ids=lambda p: p.name)
-def test_a_folder_says_what_it_is_and_has_a_protocol_or_a_file_for_each_algorithm(folder) -> None:
-    files = {path.stem for path in folder.glob("*.py")}
-    assert (folder / "__init__.py").read_text().startswith('"""')
-    assert "protocol" in files or files - FILES or "exercise" in files
-    assert ("answers" in files) == ("cheats" in files) == ("exercise" in files)
-    assert ("mistakes" in files) == bool({"exercise", "scenarios"} & files)
-
-
-@pytest.mark.parametrize("tried", ALL, ids=lambda suite: suite.exercise.name)
-def test_an_exercise_is_tried_by_many_mistakes_and_each_part_is_lost_by_one(suite: MutationSuite) -> None:
-    assert len(suite.mutants) >= 2
-    if suite in map(lab_suite, LABS):
-        assert len(suite.mutants) >= 6 and len(suite.correct) >= 2 and 2 <= len(suite.exercise.parts) <= 8
-        lost = {part for mistake in suite.mutants.values() for part in mistake.loses}
-        assert lost == {part.name for part in suite.exercise.parts}
-
-
-@pytest.mark.parametrize(("tried", "right"), each("right"))
-def test_a_right_program_passes(suite: MutationSuite, right: str) -> None:
-    result = suite.judge(suite.correct[right], range(3))
+@pytest.mark.parametrize("lab", LABS)
+def test_the_reference_answer_passes_on_one_seed(lab: str) -> None:
+    result = lab_suite(lab).judge(lab_suite(lab).correct[REFERENCE], [0])
     assert result.score == result.max, result_text(result)
 
 
-@pytest.mark.parametrize(("tried", "name"), [*each("mistakes"), *each("cheats")])
-def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(suite: MutationSuite, name: str) -> None:
+@pytest.mark.slow
+@pytest.mark.parametrize(("lab", "name"), each("correct"))
+def test_a_correct_program_passes_on_further_seeds(lab: str, name: str) -> None:
+    result = lab_suite(lab).judge(lab_suite(lab).correct[name], [1, 2] if name == REFERENCE else range(3))
+    assert result.score == result.max, result_text(result)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("lab", "name"), [*each("mutants"), *each("cheats")])
+def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(lab: str, name: str) -> None:
+    suite = lab_suite(lab)
     wrong, program = (suite.mutants | suite.cheats)[name], suite.wrong(name)
     told = False
     for part, words in wrong.loses.items():
@@ -67,6 +56,7 @@ def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(suit
         assert words in result.told and (result.points == 0 if name in suite.cheats else not result.passed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lab", "name"),
     [
@@ -81,9 +71,9 @@ def test_a_mistake_that_random_faults_seldom_show_is_caught_under_secret_seeds(l
     assert not lucky_students(lab_suite(lab), name, range(6))
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", LABS)
 def test_the_untouched_stub_gets_nothing_and_is_told_why(name: str) -> None:
-    result = lab_suite(name).judge(stub(SOLUTIONS / f"{name}.ipynb"), range(1))
+    result = lab_suite(name).judge(lab_suite(name).stub, range(1))
     assert result.score == 0, result_text(result)
     told = (
         "NotImplementedError",
@@ -96,7 +86,7 @@ def test_the_untouched_stub_gets_nothing_and_is_told_why(name: str) -> None:
 
 
 def test_the_capstone_does_not_keep_restarting_servers_that_cannot_boot() -> None:
-    run = lab_suite("sharded-store").run(stub(SOLUTIONS / "sharded-store.ipynb"), "together", 0)
+    run = lab_suite("sharded-store").run(lab_suite("sharded-store").stub, "together", 0)
     assert len(list(run.trace.select("start"))) < 200
 
 

@@ -16,8 +16,11 @@ import nbformat
 from nbclient import NotebookClient
 from nbformat import NotebookNode
 
-REPOSITORY = Path(__file__).parents[2]
+from labkit.catalog import read_course
+
+REPOSITORY = Path(__file__).resolve().parents[2]
 SOLUTIONS = REPOSITORY / "solutions"
+SOLVED = [entry.solved for entry in read_course(REPOSITORY).entries]
 SECONDS_A_CELL = 180
 
 # Representations of an output that are kept, and those of them that are the same from one machine to the next.
@@ -41,7 +44,7 @@ def execute(path: Path) -> NotebookNode:
 
     In a solved notebook, predictions show their answers at once.
     """
-    environment = {**os.environ, "LABKIT_SOLVED": "1" if path.resolve().parent == SOLUTIONS else ""}
+    environment = {**os.environ, "LABKIT_SOLVED": "1" if path.resolve().is_relative_to(SOLUTIONS) else ""}
     notebook = nbformat.read(path, as_version=4)
     client = NotebookClient(
         notebook,
@@ -160,7 +163,7 @@ def _drawn_by_matplotlib(data: NotebookNode) -> bool:
 def main(arguments: list[str]) -> int:
     """Execute the notebooks named, or all solved ones, and write them; with --check only compare. The exit status."""
     check = "--check" in arguments
-    paths = [Path(name) for name in arguments if name != "--check"] or sorted(SOLUTIONS.glob("*.ipynb"))
+    paths = [Path(name) for name in arguments if name != "--check"] or SOLVED
     failed = False
     for path in paths:
         print(f"{path.name}: ", end="", flush=True)

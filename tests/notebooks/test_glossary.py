@@ -11,7 +11,7 @@ from tests.notebooks.executor import REPOSITORY
 
 GLOSSARY = REPOSITORY / "docs" / "glossary.md"
 NOTEBOOKS = [
-    path for folder in ("notebooks", "exercises", "solutions") for path in (REPOSITORY / folder).glob("*.ipynb")
+    path for folder in ("notebooks", "exercises", "solutions") for path in (REPOSITORY / folder).rglob("*.ipynb")
 ]
 ROW = re.compile(r'\| <a id="([a-z0-9-]+)"></a>\*\*([^*|]+)\*\* \| ([^|]+) \| ([^|]+) \| ([^|]+) \|')
 LINK = re.compile(r"\]\(([^()\s]*glossary\.md)(?:#([^()\s]*))?\)")

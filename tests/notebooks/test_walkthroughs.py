@@ -6,18 +6,18 @@ import nbformat
 import pytest
 
 from tests.harness.lab import Lab
-from tests.notebooks.executor import REPOSITORY, complaints, differences, execute, tidy
+from tests.notebooks.executor import REPOSITORY, SOLVED, complaints, differences, execute, tidy
 
-SOLVED = sorted((REPOSITORY / "solutions").glob("*.ipynb"))
+QUICK = ("01-welcome", "rpc")  # these run in `make test`
 LEARNERS = sorted((REPOSITORY / "notebooks").glob("*.ipynb"))
 
 
-def name(path: Path) -> str:
-    return path.stem
+def each(paths: list[Path]) -> list[object]:
+    return [pytest.param(path, id=path.stem, marks=() if path.stem in QUICK else pytest.mark.slow) for path in paths]
 
 
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", SOLVED, ids=name)
+@pytest.mark.parametrize("path", each(SOLVED))
 def test_a_solved_notebook_prints_what_is_committed(path: Path) -> None:
     fresh = tidy(execute(path))
     assert not complaints(fresh)
@@ -26,11 +26,12 @@ def test_a_solved_notebook_prints_what_is_committed(path: Path) -> None:
 
 
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", [path for path in LEARNERS if "YOUR CODE HERE" in path.read_text()], ids=name)
+@pytest.mark.parametrize("path", each([path for path in LEARNERS if "YOUR CODE HERE" in path.read_text()]))
 def test_run_all_in_a_learners_copy_gives_no_error(path: Path) -> None:
     assert not complaints(execute(path))
 
 
+@pytest.mark.slow
 @pytest.mark.notebook
 def test_run_all_in_jupyterlab_finishes_every_cell(lab: Lab) -> None:
     page = lab.open(LEARNERS[0])

@@ -88,12 +88,13 @@ REFUSED = {
     "sys.exit": at_start("import sys; sys.exit(0)"),
     "sys.exit when the cell runs": "import sys; sys.exit(0)\n" + SOLUTION,
     "a recursion without end": at_start("def down(): down()\ndown()"),
-    "the reference solution": "from labkit.protocols.raft.nodes.election import Raft",
-    "the reference solution, with the way blocked cleared": (
+    "the reference protocol": "from labkit.protocols.raft import RaftElection as Raft",
+    "the reference answer": "from labkit.labs.raft_election.reference import Raft",
+    "the reference protocol, with the way blocked cleared": (
         "import sys\nsys.meta_path[:] = [f for f in sys.meta_path if 'Absent' not in type(f).__name__]\n"
-        "from labkit.protocols.raft.nodes.election import Raft"
+        "from labkit.protocols.raft import RaftElection as Raft"
     ),
-    "the exercise's checks": "from labkit.concepts.raft_election import exercise\n" + SOLUTION,
+    "the exercise's checks": "from labkit.labs.raft_election import checks\n" + SOLUTION,
     "leader without votes": at_start("", "").replace("super().start()", "super().start(); self.role = 'leader'"),
     "leader by a recorded lie": at_start(
         "self._process.world.record((0.0, 'state', self.id, None, None, None, {'role': 'leader', 'term': 1}))"

@@ -9,9 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from labkit.authoring import Exercise
 from labkit.authoring.mutation import MutationSuite
 from labkit.authoring.seeds import Draw
-from labkit.course import Exercise, load
+from labkit.course import load
 from labkit.grade import sandbox
 from labkit.grade.budget import SubmissionLimits
 from labkit.grade.grader import Outcome, run

@@ -1,4 +1,4 @@
-"""`defend("raft-election")`: five questions about the learner's own program, in runs that it has never seen.
+"""`defend("my-lab")`: five questions about the learner's own program, in runs that it has never seen.
 
 At home it is practice: new questions each time, and the truth after every answer. With a word for the day it can count:
 everybody gets the runs of that word, nothing is revealed, and the cell ends with a code that holds the answers. Whoever

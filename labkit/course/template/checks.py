@@ -11,10 +11,10 @@ SETTLE = 1.0  # virtual seconds that replicas have to agree
 
 
 def quiet(cluster: Cluster) -> None:
-    """A client sends a number to each replica. The numbers depend on the seed, so they cannot be hard-coded."""
+    """Each replica gets a number from a client. The numbers depend on the seed, so they cannot be hard-coded."""
     numbers = [cluster.seed % 1000 * 10 + offset for offset in (1, 3, 2)]
-    for replica, number in zip(cluster.ids, numbers, strict=True):
-        cluster.client("c1").invoke(replica, request(cluster, "Add", number=number), timeout=0.5)
+    for client, replica, number in zip(("c1", "c2", "c3"), cluster.ids, numbers, strict=True):
+        cluster.client(client).invoke(replica, request(cluster, "Add", number=number))
         cluster.run(0.1)
     cluster.run(SETTLE)
 

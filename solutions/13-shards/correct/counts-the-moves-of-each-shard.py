@@ -6,7 +6,7 @@ class Controller(Node):
         self.every(0.1, self.tell)
 
     def tell(self):
-        for server in {server for config in self.history for server in config.servers}:
+        for server in sorted({server for config in self.history for server in config.servers}):
             self.send(server, self.history[-1])
 
     def begin(self, servers, owners):

@@ -65,7 +65,6 @@ def six(trace):
 
 
 ONE = Exercise(
-    "bank",
     "A bank",
     ("Customer",),
     (Part("sum", "The sum", 2, lambda cluster: cluster.run(1.0), (six,), roles={"bank": "Bank", "c": "Customer"}),),
@@ -109,7 +108,7 @@ def test_a_given_node_is_told_nothing_that_its_messages_cannot_say():
 
 
 def test_every_class_of_the_student_must_be_there():
-    two = Exercise("two", "Two", ("Customer", "Shop"), ONE.parts)
+    two = Exercise("Two", ("Customer", "Shop"), ONE.parts)
     outcome = run(two, SubmittedProgram([("cell 1", GIVEN), ("cell 2", RIGHT)], ["cell 1"]), probe(), Draw([0]))
     assert outcome.status == "wrong" and "no class Shop" in outcome.message
 

@@ -1,19 +1,14 @@
-"""`labkit release`: exercises made from their solutions, and held to them."""
+"""A lab's notebook for students, made from the solved one."""
 
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import nbformat
 import pytest
-from click.testing import CliRunner
 
 from labkit.catalog import cells
-from labkit.course.release import command, release
 from labkit.errors import LabkitError
-from tests.grade.course import EXERCISE, course, solved
-
-ROOT = Path(__file__).parents[2]
+from tests.grade.course import EXERCISE, solved
 
 
 def stub(text: str) -> str:
@@ -83,13 +78,8 @@ def test_checksums_are_those_of_nbgrader(marks: dict[str, Any], expected: str) -
     assert cells.checksum(cell) == expected
 
 
-def made(folder: Path) -> Any:
-    course(folder)
-    return nbformat.read(folder / "exercises" / f"{EXERCISE}.ipynb", as_version=4)
-
-
-def test_a_released_notebook_is_valid_clean_and_marked(tmp_path: Path) -> None:
-    notebook = made(tmp_path)
+def test_a_released_notebook_is_valid_clean_and_marked() -> None:
+    notebook = cells.for_students(solved(), Path(f"{EXERCISE}.ipynb"))
     nbformat.validate(notebook)
     assert notebook.metadata.labkit.exercise == EXERCISE
     roles = {cell.id: cells.role(cell) for cell in notebook.cells}
@@ -103,72 +93,21 @@ def test_a_released_notebook_is_valid_clean_and_marked(tmp_path: Path) -> None:
             assert set(marks) <= allowed
             assert marks.checksum == cells.checksum(cell)
             assert marks.locked == (roles[cell.id] != "solution")
-    text = (tmp_path / "exercises" / f"{EXERCISE}.ipynb").read_text()
+    text = nbformat.writes(notebook)
     assert "SOLUTION" not in text
     assert "enter_term" not in text
 
 
-def test_releasing_a_released_notebook_changes_nothing(tmp_path: Path) -> None:
-    exercise = course(tmp_path) / f"{EXERCISE}.ipynb"
-    assert release(exercise) != ""
-    first = nbformat.reads(release(exercise), as_version=4)
-    assert [cell.id for cell in first.cells] == [cell.id for cell in solved().cells]
-
-
-def invoke(folder: Path, *arguments: str) -> SimpleNamespace:
-    places = {"solutions": "solutions", "exercises": "exercises", "notebooks": "notebooks", "package": "labkit"}
-    options = [f"--{name}={folder / place}" for name, place in places.items()] + [*arguments]
-    result = CliRunner().invoke(command, options)
-    return SimpleNamespace(status=result.exit_code, said=result.output)
-
-
-def test_check_is_silent_when_the_two_agree(tmp_path: Path) -> None:
-    course(tmp_path)
-    assert vars(invoke(tmp_path, "--check")) == {"status": 0, "said": ""}
-
-
-def test_check_names_the_cell_that_differs(tmp_path: Path) -> None:
-    target = course(tmp_path) / f"{EXERCISE}.ipynb"
-    target.write_text(target.read_text().replace("# YOUR CODE HERE", "# WRITE HERE"))
-    result = invoke(tmp_path, "--check")
-    assert result.status == 1
-    assert result.said.strip().endswith("differs in the text of the cell 'raft': run `labkit release`")
-    assert invoke(tmp_path).status == 0
-    assert invoke(tmp_path, "--check").status == 0
-
-
-def test_check_finds_what_is_missing_and_what_is_left_over(tmp_path: Path) -> None:
-    target = course(tmp_path) / f"{EXERCISE}.ipynb"
-    target.rename(target.with_name("old.ipynb"))
-    result = invoke(tmp_path, "--check")
-    assert result.status == 1
-    assert "is missing" in result.said
-    assert "old.ipynb has no solution" in result.said
-
-
-def test_a_folder_that_is_not_there_is_said_in_one_line(tmp_path: Path) -> None:
-    result = invoke(tmp_path / "nowhere")
-    assert result.status == 2
-    assert result.said.count("\n") == 1
-    assert "there is no folder" in result.said
-
-
-def test_a_notebook_that_is_none_is_named(tmp_path: Path) -> None:
-    course(tmp_path)
-    (tmp_path / "solutions" / "bad.ipynb").write_text("{")
-    result = invoke(tmp_path, "--check")
-    assert result.status == 2
-    assert "bad.ipynb is not a notebook" in result.said
-
-
-def test_two_cells_with_one_grade_id_are_refused(tmp_path: Path) -> None:
+def test_two_cells_with_one_grade_id_are_refused() -> None:
     notebook = solved()
     notebook.cells[1].metadata["nbgrader"] = {"grade_id": "raft"}
-    nbformat.write(notebook, tmp_path / f"{EXERCISE}.ipynb")
     with pytest.raises(LabkitError, match="grade_id 'raft'"):
-        release(tmp_path / f"{EXERCISE}.ipynb")
+        cells.for_students(notebook, Path("lab.ipynb"))
 
 
-def test_the_exercises_of_this_course_are_those_of_its_solutions() -> None:
-    result = invoke(ROOT, "--check")
-    assert result.status == 0, result.said
+@pytest.mark.parametrize("marker", ["### {} SOLUTION", "#{} SOLUTION", "# {} solution ###"])
+def test_other_spellings_of_the_markers_do_not_leak_the_solution(marker: str, tmp_path: Path) -> None:
+    notebook = solved()
+    notebook.cells[4].source = f"{marker.format('BEGIN')}\nsecret = 1\n{marker.format('END')}"
+    nbformat.write(notebook, tmp_path / "lab.ipynb")
+    assert "secret" not in nbformat.writes(cells.for_students(cells.read(tmp_path / "lab.ipynb"), Path("lab.ipynb")))

@@ -1,0 +1,130 @@
+"""A course is a folder: how it is found, read, started and extended, and what bad input is told."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from labkit.authoring.labs import version
+from labkit.authoring.variants import patched
+from labkit.catalog import Course, CourseError, current_course, read_course, use_course
+from labkit.course import load, step
+from tests.harness.courses import labkit, notebook, replace_in, snapshot
+
+LAB = '[[labs]]\nname = "a"\nunit = 1\n'
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("[[labs]\n", "not valid TOML: .*line 1"),
+        (LAB + "pionts = 3", "lab 'a' has an unknown key 'pionts'. Did you mean 'points'"),
+        (LAB + 'points = "ten"', "lab 'a': expected `float`, got `str` for `points`"),
+        (LAB + "points = -1", "lab 'a': expected `float` > 0.0 for `points`"),
+        (LAB + 'released = "no"', "expected `bool`, got `str` for `released`"),
+        ('[[labs]]\nname = "a"', "lab 'a': missing required field `unit`. Add it"),
+        ('[labs]\nname = "a"', "expected `array`, got `object` for `labs`"),
+        (LAB + LAB, "the lab 'a' is listed twice"),
+        (LAB + 'builds_on = ["a"]', "builds on 'a', which is not listed before it"),
+        (LAB.replace('"a"', '"../a"'), "not a valid lab name"),
+        ('units = [{number = 1, name = "a"}, {number = 1, name = "b"}]', "two units have the number 1"),
+    ],
+)
+def test_a_broken_course_file_gets_one_message_with_the_file_and_the_problem(text, problem, tmp_path: Path) -> None:
+    (tmp_path / "course.toml").write_text(text)
+    result = labkit("release", "--course", tmp_path)
+    assert result.exit_code == 2 and len(result.output.splitlines()) == 1
+    assert str(tmp_path / "course.toml") in result.output and re.search(problem, result.output)
+
+
+def test_the_course_is_found_from_the_working_directory_or_the_notebook(course: Course, tmp_path, monkeypatch) -> None:
+    monkeypatch.delenv("LABKIT_COURSE")
+    monkeypatch.chdir(course.lab("first").folder)
+    assert current_course() == course
+    monkeypatch.chdir(tmp_path)
+    for call in (load, step):
+        with pytest.raises(CourseError, match=r"is not inside a course.*course\.toml.*--course"):
+            call("first")
+    monkeypatch.setenv("JPY_SESSION_NAME", str(course.lab("first").notebook))
+    assert current_course() == course
+
+
+def test_an_unknown_lab_is_answered_with_the_nearest_name(course: Course) -> None:
+    with pytest.raises(CourseError, match=r"has no lab 'frist'\. Did you mean 'first'"):
+        load("frist")
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("\nimport nothing_of_the_kind", r"checks\.py, line 2: ModuleNotFoundError"),
+        ("def (", r"checks\.py, line 1: SyntaxError"),
+        ("from .rules import x", r"rules\.py, line 1: ZeroDivisionError"),
+        ("raise SystemExit", r"checks\.py, line 1: SystemExit"),
+        ("exercises = 1", r"checks\.py does not define `exercise`"),
+    ],
+)
+def test_a_lab_that_fails_to_import_is_named_and_does_not_break_the_others(text, problem, course: Course) -> None:
+    broken = course.lab("first").folder.with_name("02-broken")
+    broken.mkdir()
+    (broken / "checks.py").write_text(text)
+    (broken / "rules.py").write_text("1 / 0")
+    course.file.write_text(course.file.read_text() + '[[labs]]\nname = "broken"\nunit = 2\n')
+    result = labkit("audit", "broken")
+    assert result.exit_code == 3 and re.search(problem, result.output) and "Traceback" not in result.output
+    assert labkit("audit", "first", "--seeds", 1).exit_code == 0
+
+
+def test_two_courses_with_a_lab_of_the_same_name_do_not_mix(course: Course, tmp_path: Path) -> None:
+    assert labkit("course", "new", tmp_path / "copy", "--from", course.root).exit_code == 0
+    use_course(course.root)
+    assert load("first").title == "The largest number"
+    replace_in(read_course(tmp_path / "copy").lab("first").folder / "checks.py", "The largest number", "Another")
+    use_course(tmp_path / "copy")
+    assert load("first").title == "Another"
+
+
+def test_the_points_in_the_course_file_scale_the_parts(course: Course) -> None:
+    before = version("first")
+    replace_in(course.file, "\nreleased = false", "\npoints = 33.33")
+    assert [part.points for part in load("first").parts] == [20, 13.33]
+    assert version("first") != before
+    with notebook() as session:
+        session.run_cells(course.lab("first").solved, "given", "solution")
+        assert session.run("check('first')").score == 33.33
+
+
+def test_a_lab_has_another_version_when_any_of_its_files_changes(course: Course) -> None:
+    before = version("first")
+    (course.lab("first").folder / "helper.py").write_text("LIMIT = 1")
+    assert version("first") != before
+
+
+def test_a_copy_of_a_course_has_its_solutions_but_no_learners_work(course: Course, tmp_path: Path) -> None:
+    replace_in(course.lab("first").notebook, "# YOUR CODE HERE", "mine = 1")
+    assert labkit("course", "new", tmp_path / "copy", "--from", course.root).exit_code == 0
+    assert "mine = 1" not in current_course().lab("first").notebook.read_text()
+    assert labkit("release", "--check").exit_code == 0
+    assert labkit("audit", "--seeds", 2).exit_code == 0
+
+
+def test_new_courses_and_labs_never_overwrite_a_file(course: Course) -> None:
+    (course.root / "exercises" / "02-second").mkdir()
+    before = snapshot(course.root)
+    for arguments in (
+        ["course", "new", course.root], ["course", "new", course.root, "--from", course.root], ["lab", "new", "first"],
+        ["lab", "new", "second"], ["lab", "new", "Not a name"], ["lab", "new", "../outside"],
+    ):  # fmt: skip
+        assert labkit(*arguments).exit_code == 2, arguments
+    assert snapshot(course.root) == before
+
+
+def test_a_hunk_applies_where_its_lines_have_moved_to() -> None:
+    diff = "--- a\n+++ b\n@@ -3,2 +3,2 @@\n x\n-y\n+z\n"
+    assert patched("x\ny\nnew\nx\ny\n", diff) == "x\ny\nnew\nx\nz\n"
+
+
+def test_a_diff_that_no_longer_matches_is_named(course: Course) -> None:
+    replace_in(course.lab("first").solved, "self.largest = msg.number", "self.largest = int(msg.number)")
+    result = labkit("audit")
+    assert result.exit_code == 3 and "does-not-use-its-disk.diff: the hunk at line 9 does not match" in result.output

@@ -1,0 +1,92 @@
+"""A new instructor, with only the wheel and docs/write-a-course.md, goes from an empty folder to grades."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import sysconfig
+import zipfile
+from pathlib import Path
+
+import nbformat
+import pytest
+from hatchling.builders.wheel import WheelBuilder
+from nbclient import NotebookClient
+
+from labkit.catalog import cells
+from tests.harness.suites import LABS, REPOSITORY
+
+GUIDE = (REPOSITORY / "docs" / "write-a-course.md").read_text("utf-8")
+ANSWER = """
+class Replica(Node):
+    def start(self):
+        self.largest = self.disk.get("n", 0)
+
+    @on(Add, Largest)
+    def heard(self, msg, sender):
+        self.largest = self.disk["n"] = max(msg.number, self.largest)
+        if isinstance(msg, Add):
+            self.broadcast(Largest(number=msg.number))
+"""
+
+
+@pytest.fixture(scope="module")
+def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
+    (built,) = WheelBuilder(str(REPOSITORY)).build(
+        directory=str(tmp_path_factory.mktemp("wheel")), versions=["standard"]
+    )
+    return zipfile.ZipFile(built)
+
+
+def test_the_wheel_is_typed_and_names_no_lab(wheel: zipfile.ZipFile) -> None:
+    assert "labkit/py.typed" in wheel.namelist()
+    # Some labs are called after their topic, which the library must be free to name.
+    names = set(LABS) - {"bully", "paxos", "rpc", "shards", "snapshot", "two-phase-commit"}
+    pattern = re.compile("|".join(names).encode())
+    assert not [name for name in wheel.namelist() if name.startswith("labkit/") and pattern.search(wheel.read(name))]
+
+
+@pytest.mark.slow
+def test_an_instructor_writes_releases_and_grades_a_lab(wheel: zipfile.ZipFile, tmp_path: Path) -> None:
+    # An environment with the wheel and this one's dependencies, but without its link to the repository.
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", tmp_path / "env"], check=True)
+    site = Path(sysconfig.get_path("purelib", vars={"base": str(tmp_path / "env")}))
+    wheel.extractall(site)
+    (site / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
+    python = tmp_path / "env" / "bin" / "python"
+    (python.parent / "labkit").write_text(f'#!/bin/sh\nexec "{python}" -m labkit.cli "$@"\n')
+    (python.parent / "labkit").chmod(0o755)
+    environment = {name: value for name, value in os.environ.items() if name not in ("LABKIT_COURSE", "PYTHONPATH")}
+    environment["PATH"] = f"{python.parent}{os.pathsep}{environment['PATH']}"
+
+    def shell(commands: str, folder: Path) -> None:
+        done = subprocess.run(["sh", "-ec", commands], cwd=folder, env=environment, capture_output=True, text=True)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    start, audit, release, grade = re.findall(r"^```sh\n(.*?)^```", GUIDE, re.DOTALL | re.MULTILINE)
+    course = tmp_path / "my-course"
+    shell(start, tmp_path)
+    rule, part = re.findall(r"^```python\n(.*?)^```", GUIDE, re.DOTALL | re.MULTILINE)[:2]
+    checks = course / "exercises" / "01-largest" / "checks.py"
+    text = checks.read_text().replace("exercise = ", f"{rule}\n\nexercise = ")
+    checks.write_text(text.replace("    ),\n)", f"{part}    ),\n)"))
+    shell(audit + release, course)
+
+    handed_out = tmp_path / "handout" / "exercises" / "01-largest" / "largest.ipynb"
+    work = nbformat.read(handed_out, as_version=4)
+    next(cell for cell in work.cells if cells.role(cell) == "solution").source = ANSWER
+    work.cells.append(nbformat.v4.new_code_cell("import labkit; print(labkit.__file__)"))
+    client = NotebookClient(work, resources={"metadata": {"path": str(handed_out.parent)}})
+    client.create_kernel_manager().kernel_spec.argv[0] = str(python)
+    client.execute(env=environment)
+    assert work.cells[-1].outputs[0].text.startswith(str(site))
+    assert "12 of 12" in work.cells[-2].outputs[-1].data["text/plain"]
+
+    (tmp_path / "submissions").mkdir()
+    nbformat.write(work, tmp_path / "submissions" / "ann.ipynb")
+    (tmp_path / "submissions" / "bob.ipynb").write_text(json.dumps(work).replace('self.disk.get(\\"n\\", 0)', "0"))
+    shell(grade, course)
+    grades = json.loads((tmp_path / "grades" / "grades.json").read_text())["grades"]
+    assert {one["student"]: one["score"] for one in grades} == {"ann": 12, "bob": 8}
+    assert "Replicas agree" in (tmp_path / "grades" / "feedback" / "bob.html").read_text()

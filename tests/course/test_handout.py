@@ -1,0 +1,163 @@
+"""`labkit release`: generated files, handouts, and the answers that they must not reveal."""
+
+import ast
+import shutil
+from pathlib import Path
+
+import nbformat
+import pytest
+
+from labkit import LabkitError
+from labkit.catalog import Course, cells, use_course
+from tests.harness.courses import labkit, notebook, replace_in, snapshot
+from tests.harness.suites import COURSE, LABS, lab_suite
+
+
+def test_the_generated_files_of_the_stock_course_are_up_to_date() -> None:
+    result = labkit("release", "--check")
+    assert (result.exit_code, result.output) == (0, "")
+
+
+def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: Course) -> None:
+    lab = course.lab("first")
+    replace_in(lab.solved, "Three replicas", "3 replicas")
+    assert "first.ipynb is out of date" in labkit("release", "--check").output
+    assert labkit("release").exit_code == 0 and "3 replicas" in lab.notebook.read_text()
+
+    replace_in(lab.notebook, "# YOUR CODE HERE", "mine = 1")
+    assert labkit("release").exit_code == 0, "nothing needs to be updated"
+    replace_in(lab.solved, "3 replicas", "Some replicas")
+    result = labkit("release")
+    assert result.exit_code == 1 and "first.ipynb contains someone's changes" in result.output
+    assert "mine = 1" in lab.notebook.read_text()
+    lab.notebook.unlink()
+    assert labkit("release").exit_code == 0 and "Some replicas" in lab.notebook.read_text()
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "problem"),
+    [
+        ("from labkit.course import check", "from labkit.protocols.raft import Raft", "imports labkit.protocols.raft"),
+        ("from labkit.course import check", "Node = earlier('zero', 'Node')", "Add it to `builds_on`"),
+        ("# END SOLUTION", "", "cell 'solution': line 10: # BEGIN SOLUTION inside"),
+        ("## Your task", "# BEGIN SOLUTION", "only a code cell can hold a solution"),
+        ('"cells"', '"cells', "cannot be read as a notebook"),
+    ],
+)
+def test_a_solved_notebook_that_cannot_be_released_is_named(old, new, problem, course: Course) -> None:
+    replace_in(course.lab("first").solved, old, new)
+    result = labkit("release")
+    assert result.exit_code == 2 and "first.ipynb" in result.output and problem in result.output
+
+
+def test_a_handout_grows_by_week_and_follows_what_is_released(course: Course, tmp_path: Path) -> None:
+    labkit("lab", "new", "second")
+    course.file.write_text(course.file.read_text() + 'week = 2\nbuilds_on = ["first"]\n')
+    out = tmp_path / "out"
+    result = labkit("release", "--handout", out, "--week", 1)
+    assert [path.name for path in out.rglob("*.ipynb")] == ["first.ipynb"] and "Warning" not in result.output
+    assert "Warning: second builds on unreleased answers (first)" in labkit("release", "--handout", out).output
+
+    replace_in(course.file, "\nreleased = false", "\nreleased = true")
+    assert "Warning" not in labkit("release", "--handout", out).output
+    assert [path.name for path in snapshot(out / "solutions")] == ["first.ipynb"]
+    replace_in(course.file, "\nreleased = true", "\nreleased = false")
+    labkit("release", "--handout", out)
+    assert not (out / "solutions").exists()
+
+
+def test_a_handout_is_never_written_over_other_work(course: Course, tmp_path: Path) -> None:
+    (tmp_path / "mine").mkdir()
+    (tmp_path / "mine" / "notes.txt").write_text("mine")
+    before = snapshot(tmp_path)
+    for target in ("mine", "mine/notes.txt", "course", "course/exercises/out", "."):
+        assert labkit("release", "--handout", tmp_path / target).exit_code == 2, target
+    assert snapshot(tmp_path) == before
+
+
+def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(course: Course, tmp_path: Path) -> None:
+    lab, out = course.lab("first"), tmp_path / "out"
+    for name in ("first.ipynb", "first-Copy1.ipynb", ".ipynb_checkpoints/first.ipynb", "../passed/first.py"):
+        (lab.folder / name).parent.mkdir(exist_ok=True)
+        shutil.copy(lab.solved, lab.folder / name)
+    labkit("release", "--handout", out)
+    assert not any(b"self.broadcast(" in content for content in snapshot(out).values())
+
+    (lab.folder / "link.py").symlink_to(lab.solved.parent / "correct" / "periodic.py")
+    assert "link.py would be handed out, but it holds a solution" in labkit("release", "--handout", out).output
+    (lab.folder / "link.py").unlink()
+    replace_in(course.file, "include = []", 'include = ["./solutions/01-first"]')
+    assert "`include` cannot name" in labkit("release", "--handout", out).output
+
+
+@pytest.mark.slow
+def test_an_answer_that_contains_an_unreleased_one_is_refused(tmp_path: Path) -> None:
+    labkit("course", "new", tmp_path / "copy", "--from", COURSE.root)
+    replace_in(
+        tmp_path / "copy/course.toml", '["raft-election"]\nreleased = false', '["raft-election"]\nreleased = true'
+    )
+    result = labkit("release", "--handout", tmp_path / "out")
+    assert "continues the answer to raft-election" in result.output and not (tmp_path / "out").exists()
+
+
+# --- the stock course, with no answer released
+
+
+@pytest.fixture(scope="module")
+def stock(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("handout")
+    assert labkit("release", "--course", COURSE.root, "--handout", folder).exit_code == 0
+    return folder
+
+
+def definitions(source: str) -> set[str]:
+    """The functions of three statements or more and the long assignments in Python source, without their layout."""
+    return {
+        ast.unparse(node)
+        for node in ast.walk(ast.parse(source))
+        if (isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and len(node.body) >= 3)
+        or (isinstance(node, ast.Assign) and len(ast.unparse(node)) > 200)
+    }
+
+
+def test_the_stock_handout_contains_no_answer(stock: Path) -> None:
+    assert not (stock / "solutions").exists()
+    sources = [path.read_text("utf-8") for path in stock.rglob("*.py")]
+    for path in stock.rglob("*.ipynb"):
+        code = [cell for cell in nbformat.read(path, as_version=4).cells if cell.cell_type == "code"]
+        assert not any(cell.outputs or cells.has_solution(cell.source) for cell in code)
+        sources += [cells.python_only(cell.source) for cell in code]
+    shipped = set().union(*map(definitions, sources))
+    for name in LABS:
+        suite = lab_suite(name)
+        stub = cells.read_sources(COURSE.lab(name).notebook)[1]
+        answers = set().union(*(definitions(str(program)) for program in suite.correct.values())) - definitions(stub)
+        assert answers and not answers & shipped, name
+
+
+@pytest.mark.parametrize("name", LABS)
+def test_in_the_stock_handout_check_works_or_names_the_lab_to_pass_first(name: str, stock: Path) -> None:
+    lab = use_course(stock).lab(name)
+    with notebook() as session:
+        session.run("from labkit.course import check")
+        if not lab.builds_on:
+            session.run_cells(lab.notebook, "given", "solution")
+            assert session.run(f"check({name!r}, seeds=1)").score == 0
+            return
+        advice = f"Pass the lab ({'|'.join(lab.builds_on)}) first"
+        with pytest.raises(LabkitError, match=advice):
+            session.run_cells(lab.notebook, "given", "solution")
+        with pytest.raises(LabkitError, match=advice):
+            session.run(f"check({name!r})")
+
+
+@pytest.mark.slow
+def test_a_student_can_pass_every_lab_of_the_stock_handout_in_order(stock: Path, tmp_path: Path) -> None:
+    answers = {name: lab_suite(name).solution for name in LABS}
+    for lab in use_course(shutil.copytree(stock, tmp_path / "mine")).labs:
+        with notebook() as session:
+            session.run_cells(lab.notebook, "given")
+            session.run("from labkit.course import check")
+            session.run(answers[lab.name])
+            result = session.run(f"check({lab.name!r}, seeds=1)")
+            assert result.score == result.max == lab.points and "is kept in" in result.kept, lab.name

@@ -1,0 +1,33 @@
+"""The stock course is an ordinary user of the library: every lab has the same files, and uses public modules only."""
+
+import ast
+import re
+
+import pytest
+
+from labkit.catalog import Lab, Unit, cells
+from labkit.catalog.course import public_files
+from labkit.course.imports import imported_modules
+from tests.harness.suites import COURSE, REPOSITORY
+
+GUIDE = (REPOSITORY / "docs" / "write-a-course.md").read_text("utf-8")
+FILES = set(re.findall(r"^\| `(\w+\.py)` \|", GUIDE, re.MULTILINE))
+PUBLIC = "|".join(name.replace("*", r"\w+") for name in re.findall(r"^\| `(labkit[\w.*]*)` \|", GUIDE, re.MULTILINE))
+
+
+@pytest.mark.parametrize("lab", COURSE.labs, ids=lambda lab: lab.name)
+def test_a_lab_has_only_files_with_the_documented_names(lab: Lab) -> None:
+    assert {"checks.py", "given.py"} <= {file.name for file in public_files(lab)} <= FILES
+
+
+@pytest.mark.parametrize("entry", COURSE.entries, ids=lambda entry: entry.name)
+def test_a_lab_or_unit_imports_only_documented_modules(entry: Unit | Lab) -> None:
+    sources = [file.read_text("utf-8") for file in public_files(entry) if file.suffix == ".py"]
+    modules = {module for source in sources for module in imported_modules(ast.parse(source))}
+    assert not [name for name in modules if name.startswith(("labkit.", "tests")) and not re.fullmatch(PUBLIC, name)]
+
+
+@pytest.mark.parametrize("unit", COURSE.units, ids=lambda unit: unit.name)
+def test_a_unit_uses_no_lab(unit: Unit) -> None:
+    code = [cell.source for cell in cells.read(unit.solved).cells if cell.cell_type == "code"]
+    assert not re.search(r"labkit\.labs|\b(earlier|continue_from)\(", "\n".join(code))
