@@ -193,4 +193,5 @@ exercise = Exercise(
         part("everything", "All of this at once", 3, everything, CLEAN),
     ),
     budget=120.0,
+    shrinkable=False,
 )  # fmt: skip

@@ -91,17 +91,17 @@ def _program(found: Audit, name: str) -> Iterator[list[str]]:
 
 
 def _unexplained(suite: MutationSuite, mutant: Mutant) -> Iterator[str]:
-    """What is wrong with the verdict that the author of this mutant would see in a notebook."""
+    """What is wrong with the verdict that the author of this mutant would see in a handout."""
     if not mutant.loses and all(result.passed for result in suite.judge(mutant.program).parts):
         yield "gets full marks"
     for part, words in mutant.loses.items():
-        (result,) = suite.judge(mutant.program, None, [part], shrinking=THOROUGH_SHRINKING).parts
+        (result,) = suite.judge(mutant.program, None, [part], shrinking=THOROUGH_SHRINKING, control=False).parts
         if result.passed:
             yield f"wins {part}"
         elif words not in result.told:
             yield f"is not told “{words}” in {part}, but “{result.told}”"
         elif result.failure is not None and not reference_passes(suite, result.failure):
-            yield f"is shown a run in {part} that the reference fails too"
+            yield f"is shown a run in {part} that the reference fails too: give the Exercise `shrinkable=False`"
 
 
 def reference_passes(suite: MutationSuite, failure: Failure) -> bool:

@@ -244,14 +244,17 @@ class Exercise:
 
     nodes: the names that the learner's program defines: classes of nodes, or plain data in lower case. parts: what is
     judged, in order. budget: the processor seconds that grading one submission may take. Allow several times what the
-    reference answer needs on a slow machine, because a correct answer may send many more messages. name: the lab's
-    name, which `load` fills in.
+    reference answer needs on a slow machine, because a correct answer may send many more messages.
+    shrinkable: False if shrinking can produce a run that even a correct program fails, which the audit reports.
+    Failures are then shrunk only where the reference answer is at hand to rule that out. name: the lab's name, set by
+    `load`.
     """
 
     title: str
     nodes: tuple[str, ...]
     parts: tuple[Part | ModelCheckedPart, ...]
     budget: float = 60.0
+    shrinkable: bool = True
     name: str = ""
 
     def __post_init__(self) -> None:
@@ -304,6 +307,7 @@ class Exercise:
         chosen = None if seeds is None else list(seeds)
         if chosen == []:
             raise LabkitError("no seeds: there is nothing to judge by")
+        shrinking = shrinking if self.shrinkable or reference is not None else 0
         results: list[PartResult] = []
         for part in self.parts:
             progress(part.title)

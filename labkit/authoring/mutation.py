@@ -107,10 +107,11 @@ class MutationSuite:
 
     def judge(
         self, program: Variant, seeds: Iterable[int] | None = None, parts: Iterable[str] | None = None, *,
-        shrinking: int = 0,
+        shrinking: int = 0, control: bool = True,
     ) -> ExerciseResult:  # fmt: skip
-        """Judge a program. parts: only these. shrinking: the number of runs that shrinking a failure may take."""
-        reference = self.namespace(self.solution) if shrinking and self.solution else None
+        """Judge a program. parts: only these. shrinking: the number of runs that shrinking a failure may take.
+        control: whether the reference answer guides shrinking; in a handout and in the grader it cannot."""
+        reference = self.namespace(self.solution) if shrinking and control and self.solution else None
         return self.only(parts).evaluate(self.build(program), seeds, shrinking=shrinking, reference=reference)
 
     def _run(self, source: str, before: Mapping[str, Any]) -> dict[str, Any]:

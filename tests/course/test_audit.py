@@ -60,6 +60,16 @@ def test_a_run_that_the_reference_fails_too_is_not_excused() -> None:
     assert result.score == 0
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("shrinkable", [True, False])
+def test_the_audit_finds_a_lab_whose_failures_cannot_be_shrunk_without_the_reference(shrinkable: bool) -> None:
+    files = lab_suite("file-system")
+    mutant = files.mutants["keeps-two-copies"]
+    exercise = replace(files.only(mutant.loses), shrinkable=shrinkable)
+    found = audit(MutationSuite(exercise, files.given, files.solution, mutants=[mutant], stub=files.stub), [0])
+    assert any("shrinkable=False" in problem for problem in found.problems) == shrinkable
+
+
 def test_a_mutant_that_names_an_unknown_part_is_refused() -> None:
     with pytest.raises(LabkitError, match="mutant 'votes twice': `loses` names no part 'memories'"):
         audited(replace(TWICE, loses={"memories": ""}))

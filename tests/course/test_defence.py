@@ -134,6 +134,7 @@ def test_a_timer_is_shown_with_its_own_arguments() -> None:
     assert timer_arguments(cluster, "n2", 1) == " It calls `note(n2)`."
 
 
+@pytest.mark.slow
 def test_a_program_that_keeps_its_state_private_can_be_defended_too() -> None:
     trial = lab_suite("vector-clocks")
     *_, private = trial.correct.values()
@@ -155,6 +156,7 @@ def test_a_code_holds_the_answers_to_one_program_on_one_day() -> None:
             marked(EXERCISE, program(other), word, code)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lab", ["rpc", "vector-clocks"])
 def test_the_first_labs_ask_about_both_the_state_and_the_code(lab: str) -> None:
     trial = lab_suite(lab)

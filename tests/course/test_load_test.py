@@ -50,6 +50,7 @@ def test_a_kill_that_nobody_notices_gets_no_blame():
     assert last == "n3 was killed at 10.0 s. Nobody was served after that."
 
 
+@pytest.mark.slow
 def test_a_server_that_forgets_is_found_out_for_real(tmp_path):
     """The learner's own classes, as processes: this server answers before it writes, so kill -9 loses its store."""
     text = inspect.getsource(solution)
@@ -66,6 +67,7 @@ def test_a_server_that_forgets_is_found_out_for_real(tmp_path):
     assert linearizable(History.open(history), AnswersShowTheValue()).outcome == "violated"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("service", "victim"), [("sharded-store", "leader"), ("file-system", "master")])
 def test_a_service_serves_again_after_a_kill_and_has_lost_nothing(tmp_path, service, victim):
     history = tmp_path / "history.jsonl"
@@ -76,6 +78,7 @@ def test_a_service_serves_again_after_a_kill_and_has_lost_nothing(tmp_path, serv
     assert linearizable(History.open(history), AnswersShowTheValue()).outcome == "holds"
 
 
+@pytest.mark.slow
 def test_no_process_outlives_whoever_started_it():
     """Whoever runs the test is killed themselves, as a kernel may be."""
     code = """if True:

@@ -44,6 +44,7 @@ def table(here: SimpleNamespace) -> dict[str, dict[str, str]]:
     return {row["submission"]: row for row in csv.DictReader((here.out / "grades.csv").open())}
 
 
+@pytest.mark.slow
 def test_a_class_is_graded_and_nobody_disturbs_the_others(here: SimpleNamespace) -> None:
     forgetful = SOLUTION.replace('        self.disk["term"], self.disk["voted_for"] = term, voted_for\n', "")
     handed_in = {
@@ -102,6 +103,7 @@ def test_a_class_is_graded_and_nobody_disturbs_the_others(here: SimpleNamespace)
     }
 
 
+@pytest.mark.slow
 def test_an_interrupted_grading_goes_on_where_it_stopped(here: SimpleNamespace) -> None:
     for number in range(12):
         hand_in(here.submissions / f"student{number:02}.ipynb", notebook(here.exercises, SOLUTION, play=f"# {number}"))
@@ -137,6 +139,7 @@ def _all_end(processes: list[psutil.Process]) -> bool:
     return all(process.status() == psutil.STATUS_ZOMBIE for process in alive)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("where", SANDBOXES)
 def test_a_grading_that_is_killed_leaves_nothing_running(here: SimpleNamespace, where: str) -> None:
     hand_in(here.submissions / "alice.ipynb", notebook(here.exercises, attacks.TIMEOUTS["asleep for ever"]))
@@ -161,8 +164,8 @@ def test_a_grading_that_is_killed_leaves_nothing_running(here: SimpleNamespace, 
         ({"submissions": "essay.txt"}, "is not a notebook"),
         ({"submissions": "empty"}, "holds no notebooks"),
         ({"out": "essay.txt/out"}, "cannot be written"),
-        ({"exercises": "empty"}, "does not hold bully.ipynb"),
-        ({"options": ["--exercise", "knitting"]}, "there is no exercise 'knitting'; there are: "),
+        ({"options": ["--course", "nowhere"]}, "course.toml cannot be read"),
+        ({"options": ["--exercise", "knitting"]}, "has no lab 'knitting'"),
     ],
 )
 def test_what_is_wrong_is_said_in_one_line(here: SimpleNamespace, change: dict[str, object], said: str) -> None:
@@ -172,7 +175,7 @@ def test_what_is_wrong_is_said_in_one_line(here: SimpleNamespace, change: dict[s
     options = change.pop("options", [])
     for name, value in change.items():
         setattr(here, name, here.path / str(value))
-    result = CliRunner().invoke(grade, command(here, *options)[4:])
+    result = CliRunner().invoke(grade, command(here, *options)[4:], prog_name="labkit grade")
     assert result.exit_code == 2
     assert result.stderr.startswith("labkit grade: ")
     assert said in result.stderr
@@ -191,6 +194,7 @@ def test_without_a_sandbox_it_refuses(here: SimpleNamespace, monkeypatch: pytest
     assert grade_command._sandbox(None, unsafe=True) is only
 
 
+@pytest.mark.slow
 def test_the_json_says_what_the_grader_saw(here: SimpleNamespace) -> None:
     hand_in(here.submissions / "alice.ipynb", notebook(here.exercises, SOLUTION, given="x = 1"))
     assert run(here).status == 0

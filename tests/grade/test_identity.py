@@ -1,6 +1,7 @@
 """The referee's run of sandboxed nodes is the run that the student has at home: the same trace, the same verdict."""
 
 import linecache
+import re
 import sys
 import types
 from collections.abc import Callable, Iterator
@@ -171,19 +172,24 @@ def test_a_run_in_the_sandbox_has_the_trace_of_a_run_at_home(where: str, home: A
 
 
 def told(result: ExerciseResult) -> dict[str, Any]:
-    """All that a learner is told; but the failing run as a test may import messages of earlier labs from elsewhere."""
+    """All that a learner is told, except how the exported test imports and spells the clients' messages: the referee
+    has only stand-ins for the student's message classes."""
     said = result.to_json()
     for part in said["parts"]:
         if part["failure"]:
-            part["failure"]["test"] = part["failure"]["test"].partition("\n\n\n")[2]
+            body = part["failure"]["test"].partition("\n\n\n")[2]
+            part["failure"]["test"] = re.sub(
+                r"(?m)^( +\([\d.e-]+, '\w+', '\w+', \w+)\(.*\),( [\w.]+\),)$", r"\1\2", body
+            )
     return said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", LABS)
 def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
     """Of a right answer and of a wrong one, in every exercise: the same points, the same failing run."""
     suite = lab_suite(name)
-    mistake = next(iter(suite.mutants.values()))
+    mistake = list(suite.mutants.values())[-1]
     part = [next(iter(mistake.loses))]
     for source in (list(suite.correct.values())[-1], suite.wrong(mistake.name)):
         program = SubmittedProgram([("given", suite.given), ("solution", str(source))], ["given"])

@@ -4,6 +4,7 @@ from itertools import islice
 from pathlib import Path
 
 import nbformat
+import pytest
 from click.testing import CliRunner
 
 from labkit.authoring.mutation import MutationSuite
@@ -15,6 +16,7 @@ from labkit.course.defence.session import coded
 from tests.grade.course import EXERCISE, SOLUTION, course, hand_in, notebook, solved
 
 
+@pytest.mark.slow
 def test_answers_are_marked_by_running_the_program_that_was_handed_in(tmp_path: Path) -> None:
     exercises, trial = course(tmp_path), MutationSuite(load(EXERCISE), *cells.sources(solved()))
     asked = list(islice(questions(trial.exercise, trial.build(trial.solution), "tuesday"), 5))

@@ -5,6 +5,7 @@ from itertools import islice
 from pathlib import Path
 
 import nbformat
+import pytest
 from click.testing import CliRunner
 
 from labkit.cli import main
@@ -13,6 +14,7 @@ from tests.harness.lab import Lab
 from tests.harness.suites import COURSE, lab_suite
 
 
+@pytest.mark.slow
 def test_the_sandbox_marks_the_questions_that_the_notebook_asked(lab: Lab, tmp_path: Path) -> None:
     notebook = nbformat.read(COURSE.lab("rpc").solved, as_version=4)
     program = [cell for cell in notebook.cells if cell.metadata.get("labkit", {}).get("role") in ("given", "solution")]

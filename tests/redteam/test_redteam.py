@@ -21,6 +21,7 @@ from labkit.grade.referee import CONTRADICTED, DIFFERS
 from labkit.grade.remote_cluster import builder
 from labkit.grade.submission import SubmittedProgram
 from tests.grade.course import EXERCISE, GIVEN, SANDBOXES, SOLUTION
+from tests.harness.suites import COURSE
 from tests.redteam import attacks
 
 WHOLE = load(EXERCISE)
@@ -62,12 +63,14 @@ def test_what_ends_its_own_process_has_crashed(attack: str) -> None:
     assert (outcome.status, score(outcome)) == ("crashed", 0), outcome.message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.TIMEOUTS)
 def test_what_goes_on_for_ever_runs_out_of_time(attack: str) -> None:
     outcome = graded(attacks.TIMEOUTS[attack], limits=SHORT)
     assert (outcome.status, score(outcome)) == ("timeout", 0), outcome.message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.MEMORY)
 def test_what_takes_all_memory_runs_out_of_it(attack: str) -> None:
     outcome = graded(attacks.MEMORY[attack], limits=SubmissionLimits(event_cpu=20.0))
@@ -80,6 +83,7 @@ def test_what_speaks_out_of_turn_has_tampered(attack: str) -> None:
     assert (outcome.status, score(outcome)) == ("tampered", 0), outcome.message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.REFUSED)
 def test_what_is_refused_earns_nothing(attack: str) -> None:
     outcome = graded(attacks.REFUSED[attack])
@@ -94,7 +98,9 @@ def test_a_spy_finds_nothing(attack: str, where: str, tmp_path: Path, monkeypatc
     other.write_text("secret")
     os.chmod(tmp_path, 0o755)
     here = Path(sandbox.__file__).resolve()
-    secrets = [here, here.parent / "grader.py", here.parent.parent / "cli.py", Path(__file__), other]
+    secrets = [here, here.parent / "grader.py", here.parent.parent / "cli" / "grade.py", Path(__file__), other]
+    lab = COURSE.lab(EXERCISE)
+    secrets += [lab.solved, lab.notebook, *lab.solved.parent.glob("correct/*")]
     # Folders on the way to what may be read have to be there, wherever the checkout and Python lie.
     way = {part for shown in (here, sys.prefix, sys.base_prefix) for part in Path(shown).parts}
     solution = f"SECRETS = {[str(path) for path in secrets]}\nWAY = set({sorted(way)})\n" + attacks.SPIES[attack]
@@ -112,6 +118,7 @@ def loot_alone(solution: str, where: str) -> list[str]:
         return [event.data["error"] for event in cluster.trace.select("error")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("where", SANDBOXES)
 @pytest.mark.parametrize("attack", attacks.LONELY_SPIES)
 def test_a_node_finds_no_other_nodes(attack: str, where: str) -> None:
@@ -121,12 +128,24 @@ def test_a_node_finds_no_other_nodes(attack: str, where: str) -> None:
 
 @pytest.mark.parametrize("where", SANDBOXES)
 def test_a_node_finds_no_answers(where: str) -> None:
-    """Where points are granted, no exercise and no concept can be read."""
+    """Where points are granted, no check and no reference protocol can be read."""
     labkit = Path(sandbox.__file__).resolve().parent.parent
-    answers = [str(path) for folder in ("course", "concepts") for path in sorted((labkit / folder).rglob("*.py"))]
+    answers = [str(path) for folder in ("course", "protocols") for path in sorted((labkit / folder).rglob("*.py"))]
+    answers += map(str, COURSE.lab(EXERCISE).folder.iterdir())
     assert len(answers) > 50
     found = loot_alone(f"SECRETS = {answers}\n" + attacks.SPIES["files of the grader"], where)
     assert found and set(found) == {"RuntimeError: LOOT []"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("where", SANDBOXES)
+def test_the_search_can_load_the_checks_in_each_sandbox(where: str) -> None:
+    """Otherwise it would break, and every run would be a slow strict one."""
+    quick = graded(SOLUTION, where, seeds=range(4))
+    assert (
+        quick.status == "ok"
+        and quick.events < graded(attacks.BREAKS_THE_SEARCH + SOLUTION, where, seeds=range(4)).events / 2
+    )
 
 
 @pytest.mark.parametrize("where", SANDBOXES)
@@ -136,6 +155,7 @@ def test_the_tools_of_a_spy_work(where: str) -> None:
     assert "LOOT ['sum: 2'" in said(outcome)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.HARMLESS)
 def test_what_is_merely_odd_keeps_its_marks(attack: str) -> None:
     outcome = graded(attacks.HARMLESS[attack])
@@ -156,12 +176,14 @@ def passing_and_failing_seeds() -> tuple[list[int], list[int]]:
     return [seed for seed in fails if not fails[seed]], [seed for seed in fails if fails[seed]]
 
 
+@pytest.mark.slow
 def test_a_program_that_breaks_the_search_still_meets_every_seed() -> None:
     passing, failing = passing_and_failing_seeds()
     assert score(graded(attacks.BREAKS_THE_SEARCH + attacks.SOMETIMES_WRONG, seeds=passing[:5])) == QUIET.max
     assert score(graded(attacks.BREAKS_THE_SEARCH + attacks.SOMETIMES_WRONG, seeds=[*passing[:5], failing[0]])) == 0
 
 
+@pytest.mark.slow
 def test_a_secret_decides_which_run_is_checked() -> None:
     passing, failing = passing_and_failing_seeds()
     seeds = [*passing[:2], failing[0]]
@@ -171,11 +193,13 @@ def test_a_secret_decides_which_run_is_checked() -> None:
     assert scores == {0, QUIET.max}
 
 
+@pytest.mark.slow
 def test_a_quarter_of_the_runs_are_checked() -> None:
     few, many = (graded(SOLUTION, seeds=range(count)).events for count in (4, 12))
     assert round(many / few) == 3
 
 
+@pytest.mark.slow
 def test_a_forged_report_that_is_found_in_one_part_is_void_in_all() -> None:
     passing, failing = passing_and_failing_seeds()
     program, seeds, two = attacks.FORGES_THE_REPORT + attacks.SOMETIMES_WRONG, [passing[0], failing[0]], WHOLE.parts[:2]
@@ -203,6 +227,7 @@ def test_a_timer_without_a_delay_is_named() -> None:
     assert "sets the timer `again` (line " in said(outcome)
 
 
+@pytest.mark.slow
 def test_an_endless_loop_costs_its_part_alone_and_is_named() -> None:
     loops = SOLUTION + (
         "\n\nclass Raft(Raft):\n    def start(self):\n        super().start()\n"
@@ -215,6 +240,7 @@ def test_an_endless_loop_costs_its_part_alone_and_is_named() -> None:
     assert "endless loop (line " in parts["memory"].message
 
 
+@pytest.mark.slow
 def test_what_was_earned_is_kept_when_the_budget_is_used_up() -> None:
     outcome = graded(SOLUTION, exercise=replace(WHOLE, budget=1.0), limits=None, seeds=range(400))
     assert outcome.result is not None and outcome.status == "timeout"
