@@ -97,7 +97,7 @@ def _in_order(items: Iterable[Any] = ()) -> Any:
 
 
 tasks.set = set  # type: ignore[attr-defined]  # the built-in one, so that it can be swapped
-_PROCESS = __file__.replace("refused.py", "process.py")
+_PROCESS = os.path.join(os.path.dirname(__file__), "process.py")
 _SWAPS = [
     (owner, name, _watched(what, instead, getattr(owner, name)))
     for owner, name, what, instead in _AROUND
