@@ -1,7 +1,6 @@
 """The ready properties on small runs made for them, and what happens when a property itself is wrong."""
 
 import pytest
-from labkit.concepts.causal_broadcast.rules import causal_delivery, no_duplication
 
 from labkit import Cluster, LabkitError, Message, Node, on
 from labkit.check import History, always
@@ -131,17 +130,6 @@ def test_who_is_down_has_to_be_suspected() -> None:
     )  # fmt: skip
     assert "n1 does not suspect n2" in completeness(trace).message
     assert completeness(trace, within=20.0) is None, "it may still come to that"
-
-
-def test_causal_delivery_is_read_off_the_run_not_off_the_clocks() -> None:
-    first = {"origin": "n1", "vt": {}, "value": "question"}
-    reply = {"origin": "n2", "vt": {}, "value": "answer"}
-    asked = ("n1", {"delivered": [first]})
-    answered = ("n2", {"delivered": [first, reply]})
-    assert causal_delivery(states(asked, answered, ("n3", {"delivered": [first, reply]}))) is None
-    violation = causal_delivery(states(asked, answered, ("n3", {"delivered": [reply]})))
-    assert "n3 delivered n2's message answer before n1's message question" in violation.message
-    assert no_duplication(states(("n1", {"delivered": [first, first]}))) is not None
 
 
 # --- progress

@@ -105,10 +105,10 @@ def test_the_past_of_a_violation_is_closed_under_causes():
     assert {event.seq for event in steps(run.trace, run.violation)} <= chosen
 
 
-def run_of(concept, mistake):
-    suite = protocol_suite(concept)
-    found = suite.mutants[mistake]
-    run = suite.run(suite.wrong(mistake), *found.loses, found.seed)
+def run_of(protocol, mutant):
+    suite = protocol_suite(protocol)
+    found = suite.mutants[mutant]
+    run = suite.run(suite.wrong(mutant), *found.loses, found.seed)
     return run.trace, run.violation
 
 
@@ -121,7 +121,7 @@ def test_a_crash_is_a_step_though_it_matters_only_by_what_never_came():
 
 
 def test_what_goes_round_and_changes_nothing_is_not_counted():
-    trace, violation = run_of("causal_broadcast", "looks once")
+    trace, violation = run_of("two_phase_commit", "tells once")
     assert of_progress(trace, violation)
     stem, idle = steps(trace, violation), loop(trace, violation)
     assert {event.kind for event in idle} == {"deliver", "timer"}
@@ -132,7 +132,7 @@ def test_what_goes_round_and_changes_nothing_is_not_counted():
 
 
 def test_a_violation_of_safety_has_no_loop():
-    trace, violation = run_of("quorum_store", "reads one replica")
+    trace, violation = run_of("abd", "reads one replica")
     assert not of_progress(trace, violation) and not loop(trace, violation)
 
 

@@ -16,44 +16,31 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from labkit.catalogue import FOLDER
-
+import labkit.protocols
 from labkit import Cluster, Node, nemesis
 from labkit.authoring.exercise import Build, ModelCheckedPart, Part
 from tests.harness.suites import LABS, PROTOCOLS, lab_suite, protocol_suite
 
 FILE = Path(__file__).with_name("digests.json")
 SEEDS = (1, 2)
-NOT_PROTOCOLS = (
-    "__init__",
-    "mistakes",
-    "answers",
-    "exercise",
-    "scenarios",
-    "rules",
-    "figures",
-    "beats",
-    "solution",
-    "load",
-)
+PROTOCOLS_FOLDER = Path(labkit.protocols.__file__).parent
 
 
 def runs() -> Iterator[tuple[str, Callable[[], str]]]:
     """Each run's name, and what makes it and gives its digest."""
     yield from protocols()
-    yield from mistakes()
+    yield from mutants()
     yield from exercises()
 
 
 def protocols() -> Iterator[tuple[str, Callable[[], str]]]:
     """Every node class of the reference protocols for two seconds, on a good network and on a bad one."""
-    for file in sorted(FOLDER.glob("*/*.py")):
-        if file.stem in NOT_PROTOCOLS:
-            continue
-        module = importlib.import_module(f"labkit.concepts.{file.parent.name}.{file.stem}")
+    for file in sorted([*PROTOCOLS_FOLDER.glob("*/nodes.py"), *PROTOCOLS_FOLDER.glob("*/nodes/[!_]*.py")]):
+        path = file.relative_to(PROTOCOLS_FOLDER).with_suffix("").parts
+        module = importlib.import_module(".".join(["labkit.protocols", *path]))
         for name, program in vars(module).items():
             if inspect.isclass(program) and issubclass(program, Node) and program.__module__ == module.__name__:
-                short = f"{file.parent.name}.{file.stem}.{name}"
+                short = f"{path[0]}.{name}"
                 yield f"{short} calm", lambda program=program: alone(program, faulty=False)
                 yield f"{short} storm", lambda program=program: alone(program, faulty=True)
 
@@ -64,23 +51,23 @@ def alone(program: type[Node], faulty: bool) -> str:
     return cluster.trace.digest()
 
 
-def mistakes() -> Iterator[tuple[str, Callable[[], str]]]:
-    """Every mistake in a reference protocol with its clients and faults, and the same run of the correct protocol."""
-    for answers in map(protocol_suite, PROTOCOLS):
-        for name, mistake in answers.mutants.items():
-            for part in mistake.loses:
-                for program, how in ((answers.wrong(name), "as it is"), (answers.solution, "corrected")):
-                    run = partial(answers.run, program, part, mistake.seed)
-                    yield f"{answers.exercise.name}: {name} {how}", lambda run=run: run().trace.digest()
+def mutants() -> Iterator[tuple[str, Callable[[], str]]]:
+    """Every mutant of a reference protocol with its clients and faults, and the same run of the correct protocol."""
+    for suite in map(protocol_suite, PROTOCOLS):
+        for name, mutant in suite.mutants.items():
+            for part in mutant.loses:
+                for program, how in ((suite.wrong(name), "as it is"), (suite.solution, "corrected")):
+                    run = partial(suite.run, program, part, mutant.seed)
+                    yield f"{suite.exercise.name}: {name} {how}", lambda run=run: run().trace.digest()
 
 
 def exercises() -> Iterator[tuple[str, Callable[[], str]]]:
     """The reference answer of every exercise, in every part."""
-    for answers in map(lab_suite, LABS):
-        build, name = answers.build(answers.solution), answers.exercise.name
-        for part in answers.exercise.parts:
+    for suite in map(lab_suite, LABS):
+        build, name = suite.build(suite.solution), suite.exercise.name
+        for part in suite.exercise.parts:
             if isinstance(part, ModelCheckedPart):
-                judge = partial(part.judge, build, [1], answers.exercise.nodes)
+                judge = partial(part.judge, build, [1], suite.exercise.nodes)
                 yield f"{name} {part.name}", lambda judge=judge: text(judge())
                 continue
             for seed in SEEDS:
