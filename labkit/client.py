@@ -2,14 +2,28 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any, Protocol
 
+from labkit.engine.loop import VirtualLoop
+from labkit.engine.network import Network
 from labkit.errors import LabkitError, RemoteError
 from labkit.message import Error, Message
 from labkit.node import Node
 
-if TYPE_CHECKING:
-    from labkit.cluster import Cluster
+
+class ClientHost(Protocol):
+    """What a client needs of the cluster that it talks to."""
+
+    loop: VirtualLoop
+    network: Network
+
+    @property
+    def now(self) -> float: ...
+    def run(self, *, until: Callable[[Any], bool], limit: float) -> bool | None: ...
+    def check_id(self, id: str) -> str: ...
+    def remember(self, do: str, *args: Any) -> None: ...
+    def client_process(self, id: str) -> Any: ...
 
 
 class Operation:
@@ -41,7 +55,7 @@ class Client:
     clients.
     """
 
-    def __init__(self, cluster: Cluster, id: str):
+    def __init__(self, cluster: ClientHost, id: str):
         self.id, self._cluster = id, cluster
         self.operations: list[Operation] = []
         self._pending: Operation | None = None

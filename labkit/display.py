@@ -3,6 +3,7 @@ without a widget."""
 
 from __future__ import annotations
 
+import importlib
 from typing import Any
 
 # Each colour: its variable, its value on a light page and on a dark one. After Okabe and Ito, "Color Universal Design".
@@ -71,11 +72,13 @@ def ink(**colours: str) -> str:
     return f'{attributes} style="{style}"'
 
 
-def pictures() -> Any:
-    """The package that draws. Values show themselves by it, so this is the place where what lies below looks up."""
-    import labkit.view.stills
+def renderer(module: str) -> Any:
+    """The module `labkit.view.<module>`, looked up by name at display time.
 
-    return labkit.view
+    A notebook asks a value to display itself, but the renderers depend on the types of those values. This late
+    binding lets the lower layers be imported and type-checked without `labkit.view`.
+    """
+    return importlib.import_module(f"labkit.view.{module}")
 
 
 class Displayable:
@@ -94,7 +97,7 @@ def bundle(thing: Any) -> dict[str, str]:
     for mime, form in (("text/plain", "text"), ("text/html", "html")):
         try:
             own = getattr(thing, f"_as_{form}", None)
-            made[mime] = own() if own is not None else getattr(pictures().stills, form)(thing)
+            made[mime] = own() if own is not None else getattr(renderer("stills"), form)(thing)
         except Exception:
             pass
     if "text/plain" not in made:

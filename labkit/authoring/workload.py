@@ -14,8 +14,9 @@ from typing import Any
 
 import msgspec
 
-from labkit import Cluster, Operation
 from labkit.check.semantics import refused
+from labkit.client import Operation
+from labkit.cluster import Cluster
 from labkit.engine.faults import Fault
 from labkit.engine.handlers import handled
 from labkit.engine.trace import Event

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import base64
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from html import escape
 from typing import TYPE_CHECKING, Any
 
@@ -15,7 +15,6 @@ from labkit.display import STYLE, SVG_STYLE, bundle, ink
 from labkit.engine.descriptions import brief
 
 if TYPE_CHECKING:
-    from labkit.check.linearizability import Linearizability
     from labkit.check.versions import Anomaly
 
 ROW, BAR, RIGHT, TOP = 40, 24, 24, 14
@@ -109,15 +108,14 @@ def _bar(op: Op, start: float, end: float, y: float, wrong: bool) -> str:
     )
 
 
-def violation_picture(verdict: Linearizability) -> str:
+def violation_picture(operations: Iterable[Op], order: Sequence[Op], wrong: Op | None) -> str:
     """The operations around a violation, or the first ones of a linearization, with the points where they take
     effect."""
-    wrong, order = verdict.operation, verdict.linearization
     if wrong is None:
         some = list(order)[:MOST]
         return picture(sorted(some, key=lambda op: op.invoked), some)
     completed = wrong.completed or 0
-    before = [op for op in verdict.operations if op.invoked < completed]
+    before = [op for op in operations if op.invoked < completed]
     near = set(order[-12:]) | {op for op in before if op.completed is None or op.completed >= wrong.invoked}
     some = [op for op in before if op in near or op is wrong][-MOST:]
     return picture(some, [op for op in order if op in near], wrong)

@@ -65,7 +65,8 @@ class Linearizability(Verdict):
     def _as_html(self) -> str:
         from labkit.check.diagram import figure, violation_picture
 
-        return figure(violation_picture(self), self.text().splitlines()[0], self.outcome)
+        svg = violation_picture(self.operations, self.linearization, self.operation)
+        return figure(svg, self.text().splitlines()[0], self.outcome)
 
 
 def linearizable(

@@ -7,26 +7,55 @@ Determinism makes that exact; the part that both share is compared event by even
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import count as counter
 from itertools import islice
 from math import inf, nextafter
-from typing import TYPE_CHECKING, Any
+from typing import Any, NamedTuple, Protocol
 
+from labkit.client import Client
+from labkit.engine.difference import first_difference, rows
 from labkit.engine.faults import Fault, Faults
+from labkit.engine.loop import VirtualLoop
+from labkit.engine.timetable import Priorities, Timetable
+from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
-
-if TYPE_CHECKING:
-    from labkit.cluster.simulation import Cluster, Input
 
 STEP_LIMIT = 1 << 62  # the original has taken as many
 
 
-def fork(cluster: Cluster, at: int | float | None, faults: Iterable[Fault], title: str | None) -> Cluster:
-    """See `Cluster.fork`."""
-    time, events = _moment(cluster, at)
-    arguments: dict[str, Any] = cluster.arguments if title is None else {**cluster.arguments, "title": title}
-    other = type(cluster)(**arguments)
+class Input(NamedTuple):
+    """One external action on a cluster, with the exact point of the run at which it happened."""
+
+    started: bool
+    time: float
+    steps: int  # of the loop until then
+    events: int  # in the trace by then
+    do: str  # "fault", "inject", "follow" or "invoke"
+    args: tuple[Any, ...]
+
+
+class Replayable(Protocol):
+    """What a replay needs of a cluster."""
+
+    inputs: list[Input]
+    loop: VirtualLoop
+    trace: Trace
+    started: bool
+    scripted: bool
+
+    def start(self) -> None: ...
+    def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None: ...
+    def do(self, fault: Fault) -> None: ...
+    def inject(self, faults: Iterable[Fault]) -> None: ...
+    def follow(self, schedule: Timetable | Priorities) -> None: ...
+    def client(self, name: str) -> Client: ...
+    def forget_errors(self) -> None: ...
+
+
+def replay(cluster: Replayable, other: Replayable, at: int | float | None, faults: Iterable[Fault]) -> None:
+    """Bring the new cluster `other` to the point `at` of `cluster`'s run. See `Cluster.fork`."""
+    time, events = _fork_point(cluster, at)
     other.scripted = cluster.scripted
     given = Faults(faults)
     for one in cluster.inputs:
@@ -46,21 +75,20 @@ def fork(cluster: Cluster, at: int | float | None, faults: Iterable[Fault], titl
     other.scripted = False
     other.forget_errors()
     _compare(cluster, other)
-    return other
 
 
-def _moment(cluster: Cluster, at: int | float | None) -> tuple[float, int | None]:
+def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int | None]:
     """The time of the fork and, unless it is after all that happens at that time, how many events come before it."""
     if at is None:
-        return cluster.now, None
+        return cluster.loop.now, None
     if isinstance(at, bool) or not isinstance(at, int | float):
         raise LabkitError(f"at={at!r}: give an event's number (int) or a time in virtual seconds (float)")
     if isinstance(at, int):
         if not 0 <= at < len(cluster.trace):
             raise LabkitError(f"there is no event {at} yet: the trace has {len(cluster.trace)} events")
         return cluster.trace[at].time, at + 1
-    if not 0 <= at <= cluster.now:
-        raise LabkitError(f"at={at:g}: the run has come to {cluster.now:g} s; a fork begins in what has happened")
+    if not 0 <= at <= cluster.loop.now:
+        raise LabkitError(f"at={at:g}: the run has come to {cluster.loop.now:g} s; a fork begins in what has happened")
     return at, None
 
 
@@ -71,7 +99,7 @@ def _not_before(faults: Faults, time: float) -> Faults:
     return faults
 
 
-def _repeat(cluster: Cluster, given: Input) -> None:
+def _repeat(cluster: Replayable, given: Input) -> None:
     """Bring the cluster to the point at which something was done, and do it."""
     loop = cluster.loop
     if given.started:
@@ -96,13 +124,11 @@ def _repeat(cluster: Cluster, given: Input) -> None:
         cluster.client(client).invoke(to, message, timeout=timeout)
 
 
-def _compare(cluster: Cluster, other: Cluster) -> None:
+def _compare(cluster: Replayable, other: Replayable) -> None:
     """Raises LabkitError with the first difference, if the fork did not go the same way."""
     size = len(other.trace)
     if other.trace.begins_like(cluster.trace, size):
         return
-    from labkit.engine.difference import first_difference, rows
-
     difference = first_difference(islice(rows(cluster.trace), size), other.trace)
     raise LabkitError(
         "this run cannot be forked: made again, it goes another way.\n"

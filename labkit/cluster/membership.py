@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from labkit.display import Displayable
+from labkit.engine.network import Network
 from labkit.errors import LabkitError, NodeDown
 from labkit.node import Node
 
 if TYPE_CHECKING:
     import networkx as nx
-
-    from labkit.cluster.simulation import Cluster
 
 
 DRAWN = (
@@ -23,10 +22,21 @@ DRAWN = (
 )  # fmt: skip
 
 
+class Membership(Protocol):
+    """What `Nodes` needs of a cluster."""
+
+    ids: tuple[str, ...]
+    network: Network
+    started: bool
+
+    def check_id(self, id: str) -> str: ...
+    def up(self, id: str) -> bool: ...
+
+
 class Nodes(Displayable, Mapping[str, Node]):
     """The running nodes of a cluster, by id."""
 
-    def __init__(self, cluster: Cluster):
+    def __init__(self, cluster: Membership):
         self._cluster = cluster
 
     def __getitem__(self, id: str) -> Node:

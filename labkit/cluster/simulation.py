@@ -6,11 +6,12 @@ from __future__ import annotations
 import hashlib
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from labkit import display
 from labkit.client import Caller, Client
 from labkit.cluster.fault_injection import FaultInjection
+from labkit.cluster.forking import Input, replay
 from labkit.cluster.membership import Nodes, assign, drawings
 from labkit.engine import fault_effects
 from labkit.engine.faults import Fault, Faults
@@ -34,18 +35,6 @@ _FIRST_MOMENT = (
 )
 Launch = Callable[["Cluster", Machine, str], Runs]
 Examiner = Callable[["Cluster", int], int]  # gets a new cluster and its seed, and says which seed it is to have
-
-
-class Input(NamedTuple):
-    """Something that was done to a cluster from outside, and when: enough to do it again to another at the same
-    point."""
-
-    started: bool
-    time: float
-    steps: int  # of the loop until then
-    events: int  # in the trace by then
-    do: str  # "fault", "inject", "follow" or "invoke"
-    args: tuple[Any, ...]
 
 
 class Cluster(FaultInjection, display.Displayable):
@@ -350,9 +339,9 @@ class Cluster(FaultInjection, display.Displayable):
         besides what this cluster had been given by then. Raises LabkitError if the moment is not in this run, or if the
         run cannot be made again (its code is not deterministic, or its nodes were changed from outside).
         """
-        from labkit.cluster.forking import fork
-
-        return fork(self, at, faults, title)
+        other = type(self)(**(self.arguments if title is None else self.arguments | {"title": title}))
+        replay(self, other, at, faults)
+        return other
 
     # --- clients and watchers
 

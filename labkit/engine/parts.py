@@ -18,12 +18,12 @@ from labkit.engine import handlers
 from labkit.engine.disk import Disk
 from labkit.engine.futures import Later
 from labkit.engine.values import changes
+from labkit.engine.world import NodeProgram
 from labkit.errors import HandlerError, RemoteError
 from labkit.message import Error, Message
 
 if TYPE_CHECKING:
     from labkit.engine.process import Process
-    from labkit.node import Node
 
 _named: dict[tuple[type, str], type] = {}  # a class of messages, a part -> the class of the same messages for that part
 _original: dict[type, tuple[type, str]] = {}  # the other way round
@@ -83,7 +83,7 @@ class Parts(dict[str, "PartProcess"]):
         self[part.path] = part
         self._nodes |= {id(part.main.node), id(part.node)}
 
-    def changes(self, node: Node, shown: dict[str, Any]) -> dict[str, Any]:
+    def changes(self, node: NodeProgram, shown: dict[str, Any]) -> dict[str, Any]:
         """The public attributes that have changed, of the whole node and of each part."""
         changed = self._changes(node, shown)
         for path, part in self.items():
@@ -91,7 +91,7 @@ class Parts(dict[str, "PartProcess"]):
                 changed[f"{path}.{name}"] = value
         return changed
 
-    def _changes(self, node: Node, shown: dict[str, Any]) -> dict[str, Any]:
+    def _changes(self, node: NodeProgram, shown: dict[str, Any]) -> dict[str, Any]:
         try:
             differs = node.__dict__ != shown
         except Exception:  # of two arrays, say, nobody can tell
@@ -102,7 +102,9 @@ class Parts(dict[str, "PartProcess"]):
 class PartProcess:
     """What a part of a node runs on: the process of the whole node (`main`), under the part's own name (`path`)."""
 
-    def __init__(self, outer: Process | PartProcess, name: str, program: type[Node], peers: Collection[str] | None):
+    def __init__(
+        self, outer: Process | PartProcess, name: str, program: type[NodeProgram], peers: Collection[str] | None
+    ):
         self.main: Process = outer.main
         main = self.main
         self.path: str = f"{outer.path}.{name}" if outer.path else name
@@ -158,7 +160,7 @@ class PartProcess:
 def add_part(
     outer: Process | PartProcess,
     name: str,
-    program: type[Node],
+    program: type[NodeProgram],
     peers: Collection[str] | None,
     given: Mapping[str, Any],
 ) -> Any:

@@ -48,7 +48,7 @@ from typing import IO, Any, cast, overload
 
 import msgspec
 
-from labkit.display import Displayable, pictures
+from labkit.display import Displayable, renderer
 from labkit.engine.state import CHANGING, ClusterState, Event
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
@@ -396,7 +396,7 @@ class Trace(Displayable):
         an option of a page with any other name.
         """
         if Path(path).suffix == ".html":
-            pictures().Replay(self, **page).save(path)
+            renderer("replay").Replay(self, **page).save(path)
             return
         if page:
             raise LabkitError(f"only a page has {', '.join(page)}: give the file a name that ends in .html, not {path}")

@@ -18,6 +18,15 @@ Event = tuple[float, str, str | None, str | None, int | None, float | None, Any]
 Send = Callable[..., None]  # send(to, message, call=None, reply=None)
 
 
+class NodeProgram(Protocol):
+    """What the engine needs of a node object. `labkit.Node` implements it; its process sets the two attributes."""
+
+    _process: Any
+    send: Callable[[str, Any], None]
+
+    def start(self) -> Any: ...
+
+
 class Runs(Protocol):
     """A running process as the network and the cluster see it, wherever its code runs."""
 

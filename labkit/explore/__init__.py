@@ -23,11 +23,12 @@ from labkit.engine.timetable import Delivery, Priorities, Timetable
 from labkit.errors import LabkitError
 from labkit.explore.exhaustive import OPTIONS, exhaustive
 from labkit.explore.experiment import Experiment, Make, Plan, Property, Run, Scenario, name_of
+from labkit.explore.job import Job
 from labkit.explore.progress import Progress
 from labkit.explore.report import Finding, Report, examine
 from labkit.explore.schedule import Choice, Schedule
 from labkit.explore.script import Script
-from labkit.explore.search import Job, Search
+from labkit.explore.search import Search
 from labkit.explore.strategies import FirstRun, choose
 from labkit.explore.workers import cores
 from labkit.node import Node

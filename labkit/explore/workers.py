@@ -14,12 +14,10 @@ import warnings
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor, Future
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit.errors import LabkitError
-
-if TYPE_CHECKING:
-    from labkit.explore.search import Chunk, Job
+from labkit.explore.job import Chunk, Job
 
 Submit = Callable[[int, int, float], "Future[Chunk]"]
 _job: Job | None = None  # in a worker: the job it was started for
