@@ -8,7 +8,7 @@ from itertools import count
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Exercise, Part, Program, client_random, drive, plan, request, under_way, until_sent
+from labkit.authoring import Exercise, Part, Program, client_random, drive, in_flight, plan, request, until_sent
 from labkit.check import no_errors
 
 from .observations import ADMIN, CONTROLLER, KEYS, SERVERS, SETTLED
@@ -191,7 +191,7 @@ def echoes(cluster: Cluster, shard: int, first: str, second: str) -> Orders:
     cluster.link(first, second, latency=1.5 * MOMENT)  # so that every message is seen on its way
     yield from tell(cluster, "Move", shard=shard, to=second)
     while cluster.now < begin + 0.6:
-        for one in under_way(cluster.network):
+        for one in in_flight(cluster.network):
             if {one.sender, one.receiver} == {first, second} and (one.sender, one.kind) not in copied:
                 copied.add((one.sender, one.kind))
                 plan(cluster, 0.0, "duplicate", one.sender, one.receiver, one.kind, seconds=begin + 1.9 - cluster.now)

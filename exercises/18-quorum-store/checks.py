@@ -17,9 +17,9 @@ from labkit.authoring import (
     Program,
     client_random,
     drive,
+    in_flight,
     plan,
     request,
-    under_way,
     until_sent,
 )
 from labkit.check import no_errors
@@ -207,7 +207,7 @@ def power_cuts(cluster: Cluster) -> None:
 
 def telling(cluster: Cluster, client: str) -> list[str]:
     """The servers to which an Update of this client is under way."""
-    return [one.receiver for one in under_way(cluster.network) if (one.sender, one.kind) == (client, "Update")]
+    return [one.receiver for one in in_flight(cluster.network) if (one.sender, one.kind) == (client, "Update")]
 
 
 def power_cut(cluster: Cluster, client: str, servers: Sequence[str]) -> None:

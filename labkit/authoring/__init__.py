@@ -10,7 +10,7 @@ from labkit.authoring.model_checked import ModelSetting, SearchVerdict, WrongAns
 from labkit.authoring.step_check import StepCheck
 from labkit.authoring.workload import STEP, Program, answered, client_random, drive, plan, request, until_sent
 from labkit.engine.descriptions import several
-from labkit.engine.message_faults import under_way
+from labkit.engine.message_faults import in_flight
 from labkit.engine.state import CHANGING
 from labkit.engine.trace import WIDTH
 from labkit.engine.values import plain
@@ -36,11 +36,11 @@ __all__ = [
     "by_search",
     "client_random",
     "drive",
+    "in_flight",
     "plain",
     "plan",
     "request",
     "several",
     "shown",
-    "under_way",
     "until_sent",
 ]  # fmt: skip

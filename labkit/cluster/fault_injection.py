@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.faults import Fault
-from labkit.engine.message_faults import meant, under_way
+from labkit.engine.message_faults import find_pending, in_flight
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
@@ -154,8 +154,8 @@ class FaultInjection:
             self.check_id(id, clients=True)
         options = {name: value for name, value in options.items() if value is not None}
         fault = Fault(self._moment(), action, *args, **options)
-        if not self.scripted and meant(self.network, *args) is None:
-            there = ", ".join(map(str, under_way(self.network)[:8])) or "none"
+        if not self.scripted and find_pending(self.network, *args) is None:
+            there = ", ".join(map(str, in_flight(self.network)[:8])) or "none"
             raise LabkitError(f"no such message is on its way at {round(fault.time, 9):g} s; on their way: {there}")
         self.do(fault)
 

@@ -15,10 +15,11 @@ import msgspec
 
 from labkit.engine import latency
 from labkit.engine.corruption import alter
+from labkit.engine.envelope import Envelope
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
-    from labkit.engine.network import Flight, Network
+    from labkit.engine.network import Network
 
 SETTINGS = (
     "latency", "loss", "burst", "duplicate", "reorder", "corrupt", "checksum", "bandwidth", "queue", "cut", "clog",
@@ -70,7 +71,7 @@ class Link:
         self.bandwidth: float | None = None
         self.queue: int | None = None
         self.cut = self.clog = False
-        self.held: list[Flight] = []  # what waits for a clogged link
+        self.held: list[Envelope] = []  # what waits for a clogged link
         self._failing = False  # in a burst of losses
         self._free = 0.0  # when the last message has gone out on the wire
         self._waiting: deque[float] = deque()  # when each message that waited for the wire began to go out
@@ -134,12 +135,12 @@ class Links:
 
     # --- messages
 
-    def send(self, flight: Flight, due: float) -> None:
+    def send(self, envelope: Envelope, due: float) -> None:
         """A send from or to a node that a fault touched. `due` is when it would arrive if its link were like the rest.
 
         Loss, duplication and reordering each draw once for each message, whether they strike or not.
         """
-        network, src, to, message = self._network, flight.sender, flight.target.id, flight.message
+        network, src, to, message = self._network, envelope.sender, envelope.receiver, envelope.message
         now = network.loop.now
         link = self._links.get((src, to)) or self.link(src, to)
         draw = link.draw
@@ -155,36 +156,36 @@ class Links:
             due += wait or 0.0
         if link.loss and link.loses(lost) and not why:
             why = "loss"
-        network.record((now, "send", src, to, flight.id, due, message))
+        network.record((now, "send", src, to, envelope.id, due, message))
         if why:
-            network.drop(flight, why)
+            network.drop(envelope, why)
             return
         if (own := network.another(message)) is not message:  # the receiver may change what it gets
-            flight = flight.carrying(own)
-        arrive: Callable[[Flight], None] = network.arrive
+            envelope = envelope.carrying(own)
+        arrive: Callable[[Envelope], None] = network.arrive
         if link.corrupt and link.stream("corrupt").random() < link.corrupt:
             altered = None if link.checksum else _altered(message, link.stream("corrupt"))
             if altered is None:
                 arrive = network.arrive_corrupted
             else:
-                flight = flight.carrying(network.another(altered))
-                network.record((now, "corrupt", src, to, flight.id, None, altered))
-        network.put(flight, due, arrive)
+                envelope = envelope.carrying(network.another(altered))
+                network.record((now, "corrupt", src, to, envelope.id, None, altered))
+        network.put(envelope, due, arrive)
         if twice < link.duplicate:
             due += (due - now) * again
-            network.put(network.copy(flight, due), due)
+            network.put(network.copy(envelope, due), due)
 
-    def stops(self, flight: Flight) -> bool:
+    def stops(self, envelope: Envelope) -> bool:
         """Whether a message that would arrive now does not: it is dropped, or waits."""
-        src, to = flight.sender, flight.target.id
+        src, to = envelope.sender, envelope.receiver
         why = self.obstacle(src, to)
         if why:
-            self._network.drop(flight, why)
+            self._network.drop(envelope, why)
             return True
         link = self._links.get((src, to))
         if link is not None and link.clog:
-            link.held.append(flight)
-            self._network.wait(flight, "clog")
+            link.held.append(envelope)
+            self._network.wait(envelope, "clog")
             return True
         return False
 
@@ -256,8 +257,8 @@ class Links:
 
     def _release(self, link: Link) -> None:
         network = self._network
-        for flight in link.held:
-            network.loop.push(network.now, network.arrive, flight)
+        for envelope in link.held:
+            network.loop.push(network.now, network.arrive, envelope)
         link.held.clear()
 
 

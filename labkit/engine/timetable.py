@@ -13,11 +13,12 @@ from collections.abc import Iterable
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.latency import check
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
-    from labkit.engine.network import Flight, Network
+    from labkit.engine.network import Network
 
 
 class Delivery(NamedTuple):
@@ -150,24 +151,26 @@ class Steering:
             if delivery.seconds is not None:
                 arrivals.append(delivery.seconds)
 
-    def sends(self, flight: Flight) -> bool:
-        network, src, to, message = self._network, flight.sender, flight.target.id, flight.message
+    def sends(self, envelope: Envelope) -> bool:
+        network, src, to, message = self._network, envelope.sender, envelope.receiver, envelope.message
         now = network.now
         channel = (src, to, type(message).__name__)
         self._sent[channel] = number = self._sent.get(channel, 0) + 1
         named = self._arrivals.get((*channel, number))
         after = ([] if self._rest is None else [self._rest]) if named is None else named
-        network.record((now, "send", src, to, flight.id, now + after[0] if after else None, message))
+        network.record((now, "send", src, to, envelope.id, now + after[0] if after else None, message))
         why = network.links.obstacle(src, to) or ("loss" if named == [] else None)
         if why:
-            network.drop(flight, why)
+            network.drop(envelope, why)
             return True
         for place, seconds in enumerate(after):
-            one = network.copy(flight, now + seconds) if place else flight._replace(message=network.another(message))
+            one = (
+                network.copy(envelope, now + seconds) if place else envelope._replace(message=network.another(message))
+            )
             network.put(one, now + seconds)
         return True
 
-    def holds(self, flight: Flight) -> bool:
+    def holds(self, envelope: Envelope) -> bool:
         return False
 
 
@@ -178,47 +181,47 @@ class Pool:
         self._network, self._step = network, priorities.step
         self._seed, self._changes = priorities.seed, frozenset(priorities.changes)
         self._rank: dict[tuple[str, str], float] = {}  # the lowest comes first
-        self._waiting: list[tuple[float, int, Flight]] = []
+        self._waiting: list[tuple[float, int, Envelope]] = []
         self._arrived, self._fallen = 0, 0
         self._next = 0.0  # when the next message may arrive
         self._pumping = False
         self._leaving = 0  # the number of the message whose turn it is
 
-    def sends(self, flight: Flight) -> bool:
+    def sends(self, envelope: Envelope) -> bool:
         return False
 
-    def holds(self, flight: Flight) -> bool:
-        if flight.id == self._leaving:
+    def holds(self, envelope: Envelope) -> bool:
+        if envelope.id == self._leaving:
             return False
-        heappush(self._waiting, self._ranked(flight))
+        heappush(self._waiting, self._ranked(envelope))
         if not self._pumping:
             self._pumping = True
             loop = self._network.loop
             loop.push(max(loop.now, self._next), self._pump, None)
         return True
 
-    def _ranked(self, flight: Flight) -> tuple[float, int, Flight]:
-        channel = (flight.sender, flight.target.id)
+    def _ranked(self, envelope: Envelope) -> tuple[float, int, Envelope]:
+        channel = (envelope.sender, envelope.receiver)
         if channel not in self._rank:
             self._rank[channel] = random.Random(f"{self._seed}/priority/{channel[0]}/{channel[1]}").random()
-        return self._rank[channel], flight.id, flight
+        return self._rank[channel], envelope.id, envelope
 
     def _pump(self, argument: None) -> None:
         """The next message arrives."""
         loop = self._network.loop
         self._arrived += 1
         if self._arrived in self._changes:
-            _, _, flight = self._waiting[0]
+            _, _, envelope = self._waiting[0]
             self._fallen += 1
-            self._rank[flight.sender, flight.target.id] = float(self._fallen)
-            self._waiting = [self._ranked(flight) for _, _, flight in self._waiting]
+            self._rank[envelope.sender, envelope.receiver] = float(self._fallen)
+            self._waiting = [self._ranked(envelope) for _, _, envelope in self._waiting]
             self._waiting.sort()
-        _, _, flight = heappop(self._waiting)
+        _, _, envelope = heappop(self._waiting)
         self._next = loop.now + self._step
         if self._waiting:
             loop.push(self._next, self._pump, None)
         else:
             self._pumping = False
-        self._leaving = flight.id
-        self._network.arrive(flight)
+        self._leaving = envelope.id
+        self._network.arrive(envelope)
         self._leaving = 0

@@ -12,11 +12,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.process import CALLS
 from labkit.engine.state import ClusterState
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import Member, Sent
+from labkit.explore.harness import Member
 from labkit.explore.node_states import Effect, NodeEvent, NodeStates, Numbered
 from labkit.explore.observer import Observer
 from labkit.explore.schedule import Choice
@@ -157,15 +158,15 @@ class StateSpace:
             for effect in nodes.after(id, held, "restart") if limits.restarts != 0 else ():
                 yield self._step(place, "restart", effect, waiting)
             return
-        for letter in dict.fromkeys(waiting):
-            rest = _without(waiting, letter)
-            for effect in nodes.after(id, held, "deliver", letter):
+        for envelope in dict.fromkeys(waiting):
+            rest = _without(waiting, envelope)
+            for effect in nodes.after(id, held, "deliver", envelope):
                 if effect.after != held or effect.sent:
                     yield self._step(place, "deliver", effect, rest)
                     if limits.duplicates != 0 and effect.event.until is None:
                         yield self._step(place, "duplicate", effect, waiting)
             if limits.losses != 0:
-                yield self._step(place, "lose", Effect(NodeEvent("lose", letter), held, ()), rest)
+                yield self._step(place, "lose", Effect(NodeEvent("lose", envelope), held, ()), rest)
         for which in state.ready() if limits.timers != 0 else ():
             for effect in nodes.after(id, held, "timer", which):
                 if effect.after != held or effect.sent:
@@ -179,14 +180,14 @@ class StateSpace:
         id = self.places[place]
         done = held // 2
         if held % 2:
-            for letter in waiting:
-                if self.nodes.letters[letter].sent.reply == CALLS + done + 1:
-                    told = Effect(NodeEvent("deliver", letter), held + 1, ())
-                    yield self._step(place, "deliver", told, _without(waiting, letter))
+            for envelope in waiting:
+                if self.nodes.envelopes[envelope].reply == CALLS + done + 1:
+                    told = Effect(NodeEvent("deliver", envelope), held + 1, ())
+                    yield self._step(place, "deliver", told, _without(waiting, envelope))
         elif done < len(self.asked[id]):
             to, message = self.asked[id][done]
-            letter = self.nodes.letter(id, Sent(to, message, CALLS + done + 1, None))
-            yield self._step(place, "invoke", Effect(NodeEvent("invoke", done), held + 1, (letter,)), waiting)
+            envelope = self.nodes.intern(Envelope(0, id, to, message, CALLS + done + 1))
+            yield self._step(place, "invoke", Effect(NodeEvent("invoke", done), held + 1, (envelope,)), waiting)
 
     def _step(self, place: int, do: str, effect: Effect, waiting: tuple[int, ...]) -> Transition:
         event = effect.event._replace(do=do)
@@ -204,15 +205,17 @@ class StateSpace:
         """What a message that was delivered and those that were sent change: at their receivers, and for the
         observer."""
         boxes: dict[int, list[int]] = {}
-        for letter in sent:
-            boxes.setdefault(self.index[self.nodes.letters[letter].sent.to], []).append(letter)
-        for place, letters in boxes.items():
-            yield place, self._change(place, _receive, tuple(sorted(letters)))
+        for envelope in sent:
+            boxes.setdefault(self.index[self.nodes.envelopes[envelope].receiver], []).append(envelope)
+        for place, envelopes in boxes.items():
+            yield place, self._change(place, _receive, tuple(sorted(envelopes)))
         if self.observer is not None:
-            seen = [("sent", letter) for letter in sent]
+            seen = [("sent", envelope) for envelope in sent]
             if delivered is not None:
                 seen.insert(0, ("delivered", delivered))
-            seen = [(what, letter) for what, letter in seen if self.observer.sees(what, self.nodes.letters[letter])]
+            seen = [
+                (what, envelope) for what, envelope in seen if self.observer.sees(what, self.nodes.envelopes[envelope])
+            ]
             if seen:
                 yield len(self.places), self._change(len(self.places), self._observe, tuple(seen))
 
@@ -224,8 +227,8 @@ class StateSpace:
 
     def _observe(self, value: Any, seen: Sequence[tuple[str, int]]) -> Any:
         assert self.observer is not None
-        for what, letter in seen:
-            value = getattr(self.observer, what)(value, self.nodes.letters[letter])
+        for what, envelope in seen:
+            value = getattr(self.observer, what)(value, self.nodes.envelopes[envelope])
         return value
 
     # --- steps as data
@@ -238,12 +241,12 @@ class StateSpace:
             to, message = self.asked[id][event.which]
             return Choice("invoke", id, to, plain(message))
         if event.do in ("deliver", "duplicate", "lose"):
-            letters = self.nodes.letters
-            src, sent = letters[event.which]
-            like = [letters[other].sent for other in set(waiting) if letters[other].src == src]
+            envelopes = self.nodes.envelopes
+            sent = envelopes[event.which]
+            like = [envelopes[other] for other in set(waiting) if envelopes[other].sender == sent.sender]
             calls = sorted((one.call or 0, one.reply or 0) for one in like if plain(one.message) == plain(sent.message))
             which = calls.index((sent.call or 0, sent.reply or 0))
-            return Choice(event.do, id, src, plain(sent.message), which, event.draws, event.until)
+            return Choice(event.do, id, sent.sender, plain(sent.message), which, event.draws, event.until)
         if event.do == "timer":
             names = [name for name, _ in self.nodes.states[held].timers]
             which = names[: event.which].count(names[event.which])
@@ -251,14 +254,14 @@ class StateSpace:
         return Choice(event.do, id, None, None, event.which, event.draws, event.until)
 
 
-def _without(letters: tuple[int, ...], letter: int) -> tuple[int, ...]:
-    place = letters.index(letter)
-    return letters[:place] + letters[place + 1 :]
+def _without(envelopes: tuple[int, ...], envelope: int) -> tuple[int, ...]:
+    place = envelopes.index(envelope)
+    return envelopes[:place] + envelopes[place + 1 :]
 
 
-def _receive(part: tuple[int, tuple[int, ...]], letters: tuple[int, ...]) -> tuple[int, tuple[int, ...]]:
+def _receive(part: tuple[int, tuple[int, ...]], envelopes: tuple[int, ...]) -> tuple[int, tuple[int, ...]]:
     held, waiting = part
-    return held, tuple(sorted(waiting + letters))
+    return held, tuple(sorted(waiting + envelopes))
 
 
 def _spend(limits: Limits, spent: Sequence[str]) -> Limits | None:

@@ -25,9 +25,9 @@ Asked = tuple[str, int]  # a request: the client, and its number among those of 
 
 
 @dataclass
-class SentMessage:
-    """A message on its way: its name, when it left, in which step of its sender (the number of the event with which
-    that began), and which request it carries (client, number) or answers."""
+class Provenance:
+    """Where a message came from: its channel and number there, its send time, the step that sent it (the seq of that
+    step's first event), and the client request that it carries or answers."""
 
     channel: Channel
     number: int
@@ -41,7 +41,7 @@ class Pinned:
     """The deliveries of a run up to a violation, in order: each is the message's id, and what was delivered."""
 
     def __init__(self, trace: Trace, violation: Violation | None = None):
-        self.sent: dict[int, SentMessage] = {}
+        self.sent: dict[int, Provenance] = {}
         self.arrived: dict[int, tuple[int, Delivery]] = {}  # by the number of the event
         self.channels: dict[Channel, list[int]] = {}
         self._read(trace, len(trace) if violation is None else violation.seq + 1)
@@ -59,7 +59,7 @@ class Pinned:
                 channel = (node, peer, type(data).__name__)
                 ids = self.channels.setdefault(channel, [])
                 ids.append(id)
-                self.sent[id] = SentMessage(channel, len(ids), time, step.get(node), asking.pop(node, None))
+                self.sent[id] = Provenance(channel, len(ids), time, step.get(node), asking.pop(node, None))
                 last[node, peer] = id
             elif kind == "duplicate":
                 self.sent[id] = self.sent[last[node, peer]]

@@ -11,6 +11,7 @@ import random
 from collections.abc import Callable, Collection
 from typing import Any, NamedTuple, NoReturn
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import CALLS, Clock, Process, Stopped
 from labkit.engine.timers import Timer
@@ -30,15 +31,6 @@ class Member(NamedTuple):
     program: type[Node]
     peers: tuple[str, ...]
     reach: frozenset[str] | None
-
-
-class Sent(NamedTuple):
-    """A message that the node has sent. `call` and `reply` are as in `labkit.engine.world`."""
-
-    to: str
-    message: Any
-    call: int | None
-    reply: int | None
 
 
 class Alarm(NamedTuple):
@@ -98,7 +90,7 @@ class Harness:
         self.unsynced: list[tuple[Any, Any, bool]] = []  # writes: key, value, whether it is a deletion
         self.alarms: list[Alarm] = []  # in the order in which they were set
         self.error: str | None = None  # that ended the process
-        self.sent: list[Sent] = []  # in this step
+        self.sent: list[Envelope] = []  # in this step
         self.points: list[tuple[str, int]] = []  # of this step, after which the node could have crashed
         self._answered: set[int] = set()
         self._until: tuple[str, int] | None = None
@@ -117,12 +109,12 @@ class Harness:
         self.process.boot()
         self._end()
 
-    def deliver(self, sent: Sent, src: str, until: tuple[str, int] | None = None) -> None:
+    def deliver(self, envelope: Envelope, until: tuple[str, int] | None = None) -> None:
         assert self.process is not None
         self._begin(until)
-        if sent.reply is not None:
-            self._answered.add(sent.reply)
-        self.process.deliver(by_value(sent.message), src, sent.call, sent.reply)
+        if envelope.reply is not None:
+            self._answered.add(envelope.reply)
+        self.process.deliver(by_value(envelope.message), envelope.sender, envelope.call, envelope.reply)
         self._end()
 
     def fire(self, which: int, until: tuple[str, int] | None = None) -> None:
@@ -200,7 +192,7 @@ class Harness:
                 if not (type(call) is int and call > CALLS):
                     raise HandlerError(f"send takes who gets it and the message: what is {call!r} for?")
                 self.last_call = call
-            self.sent.append(Sent(to, by_value(message), call, reply))
+            self.sent.append(Envelope(0, id, to, by_value(message), call, reply))
             self.record((self.loop.now, "send", id, to, None, None, self.sent[-1].message))
             self._point("send")
 

@@ -13,12 +13,13 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.freezing import NotComparable, freeze
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.timers import Timer
 from labkit.engine.values import is_shown, plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import Harness, Member, Sent
+from labkit.explore.harness import Harness, Member
 from labkit.explore.random_choices import Draws, high, low, value
 
 COLLECT = 500  # steps between two garbage collections, which do not run otherwise
@@ -42,15 +43,8 @@ class Numbered(Generic[Value]):
         return self.values[number]
 
 
-class Letter(NamedTuple):
-    """A message on its way."""
-
-    src: str
-    sent: Sent
-
-
 class NodeEvent(NamedTuple):
-    """What happens to a node: "start", "restart", "deliver" (which letter), "timer" (which of those set) or "crash"
+    """What happens to a node: "start", "restart", "deliver" (which envelope), "timer" (which of those set) or "crash"
     (how many unsynced writes reach the disk), and what the node's random choices came to."""
 
     do: str
@@ -89,7 +83,7 @@ class NodeState:
 
 
 class Effect(NamedTuple):
-    """One way in which an event comes out: the state after it, and the letters sent."""
+    """One way in which an event comes out: the state after it, and the numbers of the envelopes sent."""
 
     event: NodeEvent
     after: int
@@ -107,13 +101,15 @@ class NodeStates:
         self.members = {member.id: member for member in members}
         self.clients, self.crashes, self.exact = frozenset(clients), crashes, exact
         self.states = Numbered[NodeState]()
-        self.letters = Numbered[Letter]()
+        self.envelopes = Numbered[Envelope]()
         self._loop = VirtualLoop()  # type: ignore[abstract]
         self._draws = Draws()
         self._known: dict[tuple[str, int, str, int], list[Effect]] = {}
 
-    def letter(self, src: str, sent: Sent) -> int:
-        return self.letters.number((src, sent.to, freeze(sent.message), sent.call, sent.reply), Letter(src, sent))
+    def intern(self, envelope: Envelope) -> int:
+        """The number of an envelope; equal envelopes share one."""
+        _, sender, receiver, message, call, reply = envelope
+        return self.envelopes.number((sender, receiver, freeze(message), call, reply), envelope)
 
     def start(self, id: str) -> list[Effect]:
         """What a node may do when it boots for the first time."""
@@ -168,8 +164,7 @@ class NodeStates:
     def _happen(self, harness: Harness, event: NodeEvent) -> None:
         self._draws.begin(event.draws)
         if event.do == "deliver":
-            letter = self.letters[event.which]
-            harness.deliver(letter.sent, letter.src, event.until)
+            harness.deliver(self.envelopes[event.which], event.until)
         elif event.do == "timer":
             harness.fire(event.which, event.until)
         elif event.do == "crash":
@@ -178,7 +173,7 @@ class NodeStates:
             harness.boot(event.until)
 
     def _sent(self, harness: Harness) -> tuple[int, ...]:
-        return tuple([self.letter(harness.member.id, sent) for sent in harness.sent])
+        return tuple(map(self.intern, harness.sent))
 
     # --- its state
 

@@ -8,14 +8,12 @@ apart.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.freezing import freeze
 from labkit.engine.trace import Trace
 from labkit.explore.script import Clients
-
-if TYPE_CHECKING:
-    from labkit.explore.node_states import Letter
 
 STEP = 0.001  # virtual seconds between two events of a history whose times are made up
 
@@ -26,15 +24,15 @@ class Observer:
 
     start: Any = None
 
-    def sees(self, what: str, letter: Letter) -> bool:
+    def sees(self, what: str, envelope: Envelope) -> bool:
         """Whether it looks at a message that is "sent" or "delivered"."""
         return True
 
-    def sent(self, value: Any, letter: Letter) -> Any:
+    def sent(self, value: Any, envelope: Envelope) -> Any:
         """What it remembers after a message was sent."""
         return value
 
-    def delivered(self, value: Any, letter: Letter) -> Any:
+    def delivered(self, value: Any, envelope: Envelope) -> Any:
         """What it remembers after a message was delivered."""
         return value
 
@@ -58,24 +56,24 @@ class ClientHistory(Observer):
         self.clients = tuple(clients)
         self.start = ((),) * len(self.clients)
 
-    def sees(self, what: str, letter: Letter) -> bool:
-        return (letter.src if what == "sent" else letter.sent.to) in self.clients
+    def sees(self, what: str, envelope: Envelope) -> bool:
+        return (envelope.sender if what == "sent" else envelope.receiver) in self.clients
 
-    def sent(self, value: Any, letter: Letter) -> Any:
+    def sent(self, value: Any, envelope: Envelope) -> Any:
         seen = tuple(sum(bool(call.answer) for call in calls) for calls in value)
-        return self._with(value, letter.src, lambda calls: (*calls, ClientCall(self.request(letter), seen)))
+        return self._with(value, envelope.sender, lambda calls: (*calls, ClientCall(self.request(envelope), seen)))
 
-    def delivered(self, value: Any, letter: Letter) -> Any:
-        answer = (self.answer(letter),)
-        return self._with(value, letter.sent.to, lambda calls: (*calls[:-1], calls[-1]._replace(answer=answer)))
+    def delivered(self, value: Any, envelope: Envelope) -> Any:
+        answer = (self.answer(envelope),)
+        return self._with(value, envelope.receiver, lambda calls: (*calls[:-1], calls[-1]._replace(answer=answer)))
 
-    def request(self, letter: Letter) -> Any:
+    def request(self, envelope: Envelope) -> Any:
         """What to remember of a request."""
         return None
 
-    def answer(self, letter: Letter) -> Any:
+    def answer(self, envelope: Envelope) -> Any:
         """What to remember of an answer."""
-        return letter.sent.message
+        return envelope.message
 
     def _with(self, value: Any, client: str, change: Callable[[Any], Any]) -> Any:
         place = self.clients.index(client)
@@ -90,9 +88,9 @@ class Judged(ClientHistory):
         self.asked, self.check = asked, check
         self._answers: dict[Any, Any] = {}
 
-    def answer(self, letter: Letter) -> Any:
-        key = freeze(letter.sent.message)
-        self._answers[key] = letter.sent.message
+    def answer(self, envelope: Envelope) -> Any:
+        key = freeze(envelope.message)
+        self._answers[key] = envelope.message
         return key
 
     def judge(self, value: Any) -> bool:

@@ -10,14 +10,15 @@ import json
 import random
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import CALLS
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import PACE, Harness, Member, Sent
+from labkit.explore.harness import PACE, Harness, Member
 
 if TYPE_CHECKING:
     from labkit.cluster import Cluster
@@ -92,14 +93,6 @@ class Schedule(list[Choice]):
         return _Run(cluster, asked, {}).follow(self)
 
 
-class OnItsWay(NamedTuple):
-    """A message that was sent and has not arrived."""
-
-    id: int
-    src: str
-    sent: Sent
-
-
 def members(cluster: Cluster) -> list[Member]:
     """The nodes of a cluster, and who has a link to whom."""
     found = []
@@ -120,7 +113,7 @@ class _Run:
         self.trace.drawn = cluster.trace.drawn
         self.loop = VirtualLoop()  # type: ignore[abstract]
         self.draws: list[int] = []  # of this choice, not drawn yet
-        self.under_way: list[OnItsWay] = []
+        self.in_flight: list[Envelope] = []
         self.messages = 0
         self.invoked = dict.fromkeys(asked, 0)
         self.harnesses = {
@@ -180,33 +173,33 @@ class _Run:
             raise _Impossible("the client does not ask this next")
         self.invoked[choice.node] = number + 1
         self.trace.record((self.trace.now, "invoke", choice.node, to, number + 1, None, message))
-        self.send(choice.node, Sent(to, message, CALLS + number + 1, None))
+        self.send(Envelope(0, choice.node, to, message, CALLS + number + 1))
 
     def arrive(self, choice: Choice, harness: Harness | None) -> None:
         """Let a message arrive, once or twice, or never."""
         like = {
-            (one.sent.call or 0, one.sent.reply or 0): one
-            for one in reversed(self.under_way)
-            if (one.src, one.sent.to) == (choice.peer, choice.node) and plain(one.sent.message) == choice.what
+            (one.call or 0, one.reply or 0): one
+            for one in reversed(self.in_flight)
+            if (one.sender, one.receiver) == (choice.peer, choice.node) and plain(one.message) == choice.what
         }
         one = like[_one_of(sorted(like), choice.which, "message on its way")]
-        id, (to, message, _, reply), now = one.id, one.sent, self.trace.now
+        (id, _, to, message, _, reply), now = one, self.trace.now
         if choice.do == "duplicate":
             self.messages = id = self.messages + 1
-            self.trace.record((now, "duplicate", one.src, to, id, now, message))
+            self.trace.record((now, "duplicate", one.sender, to, id, now, message))
         else:
-            self.under_way.remove(one)
+            self.in_flight.remove(one)
         if choice.do == "lose":
-            self.trace.record((now, "drop", to, one.src, id, None, "loss"))
+            self.trace.record((now, "drop", to, one.sender, id, None, "loss"))
             return
-        self.trace.record((now, "deliver", to, one.src, id, None, None))
+        self.trace.record((now, "deliver", to, one.sender, id, None, None))
         if harness is None:
             assert reply is not None
-            self.trace.record((now, "ok", to, one.src, reply - CALLS, None, message))
+            self.trace.record((now, "ok", to, one.sender, reply - CALLS, None, message))
         elif harness.process is None:
             raise _Impossible("the node is down")
         else:
-            harness.deliver(one.sent, one.src, choice.until)
+            harness.deliver(one, choice.until)
 
     # --- what the nodes do
 
@@ -215,14 +208,14 @@ class _Run:
 
     def record(self, event: Any) -> None:
         if event[1] == "send":
-            self.send(event[2], self.harnesses[event[2]].sent[-1])
+            self.send(self.harnesses[event[2]].sent[-1])
         else:
             self.trace.record(event)
 
-    def send(self, src: str, sent: Sent) -> None:
+    def send(self, sent: Envelope) -> None:
         self.messages = id = self.messages + 1
-        self.under_way.append(OnItsWay(id, src, sent))
-        self.trace.record((self.trace.now, "send", src, sent.to, id, self.arrivals.get(id), sent.message))
+        self.in_flight.append(sent._replace(id=id))
+        self.trace.record((self.trace.now, "send", sent.sender, sent.receiver, id, self.arrivals.get(id), sent.message))
 
 
 class _Told(random.Random):

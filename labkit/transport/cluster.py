@@ -10,9 +10,10 @@ from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
 from labkit.cluster import Cluster
+from labkit.engine.envelope import Envelope
 from labkit.engine.faults import Fault
 from labkit.engine.handlers import handled
-from labkit.engine.network import Flight, Latency, Machine, Network
+from labkit.engine.network import Latency, Machine, Network
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.transport.frames import Codec, Unreadable
@@ -236,17 +237,17 @@ class TcpNetwork(Network):
 
     # --- messages
 
-    def arrive(self, flight: Any, at_last: bool = False) -> None:
+    def arrive(self, envelope: Any, at_last: bool = False) -> None:
         """What would arrive now in a simulation leaves now, through a socket; `_received` is the other end."""
-        id, src, target, message, call, reply = flight
+        id, src, to, message, call, reply = envelope
         if at_last:
-            super().arrive(flight, at_last)
-        elif target.id == src:
-            self._time.soon(super().arrive, flight)
+            super().arrive(envelope, at_last)
+        elif to == src:
+            self._time.soon(super().arrive, envelope)
         elif src in self.endpoints:
-            self.endpoints[src].send(target.id, self._codecs[src].encode(id, call, reply, message), id)
+            self.endpoints[src].send(to, self._codecs[src].encode(id, call, reply, message), id)
         else:
-            self.drop(Flight._make(flight), "down")
+            self.drop(Envelope._make(envelope), "down")
 
     def _received(self, machine: Machine, sender: str, bodies: list[bytes]) -> None:
         decode = self._codecs[machine.id].decode
@@ -258,7 +259,7 @@ class TcpNetwork(Network):
                     log.warning("%s dropped a message from %s: %s", machine.id, sender, error)
                     self._dropped(sender, machine.id, error.id, str(error))
                 else:
-                    self._time.soon(super().arrive, Flight(id, sender, machine, message, call, reply))
+                    self._time.soon(super().arrive, Envelope(id, sender, machine.id, message, call, reply))
         finally:
             self._time.turn()
 

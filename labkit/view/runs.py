@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit.engine.faults import ACTIONS, MESSAGE_ACTIONS, Fault
-from labkit.engine.message_faults import under_way
+from labkit.engine.message_faults import in_flight
 from labkit.errors import LabkitError
 
 
@@ -109,7 +109,7 @@ def _settings(action: str, options: dict[str, Any]) -> dict[str, Any]:
 
 
 def _message(cluster: Any, args: list[Any]) -> tuple[str, str, str, int]:
-    for one in under_way(cluster.network):
+    for one in in_flight(cluster.network):
         if args and one.id == args[0]:
             return one[:4]
     raise LabkitError("this message is not on its way any more (or it waits at a node that is paused or slow)")

@@ -12,7 +12,7 @@ from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.engine.descriptions import brief, describe
-from labkit.engine.message_faults import under_way
+from labkit.engine.message_faults import in_flight
 from labkit.engine.process import Process
 from labkit.engine.timers import Timer
 from labkit.engine.values import Opened, opened, plain
@@ -122,7 +122,7 @@ def timer_arguments(cluster: Cluster, id: str, timer: int | None) -> str:
 def call_answered(cluster: Cluster, id: str, message: int | None) -> str:
     """Whether a node still waits for an answer that is on its way to it. The attributes don't tell."""
     process = cluster.network.machines[id].process
-    call = next((one.flight.reply for one in under_way(cluster.network) if one.id == message), None)
+    call = next((one.envelope.reply for one in in_flight(cluster.network) if one.id == message), None)
     if call is None or not isinstance(process, Process):
         return ""
     since = process.called_at(call)
@@ -157,8 +157,8 @@ def _waiting(cluster: Cluster, nodes: Sequence[str]) -> str:
 def _under_way(cluster: Cluster) -> str:
     """The messages on their way, folded."""
     flying = [
-        f"<li>{one.sender} → {one.receiver}: {escape(brief(one.flight.message, LONG))}</li>"
-        for one in under_way(cluster.network)
+        f"<li>{one.sender} → {one.receiver}: {escape(brief(one.envelope.message, LONG))}</li>"
+        for one in in_flight(cluster.network)
     ]
     head = f"{len(flying)} message{'s' * (len(flying) != 1)} on the way"
     return f"<details><summary>{head}</summary><ul>{''.join(flying)}</ul></details>" if flying else ""

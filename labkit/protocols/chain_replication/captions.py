@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, InFlight, Narrator, Step, Words, aside, duration, short
+from labkit.view.director import HEADLINE, Caption, Narrator, SendRecord, Step, Words, aside, duration, short
 
 
 def said(message: Mapping[str, Any]) -> str:
@@ -82,7 +82,7 @@ class Links(Narrator):
             return [Caption(words, ("Queries find it there.",), [node], labels=labels)]
         return aside(labels) if labels else ()
 
-    def new_place(self, step: Step, updates: list[InFlight]) -> Caption | None:
+    def new_place(self, step: Step, updates: list[SendRecord]) -> Caption | None:
         """A server becomes the head or the tail, or gets another successor."""
         node = step.node
         before, now = self.change(step, "role") or ("", "")
@@ -96,7 +96,7 @@ class Links(Narrator):
         because: Words = ("It sends again what {} may have kept to itself.", old) if updates else ()
         return Caption(("{} is followed by {} now.", node, new), because, [node, new])
 
-    def forward(self, node: str, update: InFlight, labels: dict[int, str]) -> Caption:
+    def forward(self, node: str, update: SendRecord, labels: dict[int, str]) -> Caption:
         why = ("The head puts all updates in one order.",) if self.get(node, "predecessor") is None else ()
         return Caption(("{} passes it on to {}.", node, update.receiver), why, [node, update.receiver], labels=labels)
 

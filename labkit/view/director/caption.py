@@ -43,8 +43,8 @@ def aside(labels: dict[int, str], since: float | None = None, summary: Words = (
     return [Caption(summary or ("",), weight=ASIDE, labels=labels, since=since)]
 
 
-class InFlight(NamedTuple):
-    """A message on its way."""
+class SendRecord(NamedTuple):
+    """What the trace records about the sending of a message."""
 
     id: int
     time: float  # when it was sent
@@ -71,11 +71,11 @@ class Step(NamedTuple):
     time: float
     kind: str  # of the event that caused it: "deliver", "timer", "start", "crash", "invoke", ...
     node: str
-    flight: InFlight | None  # the message that arrived
+    flight: SendRecord | None  # the message that arrived
     data: Any  # of the event
     before: Mapping[str, Any]  # the public attributes that changed, as they were
     changed: Mapping[str, Any]  # and as they are now
-    sent: Sequence[InFlight]
+    sent: Sequence[SendRecord]
     notes: Sequence[str]
 
 

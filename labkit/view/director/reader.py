@@ -9,7 +9,7 @@ from itertools import chain
 from typing import Any
 
 from labkit.engine.trace import WIDTH, Trace
-from labkit.view.director.caption import InFlight, RunState, Step
+from labkit.view.director.caption import RunState, SendRecord, Step
 from labkit.view.parts import inner, inner_message, inner_state
 
 _SILENT = frozenset({"set", "cancel", "disk", "wait", "retime"})  # nobody sees these happen
@@ -47,7 +47,7 @@ class Reader:
     hear of it (`wanted` is asked once for each class of messages).
     """
 
-    def __init__(self, trace: Trace, run: RunState, wanted: Callable[[Any, InFlight], bool]):
+    def __init__(self, trace: Trace, run: RunState, wanted: Callable[[Any, SendRecord], bool]):
         self._trace, self._run, self._wanted = trace, run, wanted
         self._read = 0  # events
         self._parts = {id: drawn["part"] for id, drawn in run.drawn.items() if "part" in drawn}
@@ -159,6 +159,6 @@ class Reader:
             data = inner(data, self._parts.get(node))
         return Step(time, kind, node, flight, data, before, changed, [self._flight(one) for one in sent], notes)
 
-    def _flight(self, flight: tuple[Any, ...]) -> InFlight:
+    def _flight(self, flight: tuple[Any, ...]) -> SendRecord:
         id, time, node, peer, due, data = flight
-        return InFlight(id, time, node, peer, due, inner_message(data, self._parts.get(node)))
+        return SendRecord(id, time, node, peer, due, inner_message(data, self._parts.get(node)))

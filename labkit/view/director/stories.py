@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from labkit.catalog.plugins import CaptionWarning, caption_modules
 from labkit.engine.state import ClusterState
 from labkit.engine.trace import Trace
-from labkit.view.director.caption import HEADLINE, Caption, InFlight, Narrator, RunState, Step
+from labkit.view.director.caption import HEADLINE, Caption, Narrator, RunState, SendRecord, Step
 from labkit.view.director.default_captions import DefaultNarrator
 from labkit.view.director.pacing import Pacing
 from labkit.view.director.reader import Reader
@@ -87,7 +87,7 @@ class Director:
         said = (self._guarded(one, one.carried, node) for one in [*self._who_knows(node), self._general])
         self._carries[node] = next((one for one in said if one), {})
 
-    def _wanted(self, sort: Any, flight: InFlight) -> bool:
+    def _wanted(self, sort: Any, flight: SendRecord) -> bool:
         """Called once for each class of messages, with the first of them."""
         message = flight.message
         named = (self._guarded(narrator, narrator.name_of, message) for narrator in list(self._narrators))

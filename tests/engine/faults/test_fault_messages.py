@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
-from labkit.engine.message_faults import under_way
+from labkit.engine.message_faults import in_flight
 from tests.engine.faults.broken_nodes import Source, came, numbers
 
 NAMES = {"Fault": Fault, "Faults": Faults}
@@ -17,7 +17,7 @@ def flying() -> Cluster:
     """At 0.135 s the numbers 0 to 2 have come to n2, and ten more are on their way."""
     cluster = Cluster(Quick, size=3, seed=1, latency=0.1)
     cluster.run(0.135)
-    assert [one[:4] for one in under_way(cluster.network) if one.receiver == "n2"] == [
+    assert [one[:4] for one in in_flight(cluster.network) if one.receiver == "n2"] == [
         ("n1", "n2", "Number", number) for number in range(1, 11)
     ]
     return cluster

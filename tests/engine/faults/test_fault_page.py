@@ -5,7 +5,7 @@ from pathlib import Path
 
 from labkit import Cluster, Fault, Faults, latency, nemesis
 from labkit.engine.faults import ACTIONS
-from labkit.engine.message_faults import under_way
+from labkit.engine.message_faults import in_flight
 from labkit.protocols.raft import RaftElection
 
 PAGE = (Path(__file__).parents[3] / "docs" / "faults.md").read_text(encoding="utf-8")
@@ -20,7 +20,7 @@ NAMES = {
 
 
 def n1_sends_to_n2(cluster):
-    return any(one[:3] == ("n1", "n2", "AppendEntries") for one in under_way(cluster.network))
+    return any(one[:3] == ("n1", "n2", "AppendEntries") for one in in_flight(cluster.network))
 
 
 def test_every_line_of_code_on_the_page_runs():

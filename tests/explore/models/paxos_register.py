@@ -160,11 +160,11 @@ class Linearizable(ClientHistory):
     def __init__(self, clients):
         super().__init__(f"c{number}" for number in range(1, clients + 1))
 
-    def request(self, letter):
-        return ("read", None) if isinstance(letter.sent.message, Get) else ("write", letter.sent.message.value)
+    def request(self, envelope):
+        return ("read", None) if isinstance(envelope.message, Get) else ("write", envelope.message.value)
 
-    def answer(self, letter):
-        return getattr(letter.sent.message, "value", None)
+    def answer(self, envelope):
+        return getattr(envelope.message, "value", None)
 
     def judge(self, value):
         events = []
