@@ -7,7 +7,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from labkit.check.consistency import consistent
 from labkit.check.explain import complaint
 from labkit.check.history import History
 from labkit.check.invariants import Violation
@@ -96,20 +95,6 @@ def answers_linearizable(model: Any = "kv", meaning: Meaning = by_name, time_lim
 
     linearizable_answers.of_clients = True  # type: ignore[attr-defined]
     return linearizable_answers
-
-
-def answers_consistent(
-    consistency: str, model: Any = "register", meaning: Meaning = by_name, time_limit: float = 1.0
-) -> Property:
-    """The property that what clients were told is consistent in a weaker sense, such as "causal" or "sequential"."""
-
-    def consistent_answers(trace: Trace) -> Violation | None:
-        name = consistency.capitalize() + " consistency"
-        history = session_history(trace, meaning)
-        return violation_of(trace, name, consistent(history, model, consistency, time_limit=time_limit))
-
-    consistent_answers.of_clients = True  # type: ignore[attr-defined]
-    return consistent_answers
 
 
 def violation_of(trace: Trace, property: str, verdict: Verdict) -> Violation | None:

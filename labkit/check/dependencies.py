@@ -21,7 +21,7 @@ from labkit.check.operation import show
 from labkit.check.versions import Anomaly, Dependency, Facts, Txn
 
 KINDS = ("ww", "wr", "rw", "process", "realtime")
-Edges = dict[tuple[int, int], dict[str, tuple[Any, Any, Any]]]  # kind: (key, version before, version after)
+
 MOST = 8  # cycles reported under one name
 LOOKED_AT = 300  # cycles among which the shortest are chosen
 

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import traceback
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from functools import wraps
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.state import ClusterState, Event
@@ -82,18 +81,6 @@ def always(trace: Trace, check: Check) -> Violation | None:
     return None
 
 
-def never(trace: Trace, happens: Callable[[Event, ClusterState], Any]) -> Violation | None:
-    """The first event after which `happens(event, moment)` is true, as a violation; if it returns a string, that says
-    what happened. Raises LabkitError as `always` does."""
-
-    @wraps(happens)
-    def check(event: Event, moment: ClusterState) -> str | None:
-        what = happens(event, moment)
-        return what if isinstance(what, str) and what else f"{name_of(happens)} is true" if what else None
-
-    return always(trace, check)
-
-
 def _in_words(check: Callable[..., Any], event: Event, text: Any) -> Violation:
     if not isinstance(text, str):
         raise LabkitError(f"the property {name_of(check)} returned {text!r} at event {event.seq}: "
@@ -108,28 +95,11 @@ def name_of(check: Callable[..., Any]) -> str:
     return str(name)
 
 
-def failed_check(check: Callable[..., Any], event: Event | None, error: Exception) -> LabkitError:
-    where = "" if event is None else f" at event {event.seq} ({event.kind} of {event.node}, {event.time:.3f} s)"
+def failed_check(check: Callable[..., Any], event: Event, error: Exception) -> LabkitError:
+    where = f" at event {event.seq} ({event.kind} of {event.node}, {event.time:.3f} s)"
     lines = traceback.extract_tb(error.__traceback__)
     line = f", in line {lines[-1].lineno} of {lines[-1].name}" if lines else ""
     return LabkitError(f"the property {name_of(check)} raised {type(error).__name__}: {error}{where}{line}")
-
-
-def judge(trace: Trace, properties: Iterable[Callable[[Trace], Violation | None]]) -> Violation | None:
-    """The first violation in the order of the properties, or None. Raises LabkitError, naming the property, if one
-    raises or returns something else."""
-    for property in properties:
-        try:
-            found = property(trace)
-        except LabkitError:
-            raise
-        except Exception as error:
-            raise failed_check(property, None, error) from error
-        if found is not None:
-            if not isinstance(found, Violation):
-                raise LabkitError(f"the property {name_of(property)} returned {found!r}: return a Violation, or None")
-            return found
-    return None
 
 
 def no_errors(trace: Trace) -> Violation | None:

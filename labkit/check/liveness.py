@@ -9,9 +9,8 @@ they begin anew with every disturbance.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
-from labkit.check.invariants import Violation, failed_check, name_of
+from labkit.check.invariants import Violation
 from labkit.check.semantics import Meaning, by_name, refused
 from labkit.check.trace_reader import steered
 from labkit.engine.state import CHANGING, ClusterState, Event
@@ -83,67 +82,6 @@ class StablePeriod:
         return self.last if self.is_stable else None
 
 
-def eventually_always(
-    trace: Trace, holds: Callable[[ClusterState], Any], within: float, *, quorum: bool = True
-) -> Violation | None:
-    """`holds(moment)` becomes true and stays so, at the latest `within` seconds after the last disturbance.
-
-    Nothing is said of a run that has no such calm at its end. Raises LabkitError, naming property and event, if the
-    check raises.
-    """
-    stability = StablePeriod(trace, quorum)
-    since: float | None = None
-    seq = 0  # of the event after which it was last found not to hold
-    for event in trace:
-        stability.apply(event)
-        if event.kind in ("state", "start", "crash", "partition", "heal", "link"):
-            if _ask(holds, event, stability.moment):
-                since = event.time if since is None else since
-            else:
-                since, seq = None, event.seq
-    stable_from = stability.stable_since()
-    if stable_from is None or not len(trace) or trace.now < stable_from + within:
-        return None
-    if since is None:
-        what = f"it does not hold {trace.now - stable_from:.2f} s after the last disturbance (at {stable_from:.3f} s)"
-        return Violation(name_of(holds), what, seq, trace.now)
-    if since > stable_from + within:
-        long = since - stable_from
-        what = (
-            f"it came to hold {long:.2f} s after the last disturbance (at {stable_from:.3f} s), not within {within:g} s"
-        )
-        return Violation(name_of(holds), what, max(len(trace) - 1, 0), trace.now)
-    return None
-
-
-def leads_to(
-    trace: Trace,
-    cause: Callable[[Event, ClusterState], Any],
-    effect: Callable[[Event, ClusterState], Any],
-    within: float,
-    *,
-    quorum: bool = True,
-) -> Violation | None:
-    """Whatever `cause` says is followed by an `effect` of the same name, within so many seconds of calm.
-
-    Both look at an event and the moment after it, and return a name (such as a transaction, or True), or None. Raises
-    LabkitError, naming property and event, if one of them raises.
-    """
-    stability = StablePeriod(trace, quorum)
-    open_: dict[Any, Event] = {}
-    for event in trace:
-        if late := _late(open_, stability, event.time, within):
-            return _never_came(cause, effect, *late, stability, within)
-        stability.apply(event)
-        if (name := _ask(effect, event, stability.moment)) not in (None, False):
-            open_.pop(name, None)
-        if (name := _ask(cause, event, stability.moment)) not in (None, False):
-            open_.setdefault(name, event)
-    if late := _late(open_, stability, trace.now, within):
-        return _never_came(cause, effect, *late, stability, within)
-    return None
-
-
 def clients_served(
     within: float = 1.0, meaning: Meaning = by_name, *, fair: bool = True
 ) -> Callable[[Trace], Violation | None]:
@@ -184,31 +122,5 @@ def clients_served(
     return clients_are_served
 
 
-def _late(waiting: dict[Any, Event], stability: StablePeriod, now: float, within: float) -> tuple[Any, Event] | None:
-    """What has waited too long, of all that was caused."""
-    stable_from = stability.stable_since() if waiting else None
-    if stable_from is None or now <= stable_from + within:
-        return None
-    return next(((name, event) for name, event in waiting.items() if now > max(stable_from, event.time) + within), None)
-
-
-def _never_came(cause: Any, effect: Any, name: Any, event: Event, stability: StablePeriod, within: float) -> Violation:
-    of = "" if name is True else f" of {name}"
-    since = max(stability.last, event.time)
-    what = (
-        f"{name_of(cause)}{of} at {event.time:.3f} s was not followed by {name_of(effect)} within {within:g} s of calm"
-    )
-    return Violation(f"{name_of(cause)} leads to {name_of(effect)}", what, event.seq, since + within, _nodes(event))
-
-
 def _nodes(event: Event) -> tuple[str, ...]:
     return tuple(id for id in (event.node, event.peer) if id)
-
-
-def _ask(check: Callable[..., Any], event: Event, moment: ClusterState) -> Any:
-    from inspect import signature
-
-    try:
-        return check(moment) if len(signature(check).parameters) == 1 else check(event, moment)
-    except Exception as error:
-        raise failed_check(check, event, error) from error

@@ -10,8 +10,8 @@ from typing import Any
 
 from labkit.check.invariants import Violation
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED
-from labkit.determinism import first_difference
 from labkit.engine.descriptions import describe
+from labkit.engine.difference import first_difference
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Priorities, Timetable
 from labkit.engine.trace import Event, Trace

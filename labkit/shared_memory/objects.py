@@ -54,9 +54,6 @@ class Doing:
         raise LabkitError(f"{self.step} was not awaited, so it did nothing: write `await self.{self.step}`")
 
 
-AWAITING = Doing.__await__.__code__
-
-
 def name_of(place: Place | None) -> str:
     """A place as it is written: turn, flag[0], flag[1, 0]."""
     if place is None:

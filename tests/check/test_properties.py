@@ -5,8 +5,6 @@ import pytest
 from labkit import Cluster, LabkitError, Message, Node, on
 from labkit.check import History, always
 from labkit.check.client_properties import answers_linearizable, session_history
-from labkit.check.invariants import Violation, judge, never
-from labkit.check.liveness import eventually_always, leads_to
 from labkit.engine.trace import Trace
 from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy, strong_accuracy
 from labkit.protocols.lease_lock.invariants import mutual_exclusion, tokens_are_unique, tokens_only_grow
@@ -93,7 +91,7 @@ def test_logs_that_agree_keep_to_all_of_figure_3() -> None:
         ("n1", {"term": 2, "role": "follower", "log": [A1, B2], "commit_index": 2, "last_applied": 2}),
     )
     rules = [log_matching, leader_completeness, state_machine_safety, committed_entries_stay]
-    assert judge(trace, rules) is None
+    assert not any(rule(trace) for rule in rules)
 
 
 class Vote(Message):
@@ -132,44 +130,6 @@ def test_who_is_down_has_to_be_suspected() -> None:
     assert completeness(trace, within=20.0) is None, "it may still come to that"
 
 
-# --- progress
-
-
-def led(moment):
-    return any(state.get("role") == "leader" for state in moment.state.values())
-
-
-def test_what_must_hold_in_the_end_has_a_budget_of_calm() -> None:
-    assert eventually_always(states(("n1", {"role": "leader"})), led, within=1.0) is None
-    assert eventually_always(states(("n1", {"role": "follower"})), led, within=1.0) is not None
-    assert eventually_always(states(("n1", {"role": "follower"}), now=0.5), led, within=1.0) is None, "too early to say"
-    late = trace_of(*[("start", n, None) for n in ("n1", "n2", "n3")], *[("note", "n1", "")] * 30,
-                    ("state", "n1", {"role": "leader"}))  # fmt: skip
-    assert "3.10 s after" in eventually_always(late, led, within=1.0).message
-
-
-def test_nothing_has_to_happen_while_the_majority_is_paused_or_cut_off() -> None:
-    def asked(event, moment):
-        return event.data if event.kind == "note" and event.data.startswith("ask") else None
-
-    def answered(event, moment):
-        return event.data.replace("answer", "ask") if event.kind == "note" and event.data.startswith("answer") else None
-
-    starts = [("start", node, None) for node in ("n1", "n2", "n3")]
-    pauses = [("pause", "n1", None), ("pause", "n2", None)]
-    ask = ("note", "n3", "ask 1")
-    violation = leads_to(trace_of(*starts, ask), asked, answered, within=1.0)
-    assert "asked of ask 1 at 0.300 s was not followed by answered within 1 s" in violation.message
-    assert leads_to(trace_of(*starts, ask, ("note", "n3", "answer 1")), asked, answered, within=1.0) is None
-    assert leads_to(trace_of(*starts, *pauses, ask), asked, answered, within=1.0) is None
-    resumed = trace_of(*starts, *pauses, ask, ("resume", "n1", None), now=1.4)
-    assert leads_to(resumed, asked, answered, within=1.0) is None, "the second begins when the pause ends"
-    resumed.now = 2.0
-    assert leads_to(resumed, asked, answered, within=1.0) is not None
-    split = trace_of(*starts, ("partition", None, [["n1"], ["n2"], ["n3"]]), ask)
-    assert leads_to(split, asked, answered, within=1.0) is None
-
-
 # --- properties that are wrong themselves
 
 
@@ -179,28 +139,11 @@ def test_a_property_that_raises_is_named_with_the_event() -> None:
 
     with pytest.raises(LabkitError, match=r"no_such_thing raised KeyError: 'n9' at event 0 \(start of n1"):
         always(states(), no_such_thing)
-    with pytest.raises(LabkitError, match="property broken raised ZeroDivisionError"):
-
-        def broken(trace):
-            return 1 / 0
-
-        judge(states(), [broken])
 
 
 def test_a_property_that_returns_nonsense_is_told_what_to_return() -> None:
     with pytest.raises(LabkitError, match="return None where it holds"):
         always(states(), lambda event, moment: 7)
-    with pytest.raises(LabkitError, match="return a Violation, or None"):
-        judge(states(), [lambda trace: "bad"])
-
-
-def test_never_takes_words_or_truth() -> None:
-    def crashed(event, moment):
-        return event.kind == "crash" and f"{event.node} is down"
-
-    assert never(states(), crashed) is None
-    violation = never(trace_of(("start", "n1", None), ("crash", "n1", "fault")), crashed)
-    assert violation == Violation("crashed", "n1 is down", 1, 0.1, ("n1",))
 
 
 # --- answers

@@ -5,10 +5,10 @@ import json
 import pytest
 from click.testing import CliRunner
 
-from labkit import Cluster, LabkitError, Node
+from labkit import Cluster, Node
 from labkit.cli import main
-from labkit.determinism import check_determinism, first_difference
 from labkit.determinism.set_iteration import loops_over_sets
+from labkit.engine.difference import first_difference
 
 PROGRAM = """
 import datetime, os, random, time, uuid
@@ -107,18 +107,7 @@ def test_seed_without_a_file_is_refused():
     assert CliRunner().invoke(main, ["doctor", "--seed", "1"]).exit_code == 2
 
 
-class Counting(Node):
-    made = 0
-
-    def start(self):
-        type(self).made += 1
-        self.note(f"boot {self.made}")
-
-
-def test_two_runs_in_one_process():
-    with pytest.raises(LabkitError, match=r"event 1, at 0 s on n1\n.*n1 notes 'boot 1'\n.*n1 notes 'boot 2'"):
-        check_determinism(lambda: Cluster(Counting, size=1), 1.0)
-    check_determinism(lambda: Cluster(Node, size=2), 1.0)
+def test_the_first_difference_of_two_runs_is_found():
     one, other = Cluster(Node, size=2), Cluster(Node, size=3)
     one.run(1)
     other.run(1)
