@@ -44,7 +44,7 @@ class Operation:
         return f"<{self.client} -> {self.to} at {self.invoked:g} s: {self.request!r}: {self.outcome}{answer}{end}>"
 
 
-class Caller(Node):
+class ClientNode(Node):
     """The program of a client's machine."""
 
 

@@ -61,7 +61,7 @@ def another(message: Any) -> Any:
     return message if is_flat[kind](message) else _decoders[kind](_encode(message))
 
 
-class _Tests(dict[type, Callable[[Any], bool]]):
+class _FlatnessTests(dict[type, Callable[[Any], bool]]):
     """For each class of messages, the test that every field of a message holds a scalar of exactly its declared type,
     so that there is nothing to copy. Made when first asked for."""
 
@@ -70,7 +70,7 @@ class _Tests(dict[type, Callable[[Any], bool]]):
         return test
 
 
-is_flat = _Tests()
+is_flat = _FlatnessTests()
 _decoders: dict[type, Callable[[bytes], Any]] = {}
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from labkit import Event, Trace
-from labkit.check import Violation, events, read_once, steered
+from labkit.check import Violation, events, is_scheduled, read_once
 
 if TYPE_CHECKING:
     pass
@@ -205,7 +205,7 @@ def all_shown(trace: Trace, seconds: float = 1.0) -> Violation | None:
         last = event.time
         if event.id not in arrived and event.kind != "start":
             return None
-    if steered(trace) or trace.now < last + seconds:
+    if is_scheduled(trace) or trace.now < last + seconds:
         return None
     past = past_of(trace)
     final = {str(event.node): {str(message.get("text")) for message in shown} for event, shown in screens(trace)}
@@ -250,7 +250,7 @@ def _never(trace: Trace, node: str, text: str, said: Event) -> tuple[str, str]:
 
 def all_talk(trace: Trace, texts: int, seconds: float) -> Violation | None:
     """No safety property, but a guard: a run of so many seconds says something only if everybody speaks."""
-    if steered(trace) or trace.now < seconds:
+    if is_scheduled(trace) or trace.now < seconds:
         return None
     said = Counter(str(event.node) for event, _ in sayings(trace).values())
     for node in trace.nodes:

@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit import LabkitError
 from labkit.authoring import Build, Exercise, ModelCheckedPart, SearchVerdict, WrongAnswer, shown
-from labkit.check import MODELS, VIOLATED, History, judged
+from labkit.check import MODELS, VIOLATED, History, classify
 
 HISTORIES, OPERATIONS = 12, 12  # at most: whoever needs more is guessing
 LETTERS = 2_000  # of one history
@@ -41,7 +41,7 @@ def opinions(text: str) -> tuple[int, dict[str, Any]]:
         source = writes.get((op.key, op.result)) if op.f == "read" else None
         if source is not None and source.invoked > (op.completed or 0):
             raise LabkitError(f"{op.process} reads {op.result} before {source.process} begins to write it")
-    return len(history), judged(history)
+    return len(history), classify(history)
 
 
 def drawn(answer: Any) -> list[str]:

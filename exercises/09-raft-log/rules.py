@@ -12,7 +12,7 @@ from functools import wraps
 from typing import Any, NamedTuple
 
 from labkit import Event, Trace
-from labkit.check import ClusterState, Violation, events, moments_of, read_once, show
+from labkit.check import ClusterState, Violation, events, events_with_state, read_once, show
 from labkit.protocols.raft.invariants import DEPOSED, DISTURBANCES, led_between
 
 ATTRIBUTES = {"role": str, "term": int, "log": list, "commit_index": int, "applied": list}
@@ -436,7 +436,7 @@ def clients_make_progress(trace: Trace) -> Violation | None:
     apply something new, whoever leads."""
     asked: list[float] = []
     behind: set[str] = set()
-    for event, moment in moments_of(trace, "invoke", "state", *DISTURBANCES):
+    for event, moment in events_with_state(trace, "invoke", "state", *DISTURBANCES):
         if event.kind == "state":
             behind -= {str(event.node)} if event.data.get("applied") else set()
             asked = asked if behind else []
@@ -599,7 +599,7 @@ def repaired_quickly(trace: Trace) -> Violation | None:
 def _refusals(trace: Trace) -> Iterator[tuple[Event, list[int]]]:
     """Each refusal of a follower that is up to date with the term, with how many there were in a row."""
     row: dict[tuple[str, str], list[int]] = defaultdict(list)
-    for event, _ in moments_of(trace, "send"):
+    for event, _ in events_with_state(trace, "send"):
         if event.data.get("$") != "Appended":
             continue
         answers = row[str(event.node), str(event.peer)]

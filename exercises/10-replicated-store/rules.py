@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit import Event, Trace
 from labkit.authoring.key_value import unlike_one_store
-from labkit.check import ClusterState, Violation, events, moments_of
+from labkit.check import ClusterState, Violation, events, events_with_state
 
 from .diagnose import ANOTHERS, SERVERS, Heard, stuck, why
 
@@ -72,7 +72,7 @@ def served(trace: Trace) -> Violation | None:
     waiting: dict[tuple[str | None, int | None], Event] = {}
     able: set[str] = set()
     since, groups, patience = 0.0, None, PATIENCE
-    for event, moment in moments_of(trace, *TROUBLES, "invoke", "ok", "info"):
+    for event, moment in events_with_state(trace, *TROUBLES, "invoke", "ok", "info"):
         if late := _late(waiting.values(), able, since, event.time - patience):
             return _unserved(trace, late, patience, event)
         if event.kind == "invoke":

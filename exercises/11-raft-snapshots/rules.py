@@ -25,7 +25,7 @@ from typing import Any
 from msgspec import json
 
 from labkit import Event, Trace
-from labkit.check import ClusterState, Violation, events, moments_of, read_once, show
+from labkit.check import ClusterState, Violation, events, events_with_state, read_once, show
 from labkit.protocols.raft.invariants import DISTURBANCES
 
 from ..raft_log import rules
@@ -100,7 +100,7 @@ def no_errors(trace: Trace) -> Violation | None:
     known: set[str] = set()
     restarting: set[str] = set()
     late: set[str] = set()  # servers that are looking at a snapshot older than their own
-    for event, moment in moments_of(trace, "start", "state", "error", "deliver", "timer"):
+    for event, moment in events_with_state(trace, "start", "state", "error", "deliver", "timer"):
         node = str(event.node)
         if event.kind in ("deliver", "timer"):
             late.discard(node)

@@ -9,7 +9,7 @@ from itertools import filterfalse
 from typing import Any
 
 from labkit import Event, Trace
-from labkit.check import Violation, events, read_once, show, steered
+from labkit.check import Violation, events, is_scheduled, read_once, show
 
 MASTER = "master"
 COPIES = 3
@@ -149,7 +149,7 @@ def stored_three_times(trace: Trace) -> Violation | None:
 
 def clients_make_progress(trace: Trace) -> Violation | None:
     """No customer tries for longer than a second to store or to read something, or to have it removed."""
-    if steered(trace):
+    if is_scheduled(trace):
         return None
     since: dict[Any, float] = {}
     master_back = 0.0
@@ -208,7 +208,7 @@ def _settled(trace: Trace) -> Iterator[tuple[Event, Disks]]:
 
 def grows_back(trace: Trace) -> Violation | None:
     """A second and a half after a loss, everything that customers need has three copies again."""
-    if steered(trace) or shows_its_chunks(trace):
+    if is_scheduled(trace) or shows_its_chunks(trace):
         return None
     for event, disks in _settled(trace):
         running = disks.up & set(disks.servers)
@@ -230,7 +230,7 @@ def grows_back(trace: Trace) -> Violation | None:
 
 def no_rubbish(trace: Trace) -> Violation | None:
     """After the same time, no server has what nobody needs."""
-    if steered(trace) or shows_its_chunks(trace):
+    if is_scheduled(trace) or shows_its_chunks(trace):
         return None
     for event, disks in _settled(trace):
         needed, young = disks.needed(), _young(trace, event)

@@ -6,7 +6,7 @@ from __future__ import annotations
 from itertools import combinations
 from typing import Any
 
-from labkit.authoring import several
+from labkit.authoring import id_list
 
 from .observations import MAJORITY, SERVERS, Call, Calls, Said, less
 
@@ -103,7 +103,7 @@ def _passed_over(calls: Calls, known: Call, read: Call) -> Cause:
         elif len(fresh) > 1:
             what = f"{then}. {read.client} had {len(fresh)} answers, all from {servers[0]}"
         return what, (
-            f"Wait until two different servers have answered this very question. {several(had)} had {known}, so one of "
+            f"Wait until two different servers have answered this very question. {id_list(had)} had {known}, so one of "
             "them will be among any two"
         )
     if cause := _lost(calls, known, read, then, fresh):
@@ -168,7 +168,7 @@ def _lost(calls: Calls, known: Call, read: Call, then: str, fresh: list[Said]) -
     behind = sorted({*SERVERS} - {*calls.holders(known.key, known.value, read.end)})
     if calls.broken and behind:
         what = (
-            f"{several(sorted(calls.broken))} got a new disk, with nothing on it, and {behind[0]} had never been told "
+            f"{id_list(sorted(calls.broken))} got a new disk, with nothing on it, and {behind[0]} had never been told "
             f"of {known}, though {known.client} had read it since"
         )
         return what, "Whoever reads finds out which servers are behind, even if their answers come late. Tell them"

@@ -8,7 +8,7 @@ from math import inf
 from typing import Any
 
 from labkit import Event, Trace
-from labkit.authoring import plain, several
+from labkit.authoring import id_list, plain
 from labkit.check import RegisterModel, Violation, answers_linearizable, events
 
 from .diagnose import why
@@ -75,7 +75,7 @@ def _stuck(trace: Trace, calls: Calls, call: Call) -> tuple[str, str]:
             break
     missing = [server for server in SERVERS if server not in answers]
     if len(answers) >= MAJORITY and missing:
-        return f"{several(sorted(answers))} have answered its {last}, and it waits for {several(missing)}", (
+        return f"{id_list(sorted(answers))} have answered its {last}, and it waits for {id_list(missing)}", (
             "A server that is silent may be dead for ever. How many answers do you need?"
         )
     if not missing:
@@ -86,14 +86,14 @@ def _stuck(trace: Trace, calls: Calls, call: Call) -> tuple[str, str]:
     if len({event.peer for event in phase}) < MAJORITY:
         return f"It sent its {last} to {phase[0].peer} alone", "Any server may be down. Ask all of them"
     if max(sum(event.peer == server for event in phase) for server in missing) <= 1:
-        return f"It sent its {last} once, and {several(missing)} didn't answer", (
+        return f"It sent its {last} once, and {id_list(missing)} didn't answer", (
             "Messages get lost, and servers come back. Ask again until two of the three have answered"
         )
     reached = {event.node for event in events(trace, "deliver")
                if event.peer == call.client and event.seq > phase[0].seq and event.data == phase[-1].data}  # fmt: skip
     if silent := [server for server in missing if server in reached]:
         return f"{silent[0]} got its {last}, and didn't answer", "A server answers every Query and Update with a Copy"
-    return f"It has stopped asking {several(missing)}", "Ask again until two of the three have answered"
+    return f"It has stopped asking {id_list(missing)}", "Ask again until two of the three have answered"
 
 
 def keeps_apart(trace: Trace) -> Violation | None:

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit import Event, Trace
-from labkit.check import Violation, events, read_once, steered
+from labkit.check import Violation, events, is_scheduled, read_once
 
 _RECORDED = re.compile(r"recorded (\S+) with (-?\d+)$")
 _TOOK = re.compile(r"took (\d+) from (\S+), number (\d+)$")
@@ -60,7 +60,7 @@ class Books:
         self.odd: list[tuple[Event, str]] = []  # payments that were not made, and tills that were not counted
         self.till = dict.fromkeys(trace.nodes, OPENING)  # what each branch has
         self._asked: tuple[Event, str, str, int] | None = None  # the payment that the last message asked for
-        self.steered = steered(trace)
+        self.steered = is_scheduled(trace)
         self._queues: dict[tuple[str, str], list[int | None]] = {}  # of a channel: what is under way
         self.in_order = True  # whether every channel kept its order
         ids: dict[int | None, Money] = {}

@@ -9,7 +9,7 @@ from labkit.authoring.measure import Measure
 from labkit.authoring.model_checked import ModelSetting, SearchVerdict, WrongAnswer, by_search, shown
 from labkit.authoring.step_check import StepCheck
 from labkit.authoring.workload import STEP, Program, answered, client_random, drive, plan, request, until_sent
-from labkit.engine.descriptions import several
+from labkit.engine.descriptions import id_list
 from labkit.engine.message_faults import in_flight
 from labkit.engine.state import CHANGING
 from labkit.engine.trace import WIDTH
@@ -36,11 +36,11 @@ __all__ = [
     "by_search",
     "client_random",
     "drive",
+    "id_list",
     "in_flight",
     "plain",
     "plan",
     "request",
-    "several",
     "shown",
     "until_sent",
 ]  # fmt: skip

@@ -115,7 +115,7 @@ class ProgramUnderTest:
     def search(self, setting: ModelSetting) -> SearchResult:
         """Search one setting."""
         return search(
-            self.program, setting.n, rounds=setting.rounds, limit=setting.limit, roams=setting.roams,
+            self.program, setting.n, rounds=setting.rounds, limit=setting.limit, random_walks=setting.roams,
             ask=self.ask(setting),
         )  # fmt: skip
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from labkit.check.invariants import Violation
 from labkit.cluster import Cluster
 from labkit.engine.trace import Trace
-from labkit.explore.causes import of_progress
+from labkit.explore.causes import is_liveness
 
 ENDLESS = "endless"  # why such a run ended
 STEPS = 50_000  # of a run; the busiest right answer takes 5,000
@@ -28,7 +28,7 @@ def went_wrong(trace: Trace, properties: Iterable[Callable[[Trace], Violation | 
     """What went wrong in a run that never came to rest, if a property names it: it may be why. What is only missing at
     the end doesn't count."""
     found = [violation for check in properties if (violation := check(trace)) is not None]
-    events = [one for one in found if one.seq < len(trace) - 1 and not of_progress(trace, one)]
+    events = [one for one in found if one.seq < len(trace) - 1 and not is_liveness(trace, one)]
     return min(events, key=lambda violation: violation.seq, default=None)
 
 

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any
 from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.check.consistency import ConsistencyTable, consistency, consistent
 from labkit.check.history import History
-from labkit.check.invariants import ClusterState, Violation, always, moments, no_errors
+from labkit.check.invariants import ClusterState, Violation, always, iter_states, no_errors
 from labkit.check.linearizability import linearizable
-from labkit.check.litmus import MODELS, judged
+from labkit.check.litmus import MODELS, classify
 from labkit.check.liveness import DISTURBANCES, StablePeriod, clients_served
 from labkit.check.models import RegisterModel, Specification
 from labkit.check.operation import Op, show
 from labkit.check.semantics import by_name
-from labkit.check.trace_reader import events, moments_of, read_once, steered
+from labkit.check.trace_reader import events, events_with_state, is_scheduled, read_once
 from labkit.check.verdict import VIOLATED, Verdict
 
 if TYPE_CHECKING:
@@ -39,20 +39,20 @@ __all__ = [
     "always",
     "answers_linearizable",
     "by_name",
+    "classify",
     "clients_served",
     "consistency",
     "consistent",
     "events",
-    "judged",
+    "events_with_state",
+    "is_scheduled",
+    "iter_states",
     "linearizable",
-    "moments",
-    "moments_of",
     "no_errors",
     "read_once",
     "serializable",
     "session_history",
     "show",
-    "steered",
 ]  # fmt: skip
 
 

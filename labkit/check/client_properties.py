@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from labkit.check.explain import complaint
+from labkit.check.explain import explain_violation
 from labkit.check.history import History
 from labkit.check.invariants import Violation
 from labkit.check.linearizability import Linearizability, linearizable
@@ -102,7 +102,7 @@ def violation_of(trace: Trace, property: str, verdict: Verdict) -> Violation | N
     cannot be, with the clients whose operations it contradicts."""
     if verdict.outcome != VIOLATED:
         return None
-    why = complaint(verdict) if isinstance(verdict, Linearizability) else verdict.why
+    why = explain_violation(verdict) if isinstance(verdict, Linearizability) else verdict.why
     core = tuple(getattr(verdict, "core", ()) or getattr(verdict, "operations", ()))
     operation = getattr(verdict, "operation", None) or max(core, key=lambda op: op.end or 0.0, default=None)
     if operation is None or operation.end is None:

@@ -34,7 +34,7 @@ from labkit.check.history import History
 from labkit.check.linearizability import linearizable
 from labkit.check.operation import Op
 from labkit.check.runner import judging
-from labkit.check.sessions import GUARANTEES, broken
+from labkit.check.sessions import GUARANTEES, first_stale_read
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, describe
 from labkit.check.views import Views
 from labkit.display import Displayable
@@ -144,7 +144,9 @@ def _session(operations: list[Op], views: Views, guarantee: str, deadline: float
     if wrong := unwritten(operations, views.model):
         return wrong
     try:
-        found = broken(operations, {op: sources[0] for op, sources in views.sources.items()}, guarantee, deadline)
+        found = first_stale_read(
+            operations, {op: sources[0] for op, sources in views.sources.items()}, guarantee, deadline
+        )
     except TimeoutError:
         return UNKNOWN, "Not all reads could be looked at in time.", None, ()
     if found is not None:

@@ -18,7 +18,7 @@ from typing import Any
 import networkx as nx
 
 from labkit.check.operation import show
-from labkit.check.versions import Anomaly, Dependency, Facts, Txn
+from labkit.check.versions import Anomaly, Dependency, Txn, VersionHistory
 
 KINDS = ("ww", "wr", "rw", "process", "realtime")
 
@@ -26,7 +26,7 @@ MOST = 8  # cycles reported under one name
 LOOKED_AT = 300  # cycles among which the shortest are chosen
 
 
-def dependencies(facts: Facts) -> nx.DiGraph:
+def dependencies(facts: VersionHistory) -> nx.DiGraph:
     """The graph of the transactions that took effect, by number. An edge has for each of its kinds why it is there."""
     graph = nx.DiGraph()
     graph.add_nodes_from(sorted(facts.took_effect()))
@@ -79,7 +79,7 @@ def part(graph: nx.DiGraph, *kinds: str) -> nx.DiGraph:
     return chosen
 
 
-def cycles(facts: Facts, graph: nx.DiGraph) -> list[Anomaly]:
+def cycles(facts: VersionHistory, graph: nx.DiGraph) -> list[Anomaly]:
     """The anomalies that are cycles: for each name the shortest ones, no two among the same transactions.
 
     If there is any cycle, there is an anomaly. The order of processes, and then that of time, are looked at only where
@@ -196,7 +196,7 @@ def _adjacent(graph: nx.DiGraph, anti: list[tuple[int, int]]) -> Iterator[Cycle]
                 yield _walk(graph, [a, b, *way], {0: "rw", 1: "rw"})
 
 
-def _explain(facts: Facts, cycle: Cycle, name: str, suffix: str) -> Anomaly:
+def _explain(facts: VersionHistory, cycle: Cycle, name: str, suffix: str) -> Anomaly:
     """A cycle in words, beginning at its earliest transaction."""
     start = min(range(len(cycle)), key=lambda n: cycle[n][0])
     cycle = cycle[start:] + cycle[:start]
@@ -217,14 +217,14 @@ def _explain(facts: Facts, cycle: Cycle, name: str, suffix: str) -> Anomaly:
     return Anomaly(name + suffix, alias, names, f"{around}: no order can have that", steps)
 
 
-def _both_read(facts: Facts, cycle: Cycle) -> bool:
+def _both_read(facts: VersionHistory, cycle: Cycle) -> bool:
     key = cycle[0][3][0]
     numbers = {a for a, *_ in cycle}
     versions = {(txn.number, version) for txn, k, version in facts.reads if k == key and txn.number in numbers}
     return len({n for n, _ in versions}) == 2 and len({version for _, version in versions}) == 1
 
 
-def _step(facts: Facts, a: int, b: int, kind: str, why: tuple[Any, Any, Any]) -> Dependency:
+def _step(facts: VersionHistory, a: int, b: int, kind: str, why: tuple[Any, Any, Any]) -> Dependency:
     one, two = facts.txns[a - 1], facts.txns[b - 1]
     key, old, new = why
     lists = (a, key, old) in facts.lists or (b, key, old) in facts.lists

@@ -9,13 +9,13 @@ import networkx as nx
 
 from labkit.check.dependencies import part
 from labkit.check.ordering import Ordering, explain
-from labkit.check.versions import Facts
+from labkit.check.versions import VersionHistory
 
 
 class _Accesses:
     """What each transaction read of others, and what it left behind, with the keys numbered."""
 
-    def __init__(self, facts: Facts, numbers: list[int]):
+    def __init__(self, facts: VersionHistory, numbers: list[int]):
         keys = {key: n for n, key in enumerate(dict.fromkeys(key for txn in facts.txns for _, key, _ in txn.steps))}
         self.start: tuple[Any, ...] = (None,) * len(keys)
         self.reads: dict[int, list[tuple[int, Any]]] = {number: [] for number in numbers}
@@ -34,7 +34,7 @@ class _Accesses:
         return tuple(new)
 
 
-def serial_order(facts: Facts, graph: nx.DiGraph, deadline: float) -> Ordering:
+def serial_order(facts: VersionHistory, graph: nx.DiGraph, deadline: float) -> Ordering:
     """An order of the transactions, by number, that keeps the edges of the graph and explains every read."""
     numbers = _in_order_of_time(facts, graph)
     place = {number: n for n, number in enumerate(numbers)}
@@ -51,7 +51,7 @@ def serial_order(facts: Facts, graph: nx.DiGraph, deadline: float) -> Ordering:
     return Ordering(found.found, [numbers[n] for n in found.order])
 
 
-def snapshot_order(facts: Facts, graph: nx.DiGraph, deadline: float) -> Ordering:
+def snapshot_order(facts: VersionHistory, graph: nx.DiGraph, deadline: float) -> Ordering:
     """An order of the starts and the commits of the transactions that is an execution of snapshot isolation (Berenson
     and others 1995, section 4.2): each reads what was committed when it started, and of two that write the same key and
     overlap, only one commits."""
@@ -87,7 +87,7 @@ def snapshot_order(facts: Facts, graph: nx.DiGraph, deadline: float) -> Ordering
     )  # fmt: skip
 
 
-def versions_known(facts: Facts, graph: nx.DiGraph) -> bool:
+def versions_known(facts: VersionHistory, graph: nx.DiGraph) -> bool:
     """Whether the versions have an order, as far as it is known or else as their writers ended, in which no cycle is
     without two rw edges in a row; then snapshot isolation holds (Cerone and Gotsman 2018, theorem 10)."""
     if not facts.complete:
@@ -110,5 +110,5 @@ def versions_known(facts: Facts, graph: nx.DiGraph) -> bool:
     return nx.is_directed_acyclic_graph(steps)
 
 
-def _in_order_of_time(facts: Facts, graph: nx.DiGraph) -> list[int]:
+def _in_order_of_time(facts: VersionHistory, graph: nx.DiGraph) -> list[int]:
     return sorted(graph, key=lambda n: (facts.txns[n - 1].op.completed or float("inf"), n))

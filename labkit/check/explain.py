@@ -11,7 +11,7 @@ from labkit.check.operation import Op, show
 READ, WRITTEN = ("read", "get"), ("write", "put")
 
 
-def complaint(verdict: Linearizability) -> str:
+def explain_violation(verdict: Linearizability) -> str:
     """What a client would complain about: "c2 read 3 from x after c1 had been told that 5 is stored there"."""
     wrong = verdict.operation
     if wrong is None:

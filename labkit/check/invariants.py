@@ -54,7 +54,7 @@ class Violation:
         return f"{self.property}: {self.message} (at {self.time:.3f} s, event {self.seq})"
 
 
-def moments(trace: Trace) -> Iterator[tuple[Event, ClusterState]]:
+def iter_states(trace: Trace) -> Iterator[tuple[Event, ClusterState]]:
     """Each event with the cluster just after it, in order. The moment is one object, brought up to date as you go."""
     moment = ClusterState()
     for event in trace:
@@ -71,7 +71,7 @@ def always(trace: Trace, check: Check) -> Violation | None:
     A check returns None if all is well, or else a Violation, or what is wrong in words. Raises LabkitError, naming the
     property and the event, if the check itself raises.
     """
-    for event, moment in moments(trace):
+    for event, moment in iter_states(trace):
         try:
             found = check(event, moment)
         except Exception as error:

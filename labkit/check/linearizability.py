@@ -150,7 +150,7 @@ def _furthest(plan: SearchPlan, model: Any, found: Linearization, deadline: floa
     if _is_unheard(plan, found) or not (plan.first or plan.ahead):
         return found, True
     again = Linearization()
-    for pauses, _ in enumerate(search(plan.without_foresight(), model, again)):
+    for pauses, _ in enumerate(search(plan.without_pruning(), model, again)):
         if pauses >= REPEATED or time.monotonic() > deadline:
             return found, False
     return again, True

@@ -21,7 +21,7 @@ MOST = 40  # operations, of which every order may have to be tried
 SECONDS = 2.0  # for each model
 
 
-def judged(history: History | str) -> dict[str, Verdict]:
+def classify(history: History | str) -> dict[str, Verdict]:
     """What each of `MODELS` says of a small history: whether it admits it, and if not, one sentence why, and the fewest
     operations that show it (`core`).
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 from labkit.check.invariants import Violation
 from labkit.check.semantics import Meaning, by_name, refused
-from labkit.check.trace_reader import steered
+from labkit.check.trace_reader import is_scheduled
 from labkit.engine.state import CHANGING, ClusterState, Event
 from labkit.engine.trace import Trace
 
@@ -28,11 +28,11 @@ class StablePeriod:
     quorum: a majority of the nodes that is up and well is peace enough; else all must be.
     """
 
-    def __init__(self, trace: Trace, quorum: bool = False):
-        self.trace, self.quorum = trace, quorum
+    def __init__(self, trace: Trace):
+        self.trace = trace
         self.moment = ClusterState()
         self.nodes = trace.members(self.moment)
-        self.ill: dict[str, set[str]] = {}  # node: what ails it
+        self.node_faults: dict[str, set[str]] = {}  # the kinds of fault active at each node
         self.last = 0.0
 
     @classmethod
@@ -51,31 +51,28 @@ class StablePeriod:
         self.last = event.time
         if event.kind in ("add", "remove"):
             self.nodes = self.trace.members(self.moment)
-        ills = self.ill.setdefault(str(event.node), set())
+        active = self.node_faults.setdefault(str(event.node), set())
         if event.kind in ("pause", "resume"):
-            (ills.add if event.kind == "pause" else ills.discard)("pause")
+            (active.add if event.kind == "pause" else active.discard)("pause")
         elif event.kind == "slow":
-            (ills.add if event.data.get("seconds") else ills.discard)("slow")
+            (active.add if event.data.get("seconds") else active.discard)("slow")
         elif event.kind == "faulty":
             bad = any(event.data.get(name) for name in ("latency", "full", "lost", "misdirect", "rot"))
-            (ills.add if bad else ills.discard)("disk")
+            (active.add if bad else active.discard)("disk")
         elif event.kind == "clock":
-            (ills.add if event.data.get("rate", 1.0) != 1.0 else ills.discard)("clock")
+            (active.add if event.data.get("rate", 1.0) != 1.0 else active.discard)("clock")
         elif event.kind == "start":
-            ills.discard("down")
+            active.discard("down")
         elif event.kind == "crash":
-            ills.add("down")
+            active.add("down")
 
     @property
     def is_stable(self) -> bool:
         """Whether nothing is wrong now."""
         if not self.moment.clean or any(s.get("reorder") or s.get("bandwidth") for s in self.moment.links.values()):
             return False
-        well = [id for id in self.nodes if not self.ill.get(id) and id in self.moment.state]
-        if not self.quorum:
-            return len(well) == len(self.nodes) and len(set(self.moment.sides.values())) <= 1
-        together = [id for id in self.moment.majority(self.nodes) if id in well]
-        return 2 * len(together) > len(self.nodes)
+        healthy = [id for id in self.nodes if not self.node_faults.get(id) and id in self.moment.state]
+        return len(healthy) == len(self.nodes) and len(set(self.moment.sides.values())) <= 1
 
     def stable_since(self) -> float | None:
         """Since when there is peace; None if there is none."""
@@ -93,7 +90,7 @@ def clients_served(
     """
 
     def clients_are_served(trace: Trace) -> Violation | None:
-        if steered(trace):
+        if is_scheduled(trace):
             return None
         stability = StablePeriod(trace)
         since: dict[str | None, float] = {}  # client: when it first asked in vain

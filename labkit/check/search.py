@@ -61,7 +61,7 @@ class SearchPlan:
     unheard: int | None = None
     ahead: list[tuple[tuple[int, Any, int], ...]] = field(default_factory=list)
 
-    def without_foresight(self) -> SearchPlan:
+    def without_pruning(self) -> SearchPlan:
         """The same, but nothing is known of later answers."""
         return replace(self, first=[], last=[], ahead=[])
 

@@ -46,7 +46,7 @@ class StaleRead(NamedTuple):
     core: tuple[Op, ...]
 
 
-def broken(
+def first_stale_read(
     operations: list[Op], source: Mapping[Op, Op], guarantee: str, deadline: float = math.inf
 ) -> StaleRead | None:
     """The first read that breaks a session guarantee. source: the write that a read shows; none if it shows the initial

@@ -84,7 +84,7 @@ def events(trace: Trace, *kinds: str) -> Iterator[Event]:
     return iter(_read(trace).select(frozenset(kinds)))
 
 
-def moments_of(trace: Trace, *kinds: str) -> Iterator[tuple[Event, ClusterState]]:
+def events_with_state(trace: Trace, *kinds: str) -> Iterator[tuple[Event, ClusterState]]:
     """The same, each with the cluster just after it. The moment is one object, brought up to date as you go."""
     moment = ClusterState()
     for event in _read(trace).select(CHANGING.union(kinds) if kinds else frozenset()):
@@ -94,7 +94,7 @@ def moments_of(trace: Trace, *kinds: str) -> Iterator[tuple[Event, ClusterState]
             yield event, moment
 
 
-def steered(trace: Trace) -> bool:
+def is_scheduled(trace: Trace) -> bool:
     """Whether a schedule decides when messages arrive. It may hold any of them back for ever, so nothing can be said of
     what must happen in time."""
     return any(event.data.get("schedule") for event in trace.select("link"))

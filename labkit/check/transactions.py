@@ -17,7 +17,7 @@ from labkit.check.history import History
 from labkit.check.operation import Op
 from labkit.check.runner import collector_paused
 from labkit.check.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED, Verdict
-from labkit.check.versions import Anomaly, Dependency, Facts, gather
+from labkit.check.versions import Anomaly, Dependency, VersionHistory, gather
 from labkit.errors import LabkitError
 
 CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
@@ -162,7 +162,7 @@ def _without_doubles(anomalies: list[Anomaly]) -> list[Anomaly]:
 
 
 def _levels(
-    facts: Facts, graph: nx.DiGraph, anomalies: list[Anomaly], deadline: float
+    facts: VersionHistory, graph: nx.DiGraph, anomalies: list[Anomaly], deadline: float
 ) -> tuple[dict[str, str], list[str], list[Anomaly]]:
     """What holds; an order that explains every answer, if one was found; and what the searches for one proved.
 
@@ -198,7 +198,7 @@ def _levels(
     return outcomes, order, more
 
 
-def _impossible(name: str, time_kind: str, graph: nx.DiGraph, facts: Facts) -> Anomaly:
+def _impossible(name: str, time_kind: str, graph: nx.DiGraph, facts: VersionHistory) -> Anomaly:
     """What the search for an execution proved by trying them all."""
     names = tuple(facts.txns[n - 1].name for n in sorted(graph))
     what = "one after the other" if name == "no serial order" else "on snapshots, the first to commit a key winning,"

@@ -74,7 +74,7 @@ class Txn:
 
 
 @dataclass
-class Facts:
+class VersionHistory:
     """What is known of a history of transactions.
 
     writer: who wrote each (key, value). reads: what each transaction read that it had not itself written, as (reader,
@@ -118,9 +118,9 @@ def transactions_of(operations: Iterable[Op]) -> list[Txn]:
     return txns
 
 
-def gather(operations: Iterable[Op], model: str, linearizable_keys: bool = False) -> Facts:
+def gather(operations: Iterable[Op], model: str, linearizable_keys: bool = False) -> VersionHistory:
     """The facts of a list-append or rw-register history. Raises LabkitError if it is neither."""
-    facts = Facts(transactions_of(operations))
+    facts = VersionHistory(transactions_of(operations))
     lists = model == "list-append"
     for txn in facts.txns:
         for f, key, value in txn.steps:
@@ -147,7 +147,7 @@ def gather(operations: Iterable[Op], model: str, linearizable_keys: bool = False
     return facts
 
 
-def _internal_lists(txn: Txn, facts: Facts) -> None:
+def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
     """Reads against what the transaction itself did before; and what it read of others."""
     known: dict[Any, tuple[Any, ...]] = {}
     own: dict[Any, tuple[Any, ...]] = {}
@@ -189,7 +189,7 @@ def _internal_lists(txn: Txn, facts: Facts) -> None:
             facts.reads.append((txn, key, version))
 
 
-def _internal_registers(txn: Txn, facts: Facts) -> None:
+def _internal_registers(txn: Txn, facts: VersionHistory) -> None:
     now: dict[Any, Any] = {}
     own: set[Any] = set()
     for f, key, value in txn.steps:
@@ -208,7 +208,7 @@ def _internal_registers(txn: Txn, facts: Facts) -> None:
         now.setdefault(key, value)
 
 
-def _order_lists(facts: Facts) -> None:
+def _order_lists(facts: VersionHistory) -> None:
     """The longest list of each key is the order of its versions; the others have to be its beginnings."""
     longest: dict[Any, tuple[tuple[Any, ...], Txn]] = {}
     seen: dict[Any, list[tuple[tuple[Any, ...], Txn]]] = {}
@@ -241,7 +241,7 @@ def _order_lists(facts: Facts) -> None:
         _dirty_updates(facts, key, order)
 
 
-def _dirty_updates(facts: Facts, key: Any, order: tuple[Any, ...]) -> None:
+def _dirty_updates(facts: VersionHistory, key: Any, order: tuple[Any, ...]) -> None:
     """Appends that were committed after one that was not, perhaps with unknown ones between."""
     dirty: tuple[Txn, Any] | None = None
     for value in order:
@@ -257,7 +257,7 @@ def _dirty_updates(facts: Facts, key: Any, order: tuple[Any, ...]) -> None:
             dirty = None
 
 
-def _order_registers(facts: Facts) -> None:
+def _order_registers(facts: VersionHistory) -> None:
     """null comes first; and what a transaction read, or wrote, comes before what it then writes."""
     effective = facts.took_effect()
     facts.complete = False
@@ -282,7 +282,7 @@ def _order_registers(facts: Facts) -> None:
             facts.after[key] = {}
 
 
-def _order_by_time(facts: Facts) -> None:
+def _order_by_time(facts: VersionHistory) -> None:
     """If each key is linearizable, a version written before another transaction began is older than what that wrote."""
     by_key: dict[Any, list[tuple[Txn, Any]]] = {}
     for (key, value), txn in facts.writer.items():
@@ -295,13 +295,13 @@ def _order_by_time(facts: Facts) -> None:
                     _precedes(facts, key, old, new)
 
 
-def _precedes(facts: Facts, key: Any, old: Any, new: Any) -> None:
+def _precedes(facts: VersionHistory, key: Any, old: Any, new: Any) -> None:
     later = facts.after.setdefault(key, {}).setdefault(old, [])
     if new not in later and new != old:
         later.append(new)
 
 
-def _read_anomalies(facts: Facts) -> None:
+def _read_anomalies(facts: VersionHistory) -> None:
     """G1a, G1b, and reads of what nobody wrote."""
     last = {(txn.number, key): value for txn in facts.txns for key, value in txn.writes()}
     for reader, key, version in facts.reads:
@@ -324,7 +324,7 @@ def _read_anomalies(facts: Facts) -> None:
             facts.report("G1b", "intermediate read", words, writer, reader)
 
 
-def _lost_updates(facts: Facts) -> None:
+def _lost_updates(facts: VersionHistory) -> None:
     """Two transactions that read the same version of a key, and both wrote the key."""
     first: dict[tuple[Any, Any], Txn] = {}
     for txn, key, version in facts.reads:

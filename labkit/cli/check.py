@@ -21,7 +21,7 @@ STATUS = {HOLDS: 0, VIOLATED: 1, UNKNOWN: 2}
 BAD_INPUT = 3
 
 
-class Judge(click.Command):
+class CheckCommand(click.Command):
     """A command whose wrong options are bad input too."""
 
     def make_context(self, *arguments: Any, **options: Any) -> click.Context:
@@ -32,7 +32,7 @@ class Judge(click.Command):
             raise
 
 
-@click.command(cls=Judge)
+@click.command(cls=CheckCommand)
 @click.argument("file", type=click.Path())
 @click.option("--model", required=True, type=click.Choice([*MODELS, *WORKLOADS]), help="What the history is about.")
 @click.option(

@@ -13,11 +13,11 @@ import click
 
 from labkit.catalog.plugins import protocol_modules
 from labkit.check import invariants
-from labkit.cli.check import BAD_INPUT, STATUS, Judge
+from labkit.cli.check import BAD_INPUT, STATUS, CheckCommand
 from labkit.errors import LabkitError
 
 
-@click.command(cls=Judge)
+@click.command(cls=CheckCommand)
 @click.argument("program", metavar="FILE.py:NAME")
 @click.option("--size", type=click.IntRange(min=1), help="How many nodes; if NAME is a class of nodes.")
 @click.option("--property", "properties", multiple=True, metavar="NAME",

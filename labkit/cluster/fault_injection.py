@@ -28,17 +28,17 @@ class FaultInjection:
 
         def check_id(self, id: Any, clients: bool = False) -> str: ...
         def check_new_id(self, id: Any) -> None: ...
-        def _moment(self) -> float: ...
+        def _injection_time(self) -> float: ...
         def do(self, fault: Fault) -> None: ...
 
     def crash(self, id: str) -> None:
         """Stop a node at once. Its state is lost; its disk keeps what was synced. Nothing happens if it is down
         already."""
-        self.do(Fault(self._moment(), "crash", self.check_id(id)))
+        self.do(Fault(self._injection_time(), "crash", self.check_id(id)))
 
     def restart(self, id: str) -> None:
         """Boot a node that is down; a running one is crashed first."""
-        self.do(Fault(self._moment(), "restart", self.check_id(id)))
+        self.do(Fault(self._injection_time(), "restart", self.check_id(id)))
 
     def add(self, id: str, *, like: str | None = None, peers: Iterable[str] = ()) -> None:
         """Let a new node join the running cluster. It runs the program of the node `like`, by default the first one's.
@@ -50,25 +50,25 @@ class FaultInjection:
         if peers:
             options["peers"] = [self.check_id(peer) for peer in ([peers] if isinstance(peers, str) else peers)]
         self.check_new_id(id)
-        self.do(Fault(self._moment(), "add", id, **options))
+        self.do(Fault(self._injection_time(), "add", id, **options))
 
     def remove(self, id: str) -> None:
         """Take a node out of the cluster for good, and its disk with it. Nobody is told; what is sent to it is lost."""
-        self.do(Fault(self._moment(), "remove", self.check_id(id)))
+        self.do(Fault(self._injection_time(), "remove", self.check_id(id)))
 
     def pause(self, id: str) -> None:
         """Stop the world at a node, as a garbage collector does: whatever is due there waits until `resume`, and then
         happens late, in the same order. Others cannot tell it from a crash."""
-        self.do(Fault(self._moment(), "pause", self.check_id(id)))
+        self.do(Fault(self._injection_time(), "pause", self.check_id(id)))
 
     def resume(self, id: str) -> None:
         """End a node's pause."""
-        self.do(Fault(self._moment(), "resume", self.check_id(id)))
+        self.do(Fault(self._injection_time(), "resume", self.check_id(id)))
 
     def slow(self, id: str, seconds: Latency | None) -> None:
         """Let each message and each timer take so many seconds of a node's time (a number, a pair or a distribution;
         0 or None: no time, as usual). It works on one after the other; the rest queue."""
-        self.do(Fault(self._moment(), "slow", self.check_id(id), seconds=seconds))
+        self.do(Fault(self._injection_time(), "slow", self.check_id(id), seconds=seconds))
 
     def partition(self, *groups: Any, one_way: bool = False) -> None:
         """Split the network: `partition({"n1", "n2"}, {"n3"})`. Messages pass only within a group; nodes not named
@@ -81,11 +81,11 @@ class FaultInjection:
         named = {self.check_id(id) for side in sides for id in side}
         rest = [id for id in self.ids if id not in named] if named else []
         options = {"one_way": True} if one_way else {}
-        self.do(Fault(self._moment(), "partition", *sides, *([rest] if rest else []), **options))
+        self.do(Fault(self._injection_time(), "partition", *sides, *([rest] if rest else []), **options))
 
     def heal(self) -> None:
         """End the partition, every cut and every clog. Loss, delay and the like stay."""
-        self.do(Fault(self._moment(), "heal"))
+        self.do(Fault(self._injection_time(), "heal"))
 
     def link(self, a: str | None = None, b: str | None = None, *, one_way: bool = False, **settings: Any) -> None:
         """Change the link between two nodes (both ways, or only from `a` to `b`); without ids, or with one, every link
@@ -101,7 +101,7 @@ class FaultInjection:
         for id in (a, b):
             if id is not None:
                 self.check_id(id, clients=True)
-        self.do(Fault(self._moment(), "link", a, b, **settings, **({"one_way": True} if one_way else {})))
+        self.do(Fault(self._injection_time(), "link", a, b, **settings, **({"one_way": True} if one_way else {})))
 
     def clock(self, id: str, **settings: Any) -> None:
         """Set a node's own clock: with offset (0 if not given) and rate (1), it shows `offset + rate * time`. Or change
@@ -110,7 +110,7 @@ class FaultInjection:
         Timers, sleeps and timeouts run on the node's monotonic clock: a jump does not move them, and a new rate holds
         from the next one set.
         """
-        self.do(Fault(self._moment(), "clock", self.check_id(id), **settings))
+        self.do(Fault(self._injection_time(), "clock", self.check_id(id), **settings))
 
     def disk(self, id: str, **settings: Any) -> None:
         """Make a node's disk slow, full or faulty. What is not named stays as it was.
@@ -122,7 +122,7 @@ class FaultInjection:
         lands on another key. rot: probability, for each value at each boot, that it has changed. A damaged value cannot
         be read (OSError, EIO); with checksum=False it is read as it is.
         """
-        self.do(Fault(self._moment(), "disk", self.check_id(id), **settings))
+        self.do(Fault(self._injection_time(), "disk", self.check_id(id), **settings))
 
     def drop(self, sender: str, receiver: str, kind: str | None = None, number: int = 1) -> None:
         """Lose one message on its way from sender to receiver. kind: its class's name (None: any). number: which of
@@ -153,7 +153,7 @@ class FaultInjection:
         for id in args[:2]:
             self.check_id(id, clients=True)
         options = {name: value for name, value in options.items() if value is not None}
-        fault = Fault(self._moment(), action, *args, **options)
+        fault = Fault(self._injection_time(), action, *args, **options)
         if not self.scripted and find_pending(self.network, *args) is None:
             there = ", ".join(map(str, in_flight(self.network)[:8])) or "none"
             raise LabkitError(f"no such message is on its way at {round(fault.time, 9):g} s; on their way: {there}")

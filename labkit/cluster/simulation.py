@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from labkit import display
-from labkit.client import Caller, Client
+from labkit.client import Client, ClientNode
 from labkit.cluster.fault_injection import FaultInjection
 from labkit.cluster.forking import Input, replay
 from labkit.cluster.membership import Nodes, assign, drawings
@@ -21,8 +21,8 @@ from labkit.engine.network import Machine, Network
 from labkit.engine.process import Process
 from labkit.engine.timetable import Priorities, Timetable
 from labkit.engine.trace import Trace
-from labkit.engine.triggers import Watch
-from labkit.engine.world import Runs
+from labkit.engine.triggers import FaultTriggers
+from labkit.engine.world import ProcessHandle
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.node import Node
 
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
     import networkx as nx
 
 STEP_LIMIT = 20_000_000  # steps of one run
-_FIRST_MOMENT = (
+_FIRST_INSTANT = (
     5e-324  # the smallest time above zero: what is done at time 0 after the boot is not what is done before it
 )
-Launch = Callable[["Cluster", Machine, str], Runs]
+Launch = Callable[["Cluster", Machine, str], ProcessHandle]
 Examiner = Callable[["Cluster", int], int]  # gets a new cluster and its seed, and says which seed it is to have
 
 
@@ -95,7 +95,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.network = self._make_network(seed, latency, self.trace if trace else None)
         self.network.links.limit(bandwidth)
         self.network.on_failure = self._failed
-        self._watch = Watch(self.network, self.trace, self._carry_out)
+        self._watch = FaultTriggers(self.network, self.trace, self._apply)
         self._clients: dict[str, Client] = {}
         self.started = False
         self._steps_left: int | None = None  # of a run with a budget
@@ -186,7 +186,7 @@ class Cluster(FaultInjection, display.Displayable):
         machine.run(process)
         process.boot()
 
-    def _failed(self, process: Runs) -> None:
+    def _failed(self, process: ProcessHandle) -> None:
         """A node's program raised an error: a crash, by itself."""
         self.unreported.append((process.id, self.now, process.traceback))
         self._down(self.network.machines[process.id], "error")
@@ -236,9 +236,9 @@ class Cluster(FaultInjection, display.Displayable):
             self.remember("inject", faults)
         for fault in faults:
             if fault.time == 0:
-                self._strike(fault)
+                self._activate(fault)
             else:
-                self.loop.push_last(fault.time, self._strike, fault)
+                self.loop.push_last(fault.time, self._activate, fault)
 
     def follow(self, schedule: Timetable | Priorities) -> None:
         """Let messages arrive when a timetable or priorities say, from the start of the run on. By a timetable, links
@@ -250,11 +250,11 @@ class Cluster(FaultInjection, display.Displayable):
             raise LabkitError("a schedule is for a whole run, and there is one for each: give it to a new cluster")
         self.remember("follow", schedule)
         self.schedule = schedule
-        self.network.schedule = schedule.steer(self.network)
+        self.network.schedule = schedule.scheduler(self.network)
         self.network.record((0.0, "link", None, None, None, None, {"schedule": schedule.withholds}))
         self.network.disturb(self.network.machines)
 
-    def _moment(self) -> float:
+    def _injection_time(self) -> float:
         """When a fault done now strikes: after everything else that happens at this time (so that a replay is
         exact)."""
         if not self.started:
@@ -262,7 +262,7 @@ class Cluster(FaultInjection, display.Displayable):
         if self.loop.is_running():
             raise LabkitError("a node must not do things to the cluster: faults come from outside")
         self.loop.advance(self.now, STEP_LIMIT)
-        self.loop.now = max(self.now, _FIRST_MOMENT)
+        self.loop.now = max(self.now, _FIRST_INSTANT)
         return self.now
 
     def do(self, fault: Fault) -> None:
@@ -271,10 +271,10 @@ class Cluster(FaultInjection, display.Displayable):
             return
         self.remember("fault", fault)
         if self.loop.is_running():
-            self._strike(fault)
+            self._activate(fault)
         else:
             with self.loop.running():
-                self._strike(fault)
+                self._activate(fault)
         self._report()
         self.tell()
 
@@ -282,14 +282,14 @@ class Cluster(FaultInjection, display.Displayable):
         """Keep what is being done to the cluster, so that a fork can do it again."""
         self.inputs.append(Input(self.started, self.now, self.loop.taken, len(self.trace), do, args))
 
-    def _strike(self, fault: Fault) -> None:
+    def _activate(self, fault: Fault) -> None:
         self.faults.append(fault)
         if fault.when is None:
-            self._carry_out(fault)
+            self._apply(fault)
         else:
             self._watch.arm(fault)
 
-    def _carry_out(self, fault: Fault) -> None:
+    def _apply(self, fault: Fault) -> None:
         if fault.action == "add":
             self._add(fault.args[0], **fault.options)
             return
@@ -359,7 +359,7 @@ class Cluster(FaultInjection, display.Displayable):
         machine = self.network.machines.get(id)
         if machine is None:
             machine = self.network.add(id, (), None, is_client=True)
-            process = _process(self, machine, Caller, f"{self.seed}/client/{id}", traced=False)
+            process = _process(self, machine, ClientNode, f"{self.seed}/client/{id}", traced=False)
             machine.run(process)
             with self.loop.running():
                 process.boot()
@@ -423,7 +423,7 @@ def _node_seed(seed: int, machine: Machine) -> str:
     return hashlib.sha256(f"{seed}/node/{machine.id}/{machine.boots}".encode()).hexdigest()
 
 
-def _launch(cluster: Cluster, machine: Machine, seed: str) -> Runs:
+def _launch(cluster: Cluster, machine: Machine, seed: str) -> ProcessHandle:
     """Run a node in this process, from its class."""
     return _process(cluster, machine, cluster.programs[machine.id], seed)
 

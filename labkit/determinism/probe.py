@@ -19,7 +19,7 @@ from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.determinism.set_iteration import loops_over_sets
-from labkit.determinism.sources import Suspects
+from labkit.determinism.sources import SourceMonitor
 
 KEPT = 50  # clusters whose whole trace is written down; of later ones the digest alone
 UNRUN = 10.0  # virtual seconds for a cluster that the program makes and does not run
@@ -70,7 +70,7 @@ def main() -> None:
         return seed if asked["seed"] is None else int(asked["seed"])
 
     Cluster.examiner = examine
-    suspects = Suspects(str(path))
+    suspects = SourceMonitor(str(path))
     why = None
     sys.path.insert(0, str(path.parent))
     try:

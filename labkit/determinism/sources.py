@@ -28,7 +28,7 @@ _PACKAGE = process.__file__.rsplit("/engine/", 1)[0] + "/"
 _INSIDE = tuple(path for path in {sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")})
 
 
-class Suspects:
+class SourceMonitor:
     """Who asked for what differs from process to process."""
 
     def __init__(self, watched: str) -> None:

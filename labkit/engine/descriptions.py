@@ -82,7 +82,7 @@ def sides(groups: Iterable[Iterable[str]], most: int = 6) -> str:
     return " | ".join(f"{len(ids)} nodes" if len(ids) > most else " ".join(ids) for ids in shown)
 
 
-def several(ids: Sequence[str], most: int = 6) -> str:
+def id_list(ids: Sequence[str], most: int = 6) -> str:
     """Some nodes by their names: "n1, n2"; the first of them if there are more than `most`."""
     return ", ".join(ids) if len(ids) <= most else f"{', '.join(ids[: most - 1])} and {len(ids) - most + 1} more"
 

@@ -105,12 +105,12 @@ class FaultyStore(Store):
         self._network.record((self._network.now, "disk", self._machine.id, None, None, None, plain(believed)))
         for key, value, deleted in writes:
             if self._happens("lost"):
-                self._damaged("lost", key)
+                self._record_corruption("lost", key)
             elif not deleted and self._happens("misdirect"):
                 others = [other for other in self.durable if other != key]
                 if others:
                     victim = self._stream("misdirect").choice(others)
-                    self._damaged("lost", key)
+                    self._record_corruption("lost", key)
                     self._put("misdirected", victim, value)
             else:
                 self._apply((key, value, deleted))
@@ -165,9 +165,9 @@ class FaultyStore(Store):
             self.broken = (*(other for other in self.broken if other != key), key)
         else:
             self.durable[key] = value
-        self._damaged(how, key)
+        self._record_corruption(how, key)
 
-    def _damaged(self, how: str, key: Any) -> None:
+    def _record_corruption(self, how: str, key: Any) -> None:
         there = "unreadable" if key in self.broken else self.durable.get(key)
         data = {"how": how, "disk": plain({key: there})}
         self._network.record((self._network.now, "damage", self._machine.id, None, None, None, data))

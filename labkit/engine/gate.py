@@ -13,7 +13,7 @@ from labkit.engine import latency
 
 if TYPE_CHECKING:
     from labkit.engine.network import Machine, Network
-    from labkit.engine.world import Event, Runs
+    from labkit.engine.world import Event, ProcessHandle
 
 Call = tuple[float, Callable[[Any], Any], Any]  # when it was due, what to call, with what
 
@@ -77,7 +77,7 @@ class Gate:
         else:
             self._network.record(event)
 
-    def _show_late(self, later: tuple[Event, Runs]) -> None:
+    def _show_late(self, later: tuple[Event, ProcessHandle]) -> None:
         (_, kind, node, peer, id, due, data), process = later
         if self._machine.process is process:
             self._network.record((self._network.now, kind, node, peer, id, due, data))

@@ -76,10 +76,10 @@ class Link:
         self._free = 0.0  # when the last message has gone out on the wire
         self._waiting: deque[float] = deque()  # when each message that waited for the wire began to go out
 
-    def stream(self, trouble: str) -> random.Random:
-        if trouble not in self._streams:
-            self._streams[trouble] = self._stream(f"{self._name}/{trouble}")
-        return self._streams[trouble]
+    def stream(self, fault: str) -> random.Random:
+        if fault not in self._streams:
+            self._streams[fault] = self._stream(f"{self._name}/{fault}")
+        return self._streams[fault]
 
     def set(self, settings: dict[str, Any]) -> None:
         for name, value in settings.items():
@@ -262,11 +262,11 @@ class Links:
         link.held.clear()
 
 
-def _altered(message: Any, draw: random.Random) -> Any:
+def _altered(message: Any, rng: random.Random) -> Any:
     """A message like this one with one field changed, which its receiver cannot tell from a good one; or None."""
     for _ in range(8):
         try:
-            altered = alter(message, draw)
+            altered = alter(message, rng)
             msgspec.msgpack.decode(_size(altered), type=type(message))
         except (TypeError, ValueError, msgspec.MsgspecError):
             continue  # the new value is not one that the declared type allows

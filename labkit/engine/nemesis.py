@@ -49,7 +49,7 @@ def nemesis(
     Raises LabkitError if there is no such kind, or the numbers make no sense.
     """
     ids = _ids(nodes)
-    known = [*SURVIVABLE, *DAMAGING]
+    known = [*SURVIVABLE, *CORRUPTING]
     for kind in kinds or ():
         if kind not in known:
             raise LabkitError(f"a nemesis knows no kind of fault {kind!r}; it knows {', '.join(known)}")
@@ -97,7 +97,7 @@ def _swarm(seed: int, ids: list[str]) -> list[str]:
 def _episodes(rng: random.Random, kind: str, ids: list[str], end: float) -> list[Episode]:
     """All troubles of one kind. How often they come, and how long they last, differs from seed to seed by a factor of
     twenty or so."""
-    make = (SURVIVABLE | DAMAGING)[kind]
+    make = (SURVIVABLE | CORRUPTING)[kind]
     every = end * 10 ** rng.uniform(-1.5, -0.3)
     lasting = end * 10 ** rng.uniform(-1.7, -0.5)
     found: list[Episode] = []
@@ -218,7 +218,7 @@ SURVIVABLE: dict[str, Make] = {
     "clock": _clock,
     "slow-disk": _on_a_disk(lambda rng: {"latency": _log_uniform(rng, 0.001, 0.1)}, {"latency": None}),
 }
-DAMAGING: dict[str, Make] = {
+CORRUPTING: dict[str, Make] = {
     "garble": _on_a_link("corrupt", _chance, 0.0, checksum=False),
     "torn": _on_a_disk(lambda rng: {"survive": "subset", "torn": _chance(rng)}, {"survive": "prefix", "torn": 0.0}),
     "lost": _on_a_disk(lambda rng: {"lost": _chance(rng)}, {"lost": 0.0}),

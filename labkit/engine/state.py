@@ -80,8 +80,8 @@ class ClusterState(Displayable):
     def clean(self) -> bool:
         """Whether no link loses, alters or holds messages, or has another latency than the rest; and no schedule
         withholds messages."""
-        troubles = ("loss", "cut", "clog", "corrupt", "latency", "bandwidth", "schedule")
-        return not any(settings.get(trouble) for settings in self.links.values() for trouble in troubles)
+        faults = ("loss", "cut", "clog", "corrupt", "latency", "bandwidth", "schedule")
+        return not any(settings.get(fault) for settings in self.links.values() for fault in faults)
 
     def majority(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
         """The running nodes on the side that has more than half of all nodes; empty if no side has."""

@@ -73,8 +73,8 @@ class Timetable:
     def to_json(self) -> str:
         return json.dumps({"deliveries": self.deliveries, "rest": self.rest})
 
-    def steer(self, network: Network) -> Steering:
-        return Steering(network, self)
+    def scheduler(self, network: Network) -> TimetableScheduler:
+        return TimetableScheduler(network, self)
 
 
 class Priorities:
@@ -107,8 +107,8 @@ class Priorities:
     def to_json(self) -> str:
         return json.dumps({"priorities": self.seed, "changes": self.changes, "step": self.step})
 
-    def steer(self, network: Network) -> Pool:
-        return Pool(network, self)
+    def scheduler(self, network: Network) -> PriorityScheduler:
+        return PriorityScheduler(network, self)
 
 
 def from_json(text: str) -> Timetable | Priorities:
@@ -138,7 +138,7 @@ def _delivery(entry: Any) -> Delivery:
     return delivery
 
 
-class Steering:
+class TimetableScheduler:
     """Follows a list of deliveries: it sees to every send, in place of the links' own troubles. Partitions and cuts
     still stop what it lets pass."""
 
@@ -174,7 +174,7 @@ class Steering:
         return False
 
 
-class Pool:
+class PriorityScheduler:
     """Follows priorities. What is due goes into the pool; from there, one message after the other arrives."""
 
     def __init__(self, network: Network, priorities: Priorities):

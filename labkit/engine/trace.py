@@ -59,7 +59,7 @@ FORMAT, VERSION = "labkit-trace", 1
 EVENTS = 10_000  # in a chunk
 KEPT = 20  # chunks of a long trace that are kept as they are, at least; once there are twice as many, half is put away
 IN_MEMORY = 64 << 20  # bytes of older ones that are kept in memory
-APART = 2_000  # events between two moments that are kept
+CHECKPOINT_INTERVAL = 2_000  # events between two moments that are kept
 CARRYING = frozenset({"send", "duplicate", "corrupt", "invoke", "ok"})  # kinds of events whose data is a message
 _CHUNK = EVENTS * WIDTH
 _encode = msgspec.msgpack.Encoder(order="sorted").encode
@@ -104,7 +104,7 @@ class Trace(Displayable):
         self._classes: dict[str, type] = {}  # of the messages put away, by name
         self._recent: dict[int, list[Any]] = {}  # chunks read again
         self._read: tuple[int, list[Any]] = (-1, [])  # the chunk decoded last
-        self._moments: list[ClusterState] = []
+        self._checkpoints: list[ClusterState] = []
 
     def add_node(self, id: str, like: str) -> None:
         """A node joins the cluster, with the program of another."""
@@ -289,11 +289,13 @@ class Trace(Displayable):
         """
         if not -1 <= seq < len(self):
             raise IndexError(f"event {seq} of a trace of {len(self)} events")
-        while len(self._moments) * APART <= seq + 1:
-            place = len(self._moments) * APART
-            self._moments.append(self._follow(self._moments[-1], place - APART, place) if place else ClusterState())
-        kept = (seq + 1) // APART
-        moment = self._follow(self._moments[kept], kept * APART, seq + 1)
+        while len(self._checkpoints) * CHECKPOINT_INTERVAL <= seq + 1:
+            place = len(self._checkpoints) * CHECKPOINT_INTERVAL
+            self._checkpoints.append(
+                self._follow(self._checkpoints[-1], place - CHECKPOINT_INTERVAL, place) if place else ClusterState()
+            )
+        kept = (seq + 1) // CHECKPOINT_INTERVAL
+        moment = self._follow(self._checkpoints[kept], kept * CHECKPOINT_INTERVAL, seq + 1)
         moment.event = self[seq] if seq >= 0 else None
         return moment
 

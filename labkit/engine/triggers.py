@@ -11,7 +11,7 @@ from heapq import heappush
 from typing import TYPE_CHECKING
 
 from labkit.engine.faults import Fault
-from labkit.engine.process import Stopped
+from labkit.engine.process import MidStepCrash
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from labkit.engine.network import Network
 
 
-class Watch:
-    """Looks at every event of a run for what faults wait for. `strike(fault)` carries one out."""
+class FaultTriggers:
+    """Looks at every event of a run for what faults wait for. `inject(fault)` carries one out."""
 
-    def __init__(self, network: Network, trace: Trace, strike: Callable[[Fault], None]):
-        self._network, self._trace, self._strike = network, trace, strike
+    def __init__(self, network: Network, trace: Trace, inject: Callable[[Fault], None]):
+        self._network, self._trace, self._inject = network, trace, inject
         self.armed: list[tuple[Fault, int]] = []  # fault, how many more of its events
         self._first = -1 << 60  # before everything else on the heap at that time
         self._acting: str | None = None  # the node that sends, writes or syncs just now
@@ -49,7 +49,7 @@ class Watch:
                 self._doomed = fault
             else:
                 self._first += 1
-                heappush(self._network.loop.heap, (self._network.now, self._first, self._strike, fault))
+                heappush(self._network.loop.heap, (self._network.now, self._first, self._inject, fault))
         self.armed = still
 
     @contextmanager
@@ -62,5 +62,5 @@ class Watch:
             self._acting = None
         if self._doomed is not None:
             fault, self._doomed = self._doomed, None
-            self._strike(fault)
-            raise Stopped(f"{id} crashed here")
+            self._inject(fault)
+            raise MidStepCrash(f"{id} crashed here")

@@ -139,11 +139,11 @@ def _is_fixed(value: Any) -> bool:
     return type(value) in SCALARS or id(value) in _fixed or isinstance(value, enum.Enum)
 
 
-class Opened(dict[str, Any]):
+class ObjectState(dict[str, Any]):
     """The public attributes of an object that a node keeps, such as its store."""
 
 
-def opened(value: Any) -> Any:
+def object_state(value: Any) -> Any:
     """An object of a plain class by its public attributes, which change while it stays the same object; anything else
     as it is."""
     kind = type(value)
@@ -152,7 +152,7 @@ def opened(value: Any) -> Any:
     attributes = getattr(value, "__dict__", None)
     if not attributes or isinstance(value, type | enum.Enum) or _is_sized(value) or not is_shown("", value):
         return value
-    return Opened({name: item for name, item in attributes.items() if is_shown(name, item)}) or value
+    return ObjectState({name: item for name, item in attributes.items() if is_shown(name, item)}) or value
 
 
 def changes(attributes: dict[str, Any], shown: dict[str, Any], hidden: Container[int] = ()) -> dict[str, Any]:
@@ -180,8 +180,8 @@ def changes(attributes: dict[str, Any], shown: dict[str, Any], hidden: Container
         elif kind in _BUILT_IN:
             if not same(old, value):
                 shown[name], changed[name] = snapshot(value), plain(value)
-        elif old is _ABSENT or not same(old, value := opened(value)):
-            shown[name] = snapshot(value := opened(value))
+        elif old is _ABSENT or not same(old, value := object_state(value)):
+            shown[name] = snapshot(value := object_state(value))
             if is_shown(name, value):
                 changed |= _change(name, old, value)
     if len(shown) != len(attributes):
@@ -197,9 +197,9 @@ def _deleted(shown: dict[str, Any], attributes: dict[str, Any]) -> dict[str, Non
 
 def _change(name: str, old: Any, value: Any) -> dict[str, Any]:
     """What to show of an attribute that has changed. Those of an object have its name in front: "store.data"."""
-    if type(value) is not Opened:
+    if type(value) is not ObjectState:
         return {name: plain(value)}
-    before = old if type(old) is Opened else {}
+    before = old if type(old) is ObjectState else {}
     found = {f"{name}.{inner}": None for inner in before if inner not in value}
     for inner, item in value.items():
         if inner not in before or not same(before[inner], item):
@@ -220,7 +220,7 @@ def snapshot(value: Any) -> Any:
         return tuple([item if type(item) in SCALARS else snapshot(item) for item in value])
     if isinstance(value, dict):
         copied = {key: item if type(item) in SCALARS else snapshot(item) for key, item in value.items()}
-        return Opened(copied) if kind is Opened else copied
+        return ObjectState(copied) if kind is ObjectState else copied
     if kind in (set, frozenset):
         return kind(value)
     if isinstance(value, Message):

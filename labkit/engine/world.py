@@ -27,7 +27,7 @@ class NodeProgram(Protocol):
     def start(self) -> Any: ...
 
 
-class Runs(Protocol):
+class ProcessHandle(Protocol):
     """A running process as the network and the cluster see it, wherever its code runs."""
 
     id: str
@@ -64,10 +64,10 @@ class World(Protocol):
     def record(self, event: Event) -> None:
         """Add an event to the trace (the kinds a process records itself: state, set, cancel, timer, note, error)."""
 
-    def store(self, process: Runs, key: Any, value: Any, deleted: bool) -> None:
+    def store(self, process: ProcessHandle, key: Any, value: Any, deleted: bool) -> None:
         """A write to the process's disk, not yet durable."""
 
-    def sync(self, process: Runs) -> None:
+    def sync(self, process: ProcessHandle) -> None:
         """Make the writes so far durable."""
 
     def open_streams(self) -> None:
@@ -76,5 +76,5 @@ class World(Protocol):
     def open_parts(self) -> None:
         """Raises LabkitError where nodes cannot have parts."""
 
-    def failed(self, process: Runs, error: BaseException) -> None:
+    def failed(self, process: ProcessHandle, error: BaseException) -> None:
         """The program raised an error: the process is over. (It has recorded the error already.)"""

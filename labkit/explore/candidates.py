@@ -1,7 +1,7 @@
 """Smaller runs to try: each is run, and if it goes wrong for the same cause, it is the best so far.
 
 `minimal` leaves out as much of a list as can be left out (delta debugging: Zeller and Hildebrandt, "Simplifying and
-Isolating Failure-Inducing Input", TSE 2002). `smaller_world` is the same search once more, around a run that violates a
+Isolating Failure-Inducing Input", TSE 2002). `random_subplan` searches again near a run that violates a
 property, with fewer requests, fewer faults and less time.
 """
 
@@ -15,7 +15,7 @@ from typing import TypeVar
 from labkit.check.invariants import Violation
 from labkit.engine.faults import Faults
 from labkit.errors import LabkitError
-from labkit.explore.causes import cause, of_progress, steps
+from labkit.explore.causes import cause, is_liveness, steps
 from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.explore.script import Request, Script
 
@@ -23,7 +23,7 @@ Item = TypeVar("Item")
 SLACK = 0.3  # seconds that a violation may come later in a smaller run
 
 
-class Spent(Exception):
+class BudgetExhausted(Exception):
     """No more runs may be made."""
 
 
@@ -43,7 +43,7 @@ class Candidates:
         self.control = None if experiment.control is None else experiment.control.only(first.trace, first.violation)
         self._limit, self._deadline = runs, time.monotonic() + seconds
         self._cause = cause(self.violation.property, self.violation.message, self.violation.hint)
-        self.at_end = self.violation.seq >= len(first.trace) - 1 or of_progress(first.trace, self.violation)
+        self.at_end = self.violation.seq >= len(first.trace) - 1 or is_liveness(first.trace, self.violation)
         self._tried: dict[str, bool] = {}
 
     @property
@@ -66,7 +66,7 @@ class Candidates:
         key = repr(plan)
         if key not in self._tried:
             if self.runs >= self._limit or time.monotonic() > self._deadline:
-                raise Spent
+                raise BudgetExhausted
             self.runs += 1
             try:
                 run = self.experiment.run(plan, until or (None if plan.script else self.soon))
@@ -123,7 +123,7 @@ def without_parts(kept: list[Item], size: int, fails: Callable[[list[Item]], boo
     return kept, changed
 
 
-def smaller_world(plan: Plan, seconds: float, rng: random.Random) -> Plan:
+def random_subplan(plan: Plan, seconds: float, rng: random.Random) -> Plan:
     """A plan with a random part of what a plan with a script has, in a run that ends sooner: the same luck, or
     another."""
     assert plan.script is not None

@@ -26,7 +26,7 @@ CHANGES = frozenset({"state", "disk", "note", "error", "crash"})
 BEGINS = frozenset({"start", "deliver", "timer", "invoke"}) | FAULTS  # what begins a step
 
 
-def of_progress(trace: Trace, violation: Violation) -> bool:
+def is_liveness(trace: Trace, violation: Violation) -> bool:
     """Whether a violation is of something that did not happen: then it is told later than the event it names."""
     return violation.seq < len(trace) and violation.time > trace[violation.seq].time
 
@@ -47,7 +47,7 @@ def past(trace: Trace, violation: Violation, arrivals: bool = True) -> list[Even
     arrivals = arrivals and any(event.data.get("schedule") for event in trace.select("link"))
     events = trace[: violation.seq + 1]
     nodes = violation.nodes or tuple(filter(None, [events[-1].node if events else None])) or trace.nodes
-    if of_progress(trace, violation):
+    if is_liveness(trace, violation):
         events = [event for event in trace if event.time <= violation.time]
         nodes = _with_the_asked(events, violation.nodes) or trace.nodes
     sent = {event.id: event.seq for event in events if event.kind in ("send", "duplicate")}
@@ -103,7 +103,7 @@ def _stem_and_loop(trace: Trace, violation: Violation) -> tuple[list[Event], lis
     arrived = {event.id for event in events if event.kind == "deliver"}
     idle = _idle_timers(events, arrived)
     found = [event for event in events if _counts(event) and event.seq not in idle]
-    if not of_progress(trace, violation):
+    if not is_liveness(trace, violation):
         return found, []
     last = max((event.seq for event in events if event.kind in CHANGES or _is_fault(event)), default=0)
     matters = _fruitful(events)
@@ -170,7 +170,7 @@ def picture(trace: Trace, violation: Violation) -> dict[str, Any]:
     view of the history."""
     kept = {event.seq for event in past(trace, violation)}
     last = violation.seq
-    if of_progress(trace, violation):  # all that changes anything, and once what goes on in vain
+    if is_liveness(trace, violation):  # all that changes anything, and once what goes on in vain
         told = [*steps(trace, violation), *first_round(trace, violation)]
         last = max((event.seq for event in told), default=last)
     arrived = {event.id for event in trace.select("deliver") if event.seq <= last}

@@ -17,8 +17,8 @@ from labkit.engine.process import CALLS
 from labkit.engine.state import ClusterState
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import Member
-from labkit.explore.node_states import Effect, NodeEvent, NodeStates, Numbered
+from labkit.explore.harness import NodeSpec
+from labkit.explore.node_states import Effect, InternTable, NodeEvent, NodeStates
 from labkit.explore.observer import Observer
 from labkit.explore.schedule import Choice
 from labkit.explore.script import Clients
@@ -48,7 +48,7 @@ SPENDS = {"timer": "timers", "lose": "losses", "duplicate": "duplicates", "crash
 class TransitionTable(dict[int, int]):
     """What one part of a state becomes when something happens to it, for each number that it may have."""
 
-    def __init__(self, part: Numbered[Any], change: Any):
+    def __init__(self, part: InternTable[Any], change: Any):
         super().__init__()
         self._part, self._change = part, change
 
@@ -73,17 +73,17 @@ class StateSpace:
     """All that is known of the states of a cluster."""
 
     def __init__(
-        self, members: Sequence[Member], asked: Clients, observer: Observer | None, crashes: bool, exact: bool
+        self, members: Sequence[NodeSpec], asked: Clients, observer: Observer | None, crashes: bool, exact: bool
     ):
         self.asked, self.observer = asked, observer
         self.nodes = NodeStates(members, list(asked), crashes, exact)
         self.places = [*self.nodes.members, *asked]
         self.index = {id: place for place, id in enumerate(self.places)}
-        self.parts = [Numbered[Any]() for _ in range(len(self.places) + 2)]  # the places, the observer, the limits
+        self.parts = [InternTable[Any]() for _ in range(len(self.places) + 2)]  # the places, the observer, the limits
         self.limits = Limits()
         self.observed, self._limits = self.parts[-2], self.parts[-1]
         self._steps: list[dict[int, list[Transition]]] = []
-        self._becomes: dict[Any, TransitionTable] = {}
+        self._tables: dict[Any, TransitionTable] = {}
 
     # --- states
 
@@ -107,8 +107,8 @@ class StateSpace:
             seen = self.observer.start if self.observer is not None else None
             state += [self.observed.number(seen, seen), 0]
             for effect in effects:
-                for place, becomes in self._changes(None, effect.sent):
-                    state[place] = becomes[state[place]]
+                for place, table in self._changes(None, effect.sent):
+                    state[place] = table[state[place]]
             states.setdefault(tuple(state), [Choice("start", id, draws=draws) for id, draws in drawn if draws])
         return states
 
@@ -126,8 +126,8 @@ class StateSpace:
                     if there[limits] < 0:
                         continue
                 there[place] = transition.after
-                for other, becomes in transition.others:
-                    there[other] = becomes[there[other]]
+                for other, table in transition.others:
+                    there[other] = table[there[other]]
                 yield transition, tuple(there)
 
     def nodes_of(self, state: State) -> tuple[int, ...]:
@@ -221,9 +221,9 @@ class StateSpace:
 
     def _change(self, place: int, change: Any, what: Any) -> TransitionTable:
         key = (place, what)
-        if key not in self._becomes:
-            self._becomes[key] = TransitionTable(self.parts[place], lambda value: change(value, what))
-        return self._becomes[key]
+        if key not in self._tables:
+            self._tables[key] = TransitionTable(self.parts[place], lambda value: change(value, what))
+        return self._tables[key]
 
     def _observe(self, value: Any, seen: Sequence[tuple[str, int]]) -> Any:
         assert self.observer is not None

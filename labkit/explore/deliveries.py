@@ -37,7 +37,7 @@ class Provenance:
     answers: Asked | None = None
 
 
-class Pinned:
+class DeliveryLog:
     """The deliveries of a run up to a violation, in order: each is the message's id, and what was delivered."""
 
     def __init__(self, trace: Trace, violation: Violation | None = None):
@@ -127,19 +127,19 @@ class Pinned:
 
 def delivered(trace: Trace, violation: Violation) -> list[Delivery]:
     """The messages that had arrived by the time of a violation, each with how long it took."""
-    return Pinned(trace, violation).deliveries()
+    return DeliveryLog(trace, violation).deliveries()
 
 
 def deviations(trace: Trace, usual: float) -> list[Delivery]:
     """What the network did to messages that a perfect one would not have done: it lost them, doubled them, or took
     another time than the usual."""
-    pinned, arrived = Pinned(trace), dict[tuple[Channel, int], list[Delivery]]()
-    for _, delivery in pinned.arrived.values():
+    recorded, arrived = DeliveryLog(trace), dict[tuple[Channel, int], list[Delivery]]()
+    for _, delivery in recorded.arrived.values():
         arrived.setdefault((delivery.message[:3], delivery.number), []).append(delivery)
     lost = {event.id for event in trace.select("drop") if event.data == "loss"}
     found: list[Delivery] = []
-    for id, sent in pinned.sent.items():
-        if pinned.channels[sent.channel][sent.number - 1] != id:
+    for id, sent in recorded.sent.items():
+        if recorded.channels[sent.channel][sent.number - 1] != id:
             continue  # a copy, which arrives under the name of its original
         times = arrived.get((sent.channel, sent.number), [])
         if len(times) > 1 or any(abs((delivery.seconds or 0.0) - usual) > 1e-9 for delivery in times):
@@ -162,8 +162,8 @@ def unasked(script: Script, kept: Collection[int]) -> list[Asked]:
 
 def cut(plan: Plan, trace: Trace, cuts: list[tuple[float, float]]) -> Plan:
     """A plan without some stretches of time: what arrives then, and what is asked then, goes; all else comes sooner."""
-    pinned = Pinned(trace)
-    within = [e.seq for e in trace.select("deliver") if e.seq in pinned.arrived and _in(e.time, cuts)]
+    recorded = DeliveryLog(trace)
+    within = [e.seq for e in trace.select("deliver") if e.seq in recorded.arrived and _in(e.time, cuts)]
     script, gone = plan.script, []
     if script is not None:
         kept = [place for place, request in enumerate(script.requests) if not _in(request.time, cuts)]
@@ -171,7 +171,7 @@ def cut(plan: Plan, trace: Trace, cuts: list[tuple[float, float]]) -> Plan:
         requests = [script.requests[place] for place in kept]
         sooner = [request._replace(time=_sooner(request.time, cuts)) for request in requests]
         script = Script(sooner, _sooner(script.seconds, cuts))
-    timetable = Timetable(pinned.deliveries(within, gone), plan.schedule.rest)
+    timetable = Timetable(recorded.deliveries(within, gone), plan.schedule.rest)
     faults = Faults(fault.at(_sooner(fault.time, cuts)) for fault in plan.faults)
     return plan._replace(faults=faults, schedule=timetable, script=script)
 
@@ -184,7 +184,7 @@ def _sooner(time: float, cuts: list[tuple[float, float]]) -> float:
     return round(time - sum(min(time, end) - start for start, end in cuts if start < time), 6)
 
 
-def struck(trace: Trace, fault: Fault) -> list[Fault] | None:
+def simpler_crashes(trace: Trace, fault: Fault) -> list[Fault] | None:
     """Simpler faults than one that waited for an event: at the time when it struck, or waiting from just before."""
     if fault.action != "crash" or not isinstance(fault.when, tuple):
         return None

@@ -32,13 +32,13 @@ from labkit.explore.causes import BEGINS, steps
 from labkit.explore.cluster_states import Limits, State, StateSpace
 from labkit.explore.coverage import Coverage
 from labkit.explore.experiment import Experiment, Make, Plan, Property, Scenario, is_of_clients, judge, name_of
-from labkit.explore.observer import Judged, Observer
+from labkit.explore.observer import CheckedHistory, Observer
 from labkit.explore.progress import Progress
 from labkit.explore.random_choices import Unsearchable
 from labkit.explore.report import Finding, Report
 from labkit.explore.schedule import Choice, Schedule, members
 from labkit.explore.script import Script
-from labkit.explore.shrinking import Shrunk
+from labkit.explore.shrinking import ShrinkResult
 
 Invariant = Callable[[ClusterState], Any]  # None or True: it holds; False or what is wrong: it does not
 Predicate = Callable[[ClusterState], bool]
@@ -128,7 +128,7 @@ def _finding(experiment: Experiment, schedule: Schedule, exact: bool) -> Finding
             "not its own: a global variable, an attribute of the class, time.time(), random.random()?"
         )
     length = len(steps(run.trace, run.violation))
-    return Finding(experiment, 0, plan, run.violation, length, Shrunk(plan, run, 0, True), exact=True)
+    return Finding(experiment, 0, plan, run.violation, length, ShrinkResult(plan, run, 0, True), exact=True)
 
 
 def holds_always(invariant: Invariant, trace: Trace) -> Violation | None:
@@ -137,13 +137,13 @@ def holds_always(invariant: Invariant, trace: Trace) -> Violation | None:
     ends = {seq - 1 for seq in begins[len(trace.nodes) :]} | {len(trace) - 1}  # once all have booted
 
     def look(event: Event, moment: Any) -> Violation | None:
-        wrong = broken(invariant, moment) if event.seq in ends else None
+        wrong = violation_text(invariant, moment) if event.seq in ends else None
         return None if wrong is None else Violation.at(moment, "Invariant", wrong)
 
     return always(trace, look)
 
 
-def broken(invariant: Invariant, moment: ClusterState) -> str | None:
+def violation_text(invariant: Invariant, moment: ClusterState) -> str | None:
     """What an invariant says is wrong, or None. Raises LabkitError if it raises."""
     try:
         said = invariant(moment)
@@ -281,7 +281,7 @@ class StateSearch:
         nodes = self.space.nodes_of(state)
         if nodes not in self._judged:
             moment = self.space.moment(nodes)
-            if any(broken(invariant, moment) for invariant in self.invariants):
+            if any(violation_text(invariant, moment) for invariant in self.invariants):
                 raise _Found(state, True)
             if goal is not None and goal(moment):
                 raise _Found(state, False)
@@ -326,4 +326,4 @@ def _observer(experiment: Experiment) -> Observer | None:
             f"{name_of(checks[0])} judges what clients are told, but no client asks anything: let the scenario do so, "
             "or give it as Script(c1=[...])"
         )
-    return Judged(experiment.script.clients, lambda trace: any(judge(check, trace) for check in checks))
+    return CheckedHistory(experiment.script.clients, lambda trace: any(judge(check, trace) for check in checks))

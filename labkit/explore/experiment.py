@@ -62,7 +62,7 @@ class Run:
         return {"text/plain": repr(self), "text/html": run_html(self)}
 
 
-class _Enough(BaseException):
+class _TimeLimitReached(BaseException):
     """The run has gone on for as long as was wanted."""
 
 
@@ -102,7 +102,7 @@ class Experiment:
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
             cluster = self._made(plan)
             if until is not None:
-                cluster.loop.push_last(until, _enough, None)
+                cluster.loop.push_last(until, _stop_run, None)
             if isinstance(plan.schedule, Schedule):
                 trace = plan.schedule.follow(cluster, self.script.clients)
                 return Run(plan, trace, Faults(), trace.now, self._judged(trace))
@@ -166,7 +166,7 @@ class Experiment:
             return "", None
         try:
             scenario(cluster)
-        except _Enough:
+        except _TimeLimitReached:
             pass
         except KeyboardInterrupt as interrupt:
             where = f"run with seed {cluster.seed}, at {cluster.now:g} virtual s: {_where(interrupt)}"
@@ -212,8 +212,8 @@ def is_of_clients(check: Property) -> bool:
     return _asks(check) is _history or bool(getattr(check, "of_clients", False))
 
 
-def _enough(argument: None) -> None:
-    raise _Enough
+def _stop_run(argument: None) -> None:
+    raise _TimeLimitReached
 
 
 def _same(trace: Trace) -> Any:

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
-from labkit.engine.process import CALLS, Clock, Process, Stopped
+from labkit.engine.process import CALLS, Clock, MidStepCrash, Process
 from labkit.engine.timers import Timer
 from labkit.engine.values import plain
 from labkit.errors import HandlerError, LabkitError, UnknownNode
@@ -24,7 +24,7 @@ from labkit.node import Node
 PACE = 0.001  # virtual seconds from one event of a node to the next, where no timer sets the time
 
 
-class Member(NamedTuple):
+class NodeSpec(NamedTuple):
     """A node of the cluster that is searched: its id, its class, its peers, and whom it has a link to (None: all)."""
 
     id: str
@@ -33,7 +33,7 @@ class Member(NamedTuple):
     reach: frozenset[str] | None
 
 
-class Alarm(NamedTuple):
+class ScheduledCall(NamedTuple):
     """A call that the node has asked for: a timer, the end of a sleep, or the timeout of a call."""
 
     delay: float
@@ -71,7 +71,7 @@ class Harness:
 
     def __init__(
         self,
-        member: Member,
+        member: NodeSpec,
         clients: Collection[str],
         loop: VirtualLoop,
         generator: Callable[[str], random.Random],
@@ -88,7 +88,7 @@ class Harness:
         self.last_call = 0  # the highest number of a call that it has made
         self.durable: dict[Any, Any] = {}
         self.unsynced: list[tuple[Any, Any, bool]] = []  # writes: key, value, whether it is a deletion
-        self.alarms: list[Alarm] = []  # in the order in which they were set
+        self.alarms: list[ScheduledCall] = []  # in the order in which they were set
         self.error: str | None = None  # that ended the process
         self.sent: list[Envelope] = []  # in this step
         self.points: list[tuple[str, int]] = []  # of this step, after which the node could have crashed
@@ -145,7 +145,7 @@ class Harness:
         self.loop.ready.clear()
         self.alarms = [alarm for alarm in self.alarms if not self._is_over(alarm)]
 
-    def _is_over(self, alarm: Alarm) -> bool:
+    def _is_over(self, alarm: ScheduledCall) -> bool:
         """Whether it would do nothing any more."""
         argument = alarm.argument
         if isinstance(argument, Timer):
@@ -167,7 +167,7 @@ class Harness:
             assert self.process is not None
             self.process.stop()
             self._down("fault")
-            raise Stopped(f"{self.member.id} crashed here")
+            raise MidStepCrash(f"{self.member.id} crashed here")
 
     def _write(self, writes: list[tuple[Any, Any, bool]]) -> None:
         for key, value, deleted in writes:
@@ -201,7 +201,7 @@ class Harness:
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         self.alarms = [alarm for alarm in self.alarms if alarm.argument is not argument]  # a timer that is set anew
         delay = due - self.loop.now
-        self.alarms.append(Alarm(delay, due, self.run_time + delay, callback, argument))
+        self.alarms.append(ScheduledCall(delay, due, self.run_time + delay, callback, argument))
 
     def record(self, event: Any) -> None:
         own, kind, node, peer, id, due, data = event

@@ -19,14 +19,14 @@ from labkit.engine.loop import VirtualLoop
 from labkit.engine.timers import Timer
 from labkit.engine.values import is_shown, plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import Harness, Member
-from labkit.explore.random_choices import Draws, high, low, value
+from labkit.explore.harness import Harness, NodeSpec
+from labkit.explore.random_choices import EnumeratedRandom, high, low, value
 
 COLLECT = 500  # steps between two garbage collections, which do not run otherwise
 Value = TypeVar("Value")
 
 
-class Numbered(Generic[Value]):
+class InternTable(Generic[Value]):
     """Gives each value a number, from 0, by its key."""
 
     def __init__(self) -> None:
@@ -97,13 +97,13 @@ class NodeStates:
     goes on with each event, and the random numbers of one seed; and what happened to it so far is its state.
     """
 
-    def __init__(self, members: Sequence[Member], clients: Sequence[str], crashes: bool, exact: bool):
+    def __init__(self, members: Sequence[NodeSpec], clients: Sequence[str], crashes: bool, exact: bool):
         self.members = {member.id: member for member in members}
         self.clients, self.crashes, self.exact = frozenset(clients), crashes, exact
-        self.states = Numbered[NodeState]()
-        self.envelopes = Numbered[Envelope]()
+        self.states = InternTable[NodeState]()
+        self.envelopes = InternTable[Envelope]()
         self._loop = VirtualLoop()  # type: ignore[abstract]
-        self._draws = Draws()
+        self._draws = EnumeratedRandom()
         self._known: dict[tuple[str, int, str, int], list[Effect]] = {}
 
     def intern(self, envelope: Envelope) -> int:

@@ -80,7 +80,7 @@ class ClientHistory(Observer):
         return (*value[:place], change(value[place]), *value[place + 1 :])
 
 
-class Judged(ClientHistory):
+class CheckedHistory(ClientHistory):
     """The history of a script's clients, judged by `check(trace)`, of a trace that has their operations alone."""
 
     def __init__(self, asked: Clients, check: Callable[[Trace], bool]):

@@ -1,7 +1,7 @@
 """A node's random numbers, when every way that they may come out is to be searched.
 
 A draw from a few values (`choice`, `randrange`, `shuffle`) is a choice of the search. A draw from a continuum
-(`random`, `uniform`) gives a `Between`, a number of which only the bounds are known. That is enough for a timer's
+(`random`, `uniform`) gives a `Interval`, a number of which only the bounds are known. That is enough for a timer's
 delay, because the search leaves out how much time passes. A node that decides by such a number needs an exact search.
 """
 
@@ -19,7 +19,7 @@ class Unsearchable(Exception):
     """A node does something that is not to be known where time is left out. The text says what, to follow "because"."""
 
 
-class Draws(random.Random):
+class EnumeratedRandom(random.Random):
     """Gives the draws of one step: those that it was told, then the first of each."""
 
     def __init__(self) -> None:
@@ -53,10 +53,10 @@ class Draws(random.Random):
         return drawn
 
     def random(self) -> float:
-        return Between(0.0, 1.0)
+        return Interval(0.0, 1.0)
 
     def expovariate(self, lambd: float = 1.0) -> float:
-        return Between(0.0, math.inf, 1 / lambd)
+        return Interval(0.0, math.inf, 1 / lambd)
 
     def getrandbits(self, k: int) -> int:
         return self._randbelow(1 << k)
@@ -68,24 +68,24 @@ class Draws(random.Random):
     triangular = vonmisesvariate = weibullvariate = binomialvariate = _refuse  # type: ignore[assignment]
 
 
-class Between(float):
+class Interval(float):
     """A number between `low` and `high`; as a float, one of them. It counts with its bounds, and tells nothing else."""
 
     low: float
     high: float
 
-    def __new__(cls, low: float, high: float, value: float | None = None) -> Between:
+    def __new__(cls, low: float, high: float, value: float | None = None) -> Interval:
         between = super().__new__(cls, (low + high) / 2 if value is None else value)
         between.low, between.high = low, high
         return between
 
     def __add__(self, other: Any) -> Any:
-        return Between(self.low + low(other), self.high + high(other), value(self) + value(other))
+        return Interval(self.low + low(other), self.high + high(other), value(self) + value(other))
 
     __radd__ = __add__
 
-    def __neg__(self) -> Between:
-        return Between(-self.high, -self.low, -value(self))
+    def __neg__(self) -> Interval:
+        return Interval(-self.high, -self.low, -value(self))
 
     def __sub__(self, other: Any) -> Any:
         return self + (-other)
@@ -95,12 +95,12 @@ class Between(float):
 
     def __mul__(self, other: Any) -> Any:
         ends = [one * two for one in (self.low, self.high) for two in (low(other), high(other))]
-        return Between(min(ends), max(ends), value(self) * value(other))
+        return Interval(min(ends), max(ends), value(self) * value(other))
 
     __rmul__ = __mul__
 
     def __truediv__(self, other: Any) -> Any:
-        return self * (1 / other) if not isinstance(other, Between) else self._tell()
+        return self * (1 / other) if not isinstance(other, Interval) else self._tell()
 
     def __lt__(self, other: Any) -> bool:
         return True if self.high < low(other) else False if self.low >= high(other) else self._tell()
@@ -115,7 +115,7 @@ class Between(float):
         return not self > other
 
     def __eq__(self, other: object) -> bool:
-        if isinstance(other, Between):
+        if isinstance(other, Interval):
             return (self.low, self.high) == (other.low, other.high)
         if isinstance(other, int | float) and self.low <= other <= self.high:
             self._tell()
@@ -126,7 +126,7 @@ class Between(float):
 
     def __reduce__(self) -> tuple[type, tuple[float, float]]:
         """Two of them are the same if their bounds are."""
-        return Between, (self.low, self.high)
+        return Interval, (self.low, self.high)
 
     def _tell(self, *_: Any) -> NoReturn:
         raise Unsearchable("it decides by a random number out of a continuum")
@@ -135,19 +135,19 @@ class Between(float):
     __rtruediv__ = __floordiv__ = __mod__ = __pow__ = __rpow__ = _tell  # type: ignore[assignment]
 
     def __repr__(self) -> str:
-        return f"Between({self.low:g}, {self.high:g})"
+        return f"Interval({self.low:g}, {self.high:g})"
 
 
 def value(number: Any) -> Any:
     """A number without its bounds; anything else as it is."""
-    return float.__add__(number, 0.0) if isinstance(number, Between) else number
+    return float.__add__(number, 0.0) if isinstance(number, Interval) else number
 
 
 def low(number: Any) -> float:
     """The least that a number may be."""
-    return number.low if isinstance(number, Between) else number
+    return number.low if isinstance(number, Interval) else number
 
 
 def high(number: Any) -> float:
     """The most that a number may be."""
-    return number.high if isinstance(number, Between) else number
+    return number.high if isinstance(number, Interval) else number

@@ -21,7 +21,7 @@ from labkit.explore.coverage import Coverage
 from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.explore.schedule import Schedule
 from labkit.explore.script import Script
-from labkit.explore.shrinking import Shrunk
+from labkit.explore.shrinking import ShrinkResult
 from labkit.explore.shrinking import shrink as make_smaller
 
 CAUSES = (
@@ -48,7 +48,7 @@ class Finding:
     original: Plan
     violation: Violation
     before: int  # steps
-    shrunk: Shrunk = field(repr=False)
+    shrunk: ShrinkResult = field(repr=False)
     differs: str = ""  # if two runs of the same plan differed: how
     exact: bool = False  # whether it comes from a search of everything, the shortest first: nothing is to be shrunk
 
@@ -292,7 +292,7 @@ def examine(
                 f"made again it did not. {differs} {CAUSES}."
             )
         before = len(steps(violated.trace, violated.violation))
-        shrunk = Shrunk(plan, violated, 0, False)
+        shrunk = ShrinkResult(plan, violated, 0, False)
         return Finding(experiment, number, plan, violated.violation, before, shrunk, differs)
     assert first.violation is not None
     before = len(steps(first.trace, first.violation))

@@ -18,7 +18,7 @@ from labkit.engine.process import CALLS
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import PACE, Harness, Member
+from labkit.explore.harness import PACE, Harness, NodeSpec
 
 if TYPE_CHECKING:
     from labkit.cluster import Cluster
@@ -93,14 +93,14 @@ class Schedule(list[Choice]):
         return _Run(cluster, asked, {}).follow(self)
 
 
-def members(cluster: Cluster) -> list[Member]:
+def members(cluster: Cluster) -> list[NodeSpec]:
     """The nodes of a cluster, and who has a link to whom."""
     found = []
     for id, program in cluster.programs.items():
         edges = cluster.trace.edges
         reach = None if edges is None else frozenset(other for edge in edges if id in edge for other in edge)
         peers = tuple(peer for peer in cluster.ids if peer != id and (reach is None or peer in reach))
-        found.append(Member(id, program, peers, reach))
+        found.append(NodeSpec(id, program, peers, reach))
     return found
 
 
@@ -204,7 +204,7 @@ class _Run:
     # --- what the nodes do
 
     def generator(self, seed: str) -> random.Random:
-        return _Told(seed, self.draws)
+        return _ScriptedRandom(seed, self.draws)
 
     def record(self, event: Any) -> None:
         if event[1] == "send":
@@ -218,7 +218,7 @@ class _Run:
         self.trace.record((self.trace.now, "send", sent.sender, sent.receiver, id, self.arrivals.get(id), sent.message))
 
 
-class _Told(random.Random):
+class _ScriptedRandom(random.Random):
     """The random numbers of a seed, except that draws from a few values come out as told."""
 
     def __init__(self, seed: str, told: list[int]):

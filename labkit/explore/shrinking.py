@@ -27,9 +27,9 @@ from itertools import pairwise
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Delivery, Timetable
 from labkit.errors import LabkitError
-from labkit.explore.candidates import Candidates, Spent, length, minimal, smaller_world
+from labkit.explore.candidates import BudgetExhausted, Candidates, length, minimal, random_subplan
 from labkit.explore.causes import past, steps
-from labkit.explore.deliveries import Pinned, cut, delivered, deviations, struck, unasked
+from labkit.explore.deliveries import DeliveryLog, cut, delivered, deviations, simpler_crashes, unasked
 from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.explore.script import Script
 
@@ -43,7 +43,7 @@ OVERRIDDEN = frozenset({"latency", "loss", "burst", "duplicate", "reorder", "ban
 
 
 @dataclass
-class Shrunk:
+class ShrinkResult:
     """The smallest run found: how to have it again, what came of it, how many runs that took, and whether it was
     shrunk to the end."""
 
@@ -55,7 +55,7 @@ class Shrunk:
 
 def shrink(
     experiment: Experiment, first: Run, *, runs: int = 3000, seconds: float = 15.0, others: Iterable[Plan] = ()
-) -> Shrunk:
+) -> ShrinkResult:
     """Make a run that violates a property as small as can be, within so many runs and seconds.
 
     others: plans of more runs of the same search. One of them may show the violation in fewer steps, and be a better
@@ -67,12 +67,12 @@ def shrink(
         search.look_at(others, seconds / 3)
         search.go()
         complete = not search.hurried
-    except (Spent, KeyboardInterrupt):
+    except (BudgetExhausted, KeyboardInterrupt):
         complete = False
     best = search.best  # for progress, the best network counts, not the fewest steps
     if not search.at_end:
         best = min(best, search.begun, key=lambda run: (length(run), run is not search.best))
-    return Shrunk(best.plan, best, search.runs, complete)
+    return ShrinkResult(best.plan, best, search.runs, complete)
 
 
 class _Shrinker(Candidates):
@@ -170,7 +170,7 @@ class _Shrinker(Candidates):
             if size <= SMALL:
                 break
             failed += 1
-            plan = smaller_world(self.plan, self.violation.time, rng)
+            plan = random_subplan(self.plan, self.violation.time, rng)
             if self.fails(plan):
                 if length(self.best) < 0.9 * size:
                     failed = 0
@@ -237,7 +237,7 @@ class _Shrinker(Candidates):
         for fault in self.plan.faults:
             if fault.when is None:
                 continue
-            simpler = struck(self.best.trace, fault)
+            simpler = simpler_crashes(self.best.trace, fault)
             others = list(self.plan.faults)
             if simpler is None or fault not in others:
                 continue
@@ -270,26 +270,26 @@ class _Shrinker(Candidates):
     def _drop_requests(self) -> None:
         if self.plan.script is None:
             return
-        plan, pinned = self.plan, Pinned(self.best.trace)
-        minimal(range(len(self.plan.script.requests)), lambda kept: self._asking(kept, plan, pinned))
+        plan, recorded = self.plan, DeliveryLog(self.best.trace)
+        minimal(range(len(self.plan.script.requests)), lambda kept: self._asking(kept, plan, recorded))
 
-    def _asking(self, kept: list[int], plan: Plan | None = None, pinned: Pinned | None = None) -> bool:
+    def _asking(self, kept: list[int], plan: Plan | None = None, recorded: DeliveryLog | None = None) -> bool:
         """Whether a plan with these requests alone, by their places, still violates the property."""
-        plan, pinned = plan or self.plan, pinned or Pinned(self.best.trace)
+        plan, recorded = plan or self.plan, recorded or DeliveryLog(self.best.trace)
         assert plan.script is not None
         script = Script([plan.script.requests[place] for place in kept], self.soon or plan.script.seconds)
         schedule = plan.schedule
         if isinstance(schedule, Timetable):
-            schedule = pinned.without_requests(schedule, unasked(plan.script, kept))
+            schedule = recorded.without_requests(schedule, unasked(plan.script, kept))
         return self.fails(plan._replace(script=script, schedule=schedule))
 
     # --- deliveries
 
     def _keep_past(self) -> None:
         """Let only those messages arrive that are in the causal past of the violation."""
-        pinned = Pinned(self.best.trace)
+        recorded = DeliveryLog(self.best.trace)
         needed = {event.seq for event in past(self.best.trace, self.violation, arrivals=False)}
-        self._without(pinned.arrived.keys() - needed, self.plan, pinned)
+        self._without(recorded.arrived.keys() - needed, self.plan, recorded)
 
     def _drop_machines(self) -> None:
         """Let nothing arrive at a node or a client, nothing from it, or nothing of a kind."""
@@ -300,19 +300,19 @@ class _Shrinker(Candidates):
         )
         for aspect in aspects:
             for value in dict.fromkeys(map(aspect, self.plan.schedule.deliveries)):
-                pinned = Pinned(self.best.trace)
-                gone = {seq for seq, (_, delivery) in pinned.arrived.items() if aspect(delivery) == value}
-                self._without(gone, self.plan, pinned)
+                recorded = DeliveryLog(self.best.trace)
+                gone = {seq for seq, (_, delivery) in recorded.arrived.items() if aspect(delivery) == value}
+                self._without(gone, self.plan, recorded)
 
     def _drop_deliveries(self) -> None:
         self._keep_past()
-        plan, pinned = self.plan, Pinned(self.best.trace)
-        everything = list(pinned.arrived)
-        minimal(everything, lambda kept: self._without(set(everything) - set(kept), plan, pinned))
+        plan, recorded = self.plan, DeliveryLog(self.best.trace)
+        everything = list(recorded.arrived)
+        minimal(everything, lambda kept: self._without(set(everything) - set(kept), plan, recorded))
 
-    def _without(self, gone: Iterable[int], plan: Plan, pinned: Pinned) -> bool:
+    def _without(self, gone: Iterable[int], plan: Plan, recorded: DeliveryLog) -> bool:
         """Whether a plan without these deliveries still violates the property."""
-        fewer = pinned.deliveries(set(gone))
+        fewer = recorded.deliveries(set(gone))
         return self.fails(self._shorter(plan._replace(schedule=Timetable(fewer, rest=None))))
 
     def _drop_deviations(self) -> None:

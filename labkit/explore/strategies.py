@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from labkit.engine import latency
 from labkit.engine.faults import Fault, Faults
-from labkit.engine.nemesis import DAMAGING, SURVIVABLE, nemesis
+from labkit.engine.nemesis import CORRUPTING, SURVIVABLE, nemesis
 from labkit.engine.timetable import Priorities
 from labkit.errors import LabkitError
 from labkit.explore.experiment import Plan, Run
@@ -97,7 +97,7 @@ def choose(name: str, base: FirstRun, seed: int, faults: Choice, depth: int) -> 
 
 
 def _kinds(faults: bool | Collection[str], base: FirstRun) -> tuple[str, ...]:
-    known = (*SURVIVABLE, *DAMAGING)
+    known = (*SURVIVABLE, *CORRUPTING)
     if isinstance(faults, bool):
         chosen: tuple[str, ...] = tuple(SURVIVABLE) if faults else ()
     elif isinstance(faults, str):
@@ -107,7 +107,7 @@ def _kinds(faults: bool | Collection[str], base: FirstRun) -> tuple[str, ...]:
     for kind in () if isinstance(faults, bool) else faults:
         if kind not in known:
             raise LabkitError(f"there is no kind of fault {kind!r}; there are {', '.join(known)}")
-    return chosen if len(base.nodes) > 1 else tuple(kind for kind in chosen if kind in ALONE or kind in DAMAGING)
+    return chosen if len(base.nodes) > 1 else tuple(kind for kind in chosen if kind in ALONE or kind in CORRUPTING)
 
 
 def _swarm(seed: int, rng: random.Random, strategy: Strategy) -> Faults:

@@ -37,7 +37,7 @@ def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, 
         with _dask(job, scheduler) as pair:
             yield pair
     elif count == 1:
-        yield 1, _Here(job).submit
+        yield 1, _InProcess(job).submit
     else:
         pool = _processes(job, count)
         try:
@@ -49,7 +49,7 @@ def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, 
             pool.shutdown(wait=True, cancel_futures=True)
 
 
-class _Here:
+class _InProcess:
     """No other process: a chunk is done when it is asked for."""
 
     def __init__(self, job: Job):

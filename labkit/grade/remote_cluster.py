@@ -20,9 +20,9 @@ from labkit.cluster import Cluster
 from labkit.engine.gate import Gate
 from labkit.engine.network import Machine, Network
 from labkit.engine.parts import kind_for
-from labkit.engine.process import Stopped
+from labkit.engine.process import MidStepCrash
 from labkit.engine.watchdog import EndlessLoop
-from labkit.engine.world import Runs
+from labkit.engine.world import ProcessHandle
 from labkit.grade import given, wire
 from labkit.grade.processes import Child
 from labkit.message import Message
@@ -52,7 +52,7 @@ class Builder:
         child, names = self._child, set((nodes or {}).values())
         here = given.programs(child.given, sorted(names - set(child.nodes)))
 
-        def launch(cluster: Cluster, machine: Machine, seed: str) -> Runs:
+        def launch(cluster: Cluster, machine: Machine, seed: str) -> ProcessHandle:
             name = cluster.programs[machine.id].__name__
             if name in here:
                 return given.GivenProcess(child.given, partial(child.fail, "tampered"), cluster, machine, seed)
@@ -164,7 +164,7 @@ class RemoteProcess:
             self._seq += 1
             for effect in answer.effects:
                 self._apply(effect)
-        except Stopped:
+        except MidStepCrash:
             pass  # a crash in the middle of the step: the rest of it never was
         except (wire.WireError, msgspec.MsgspecError, RecursionError) as error:
             raise self._child.fail("tampered", f"{self.id} broke the protocol: {error}") from None

@@ -21,12 +21,12 @@ KEPT = 3  # lines that are shown of one kind of trouble of one node
 T = TypeVar("T")
 
 
-class Stopped(Exception):
+class NodeExited(Exception):
     """A node's program has ended by itself, so the test cannot go on."""
 
 
 @dataclass
-class Trouble:
+class NodeProblem:
     """What a node's program did wrong. A breach makes the test invalid; anything else is only reported.
 
     `lines` are the first lines that it was about, `times` is how often it happened, and `stderr` is the end of what the
@@ -64,7 +64,7 @@ class Cluster:
         echo: Callable[[str], None] | None,
     ):
         self.options, self.clock = options, clock
-        self.troubles: dict[tuple[str, str], Trouble] = {}
+        self.troubles: dict[tuple[str, str], NodeProblem] = {}
         delay = latencies(options.latency_dist, options.latency, options.stream("latency"))
         self.network = Network(delay, clock, journal)
         self._clients = 0
@@ -95,10 +95,10 @@ class Cluster:
         nodes = self.options.nodes
         try:
             inits = [self._set_up(id, {"type": "init", "node_id": id, "node_ids": nodes}) for id in nodes]
-            await self.unless_stopped(asyncio.gather(*inits))
+            await self.unless_exited(asyncio.gather(*inits))
             setups = [self._set_up(id, body) for id in nodes if (body := setup(id)) is not None]
-            await self.unless_stopped(asyncio.gather(*setups))
-        except Stopped:
+            await self.unless_exited(asyncio.gather(*setups))
+        except NodeExited:
             raise CannotStart(self._why_not_up("The programs did not come up.")) from None
 
     async def stop(self) -> None:
@@ -106,13 +106,13 @@ class Cluster:
         self.network.close()
         await asyncio.gather(*(program.stop() for program in self.programs.values()))
 
-    async def unless_stopped(self, job: Coroutine[Any, Any, T] | Awaitable[T]) -> T:
-        """Wait for a job and return its result. Raises Stopped, and cancels the job, if a program ends first."""
+    async def unless_exited(self, job: Coroutine[Any, Any, T] | Awaitable[T]) -> T:
+        """Wait for a job and return its result. Raises NodeExited, and cancels the job, if a program ends first."""
         task, stopped = asyncio.ensure_future(job), asyncio.ensure_future(self._stopped.wait())
         try:
             await asyncio.wait({task, stopped}, return_when=asyncio.FIRST_COMPLETED)
             if not task.done():
-                raise Stopped
+                raise NodeExited
             return task.result()
         finally:
             task.cancel()
@@ -178,7 +178,7 @@ class Cluster:
         kind = what.split(" (")[0]  # the same trouble, wherever in its line the parser gave up
         trouble = self.troubles.get((node, kind))
         if trouble is None:
-            trouble = Trouble(node, what, breach, stderr=self.programs[node].last_words())
+            trouble = NodeProblem(node, what, breach, stderr=self.programs[node].last_words())
             self.troubles[node, kind] = trouble
         trouble.times += 1
         if line and len(trouble.lines) < KEPT:

@@ -14,7 +14,7 @@ from typing import Any
 from labkit.check import History
 from labkit.maelstrom import nemesis
 from labkit.maelstrom.client import BadAnswer, OperationError
-from labkit.maelstrom.cluster import Cluster, Stopped, Trouble
+from labkit.maelstrom.cluster import Cluster, NodeExited, NodeProblem
 from labkit.maelstrom.figures import PLANNED, figures
 from labkit.maelstrom.history import Recorder
 from labkit.maelstrom.options import Options
@@ -36,7 +36,7 @@ class Result:
     valid: bool | None
     verdicts: dict[str, Verdict]
     figures: dict[str, Any]
-    troubles: list[Trouble]
+    troubles: list[NodeProblem]
     history: History
 
 
@@ -49,7 +49,7 @@ async def run(options: Options, say: Callable[[str], None], echo: Callable[[str]
     test = _Test(options, say, echo)
     try:
         await test.prepare()
-        with contextlib.suppress(Stopped):
+        with contextlib.suppress(NodeExited):
             await test.operate()
             await test.recover()
     finally:
@@ -97,7 +97,7 @@ class _Test:
         with nemesis.partitions(options, self.cluster.network, self.recorder):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(options.time_limit):
-                    await self.cluster.unless_stopped(self._schedule())
+                    await self.cluster.unless_exited(self._schedule())
             await asyncio.gather(*self.tasks)
 
     async def _schedule(self) -> None:
@@ -119,9 +119,9 @@ class _Test:
         if not self.workload.has_final:
             return
         self.say(f"the network is whole; waiting {self.options.recovery:g} s for recovery")
-        await self.cluster.unless_stopped(asyncio.sleep(self.options.recovery))
+        await self.cluster.unless_exited(asyncio.sleep(self.options.recovery))
         self.say("final reads")
-        await self.cluster.unless_stopped(asyncio.gather(*map(self._finish, self.workers)))
+        await self.cluster.unless_exited(asyncio.gather(*map(self._finish, self.workers)))
 
     async def end(self) -> None:
         for task in list(self.tasks):
@@ -156,8 +156,8 @@ class _Test:
     async def _carry_out(self, worker: Worker, op: Op) -> tuple[str, dict[str, Any]]:
         """How an operation ended, and what is to be recorded of that."""
         try:
-            return "ok", await self.cluster.unless_stopped(self.workload.run(worker, op))
-        except Stopped:
+            return "ok", await self.cluster.unless_exited(self.workload.run(worker, op))
+        except NodeExited:
             return "info", {"error": "the test was over, because a node's program had ended"}
         except OperationError as error:
             harmless = error.definite or op.f in self.workload.idempotent

@@ -14,7 +14,7 @@ from labkit.node import Node, on
 from labkit.shared_memory.execution import Execution, actions, check_program
 from labkit.shared_memory.graph import CRASH, FLUSH, Action
 from labkit.shared_memory.memory import MemoryModel, typed
-from labkit.shared_memory.objects import Array, Doing, MemoryStep, declared
+from labkit.shared_memory.objects import Array, MemoryStep, StepAwaitable, declared
 from labkit.shared_memory.process import CRITICAL, MEMORY, REMAINDER, Access, Done, Process, Value, listed, tupled
 
 TICK = 0.03  # virtual seconds from one step of a schedule to the next
@@ -154,7 +154,7 @@ def _as_it_was(run: Execution, me: int) -> type[Process]:
 
     async def again(self: Process) -> Any:
         for step in run.steps[me]:
-            await Doing(step)
+            await StepAwaitable(step)
         return run.locals[me].result
 
     changed = {"begins": run.program.begins, "rounds": run.options["rounds"], "inputs": run.inputs, "run": again}

@@ -32,7 +32,7 @@ class Action(NamedTuple):
     choice: Any = None
 
 
-class Broken(NamedTuple):
+class PropertyViolation(NamedTuple):
     """A property is broken: its name, what is wrong, and in which state."""
 
     property: str
@@ -61,7 +61,7 @@ class Graph:
         self.parents: list[tuple[int, int]] = []  # the state it was first reached from, and the number of the action
         self.edges: list[tuple[int, ...]] = []  # of each state: action, next state, action, next state, ...
         self.depths: list[int] = []
-        self.broken: Broken | None = None
+        self.broken: PropertyViolation | None = None
         self.complete = False
         self.stopped = ""
         self.actions: list[Action] = []
@@ -108,7 +108,7 @@ class Graph:
             frontier = found
         self.complete = self.broken is None
 
-    def roam(self, rng: Random, longest: int) -> None:
+    def random_walk(self, rng: Random, longest: int) -> None:
         """Go on at random, beyond what was searched, from the beginning and until a property is broken."""
         number = rng.randrange(self.roots)
         for _ in range(longest):
@@ -207,35 +207,35 @@ class Graph:
 
     # --- judging
 
-    def wrong(self, number: int) -> Broken | None:
+    def wrong(self, number: int) -> PropertyViolation | None:
         """What is wrong in a state, by the properties of states and of what processes announce."""
         state, records = self.states[number], self.table.records
         for me, local in enumerate(state[2:]):
             if records[local].phase == FAILED:
-                return Broken("No errors", f"p{me} raised {records[local].error}", number)
+                return PropertyViolation("No errors", f"p{me} raised {records[local].error}", number)
         seen = self.observed[state[1]]
-        if isinstance(seen, _Wrong):
-            return Broken(*seen, number)
+        if isinstance(seen, _ObserverViolation):
+            return PropertyViolation(*seen, number)
         moment = self.moment(number)
         for check in self.checks:
             assert check.check is not None
             why = check.check(moment)
             if why is not None:
-                return Broken(check.name, why, number)
+                return PropertyViolation(check.name, why, number)
         return None
 
     def _see(self, seen: int, me: int, marks: Sequence[Any], number: int) -> int:
         """What the observers make of announcements."""
         values: Any = self.observed[seen]
         for mark in marks:
-            if isinstance(values, _Wrong):
+            if isinstance(values, _ObserverViolation):
                 break
             after = []
             for observer, value in zip(self.observers, values, strict=True):
                 assert observer.see is not None
                 new, wrong = observer.see(value, me, mark)
                 if wrong is not None:
-                    return self._observation(_Wrong((observer.name, wrong)))
+                    return self._observation(_ObserverViolation((observer.name, wrong)))
                 after.append(new)
             values = tuple(after)
         return self._observation(values)
@@ -357,5 +357,5 @@ class Graph:
         return sum(ways[number] for number in range(len(self.states)) if not self.edges[number])
 
 
-class _Wrong(tuple[str, str]):
+class _ObserverViolation(tuple[str, str]):
     """What an observer found: the property's name, and what is wrong."""

@@ -25,7 +25,7 @@ from labkit.shared_memory.process import CRITICAL, EXITING, RUNNING, TRYING
 Keeps = Callable[[int, Action, int], bool]  # (state, action, next state): does this edge count?
 
 
-class Circle(NamedTuple):
+class Lasso(NamedTuple):
     """A way from the beginning into a circle, and once around it; who waits, and whether others pass meanwhile."""
 
     stem: list[Action]
@@ -35,7 +35,7 @@ class Circle(NamedTuple):
     state: int
 
 
-def deadlock(graph: Graph) -> Circle | None:
+def deadlock(graph: Graph) -> Lasso | None:
     """Somebody tries (or cannot get out), nobody ever enters."""
     stuck = {TRYING, EXITING}
 
@@ -51,7 +51,7 @@ def deadlock(graph: Graph) -> Circle | None:
     return best
 
 
-def starvation(graph: Graph) -> Circle | None:
+def starvation(graph: Graph) -> Lasso | None:
     """One process tries for ever."""
     best = None
     for me in range(graph.n):
@@ -67,7 +67,7 @@ def starvation(graph: Graph) -> Circle | None:
     return best
 
 
-def endless(graph: Graph) -> Circle | None:
+def endless(graph: Graph) -> Lasso | None:
     """A process takes steps for ever and is never done, whether or not others take any."""
     best = None
     for me in range(graph.n):
@@ -87,20 +87,20 @@ def endless(graph: Graph) -> Circle | None:
                 start = min(s for s, _, _ in inner)
                 loop = _tour(graph, part, keeps, start, (), mine)
                 if best is None or len(graph.path(start)) + len(loop) < len(best.stem) + len(best.loop):
-                    best = Circle(graph.path(start), loop, (me,), False, start)
+                    best = Lasso(graph.path(start), loop, (me,), False, start)
     return best
 
 
 KINDS = {"deadlock": deadlock, "starvation": starvation, "wait-free": endless}
 
 
-def say(kind: str, circle: Circle) -> str:
+def say(kind: str, lasso: Lasso) -> str:
     """What a circle shows, in words."""
-    who = " and ".join(f"p{me}" for me in circle.waiting)
+    who = " and ".join(f"p{me}" for me in lasso.waiting)
     if kind == "deadlock":
-        return f"{who} wait{'s' if len(circle.waiting) == 1 else ''} for ever, and nobody enters"
+        return f"{who} wait{'s' if len(lasso.waiting) == 1 else ''} for ever, and nobody enters"
     if kind == "starvation":
-        passing = ", while others pass again and again" if circle.others_pass else ", and nobody passes"
+        passing = ", while others pass again and again" if lasso.others_pass else ", and nobody passes"
         return f"{who} waits for ever{passing}"
     return f"{who} takes steps for ever and is never done: it waits for another process, which may have crashed"
 
@@ -159,7 +159,7 @@ def _fair(graph: Graph, part: set[int], keeps: Keeps) -> bool:
     return all(me in flushes for me in buffered)
 
 
-def _circle(graph: Graph, part: set[int], keeps: Keeps, waiting: tuple[int, ...]) -> Circle:
+def _circle(graph: Graph, part: set[int], keeps: Keeps, waiting: tuple[int, ...]) -> Lasso:
     start = min(part)
 
     def passes(state: int, action: Action, after: int) -> bool:
@@ -168,7 +168,7 @@ def _circle(graph: Graph, part: set[int], keeps: Keeps, waiting: tuple[int, ...]
 
     others = any(passes(s, action, after) for s in part for action, after in _inner(graph, part, keeps, s))
     loop = _tour(graph, part, keeps, start, range(graph.n), passes if others else None)
-    return Circle(graph.path(start), loop, waiting, others, start)
+    return Lasso(graph.path(start), loop, waiting, others, start)
 
 
 def _tour(

@@ -17,7 +17,7 @@ from labkit.shared_memory.process import Process
 from labkit.shared_memory.properties import NO_DEADLOCK, Property
 
 LIMIT = 300_000  # states
-ROAMED = 400  # steps of one walk at random
+WALK_LENGTH = 400  # steps of one walk at random
 NO_ERRORS = "No errors"
 
 
@@ -129,7 +129,7 @@ def search(
     buffered: bool = False,
     properties: Iterable[Property] | None = None,
     limit: int = LIMIT,
-    roams: int = 0,
+    random_walks: int = 0,
     ask: Ask | None = None,
 ) -> SearchResult:
     """Search all that `n` processes of this program can do: every interleaving of their steps.
@@ -139,7 +139,7 @@ def search(
     crashes: how many processes may stop for ever, at any moment.
     buffered: writes reach the memory some time later (total store order).
     properties: what must hold, instead of what the program says.
-    limit: states, at most. roams: if there are more, so many walks at random go on beyond them.
+    limit: states, at most. random_walks: if there are more, so many walks at random go on beyond them.
     ask: who answers for the program, if not this Python.
 
     Raises LabkitError if the program is none, or is not a function of what its steps returned.
@@ -151,9 +151,9 @@ def search(
     graph = Graph(MemoryModel(program, n, buffered=buffered), table, inputs_of(program, n, inputs), asked, crashes)
     graph.search(limit)
     if graph.stopped:
-        for number in range(roams):
+        for number in range(random_walks):
             if graph.broken is None:
-                graph.roam(random.Random(f"roam/{number}"), ROAMED)
+                graph.random_walk(random.Random(f"roam/{number}"), WALK_LENGTH)
     table.audit(list(walks(graph)))
     options = {"rounds": rounds, "buffered": buffered}
     return _judged(program, options, asked, graph)
@@ -187,11 +187,11 @@ def _judged(program: type[Process], options: dict[str, Any], asked: tuple[Proper
             continue
         holds[one.name] = None
         if graph.complete:
-            circle = liveness.KINDS[one.progress](graph)
-            holds[one.name] = circle is None
+            lasso = liveness.KINDS[one.progress](graph)
+            holds[one.name] = lasso is None
             implied = one.progress == "starvation" and holds.get(NO_DEADLOCK.name) is False  # all wait: shown already
-            if circle is not None and not implied:
-                found(one.name, liveness.say(one.progress, circle), circle.state, circle.loop)
+            if lasso is not None and not implied:
+                found(one.name, liveness.say(one.progress, lasso), lasso.state, lasso.loop)
     if broken is not None and broken.property == NO_ERRORS:
         holds[NO_ERRORS] = False
     remarks = []

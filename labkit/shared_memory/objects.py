@@ -39,7 +39,7 @@ class MemoryStep(NamedTuple):
         return f"{name_of(self.place)}.{self.op}({arguments})" if self.place else self.op
 
 
-class Doing:
+class StepAwaitable:
     """A step that is awaited: the process stops there until somebody carries the step out and sends what it gave."""
 
     __slots__ = ("step",)
@@ -47,7 +47,7 @@ class Doing:
     def __init__(self, step: MemoryStep):
         self.step = step
 
-    def __await__(self) -> Generator[Doing, Any, Any]:
+    def __await__(self) -> Generator[StepAwaitable, Any, Any]:
         return (yield self)
 
     def __bool__(self) -> bool:
@@ -259,7 +259,7 @@ class ObjectOperation(NamedTuple):
     op: str
     place: Place
 
-    def __call__(self, *args: Any) -> Doing:
+    def __call__(self, *args: Any) -> StepAwaitable:
         step = MemoryStep(self.op, self.place, args)
         needed = ARGUMENTS[self.op]
         if len(args) not in needed:
@@ -267,7 +267,7 @@ class ObjectOperation(NamedTuple):
             raise LabkitError(f"{step}: {self.op} takes {wanted} argument{'s' if needed != (1,) else ''}")
         if self.op == "fetch_and_add" and not args:
             step = step._replace(args=(1,))
-        return Doing(step._replace(args=check_plain(step.args, str(step))))
+        return StepAwaitable(step._replace(args=check_plain(step.args, str(step))))
 
 
 class ArrayHandle:

@@ -16,7 +16,7 @@ from labkit.errors import LabkitError
 from labkit.message import Message
 from labkit.node import Node, on
 from labkit.shared_memory.memory import typed
-from labkit.shared_memory.objects import Array, Doing, MemoryStep, Shared, check_plain
+from labkit.shared_memory.objects import Array, MemoryStep, Shared, StepAwaitable, check_plain
 
 MEMORY = "memory"  # the id of the node that holds the objects
 REMAINDER, TRYING, CRITICAL, EXITING = "remainder", "trying", "critical", "exiting"
@@ -150,13 +150,13 @@ class Process(Node):
         """What the process does. Override it."""
         raise NotImplementedError(f"{type(self).__name__} has no run()")
 
-    def step(self) -> Doing:
+    def step(self) -> StepAwaitable:
         """A step of its own, which touches nothing that is shared: others may go on meanwhile."""
-        return Doing(MemoryStep("step"))
+        return StepAwaitable(MemoryStep("step"))
 
-    def fence(self) -> Doing:
+    def fence(self) -> StepAwaitable:
         """Wait until all that this process wrote has reached the memory. (Where writes are not buffered, no wait.)"""
-        return Doing(MemoryStep("fence"))
+        return StepAwaitable(MemoryStep("fence"))
 
     def mark(self, what: Any) -> None:
         """Announce something, a text or a tuple: a text stands in the schedule, and observers are told of both."""
@@ -248,7 +248,7 @@ class Coroutine:
         marks: list[Any] = []
         process._labkit_marks = marks
         try:
-            doing = self._coroutine.send(result)
+            awaited = self._coroutine.send(result)
         except StopIteration as end:
             self._step = None
             returned = check_plain(end.value, f"what {type(process).__name__} returned")
@@ -256,13 +256,13 @@ class Coroutine:
         except Exception as error:
             self._step, self.error = None, error
             return LocalState(None, FAILED, None, _told(error), tuple(marks), ("failed", _told(error)))
-        if not isinstance(doing, Doing):
+        if not isinstance(awaited, StepAwaitable):
             self._coroutine.close()
             self._step = None
             what = f"{type(process).__name__} awaits something else than a step of the shared memory"
             self.error = LabkitError(f"{what}: await operations such as self.turn.read(), not sleeps or calls")
             return LocalState(None, FAILED, None, str(self.error), tuple(marks), ("failed", what))
-        before, self._step = self._step, doing.step
+        before, self._step = self._step, awaited.step
         step = self._step
         self._phase = phase_after(self._phase, before, step)
         if not look:
@@ -275,7 +275,7 @@ class Coroutine:
             return LocalState(step, self._phase, None, "", tuple(marks), tuple(self._results), False, str(why))
 
 
-class _Nowhere:
+class _NoCluster:
     """What a process in a search has instead of a cluster."""
 
     def __getattr__(self, name: str) -> Any:
@@ -288,7 +288,7 @@ class _Nowhere:
 def coroutine_of(program: type[Process], me: int, n: int, input: Any, rounds: int | None) -> Coroutine:
     """A program that begins, outside of any cluster."""
     process = program.__new__(program)
-    process._process = _Nowhere()  # type: ignore[assignment]
+    process._process = _NoCluster()  # type: ignore[assignment]
     process._labkit_who, process.rounds = (me, n, input), rounds
     process.__init__()  # type: ignore[misc]
     return Coroutine(process)

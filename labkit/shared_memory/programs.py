@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, ClassVar
 
-from labkit.shared_memory.objects import Doing, MemoryStep
+from labkit.shared_memory.objects import MemoryStep, StepAwaitable
 from labkit.shared_memory.process import CRITICAL, REMAINDER, RUNNING, Process
 from labkit.shared_memory.properties import (
     AGREEMENT,
@@ -38,9 +38,9 @@ class Lock(Process):
     async def run(self) -> None:
         done = 0
         while self.rounds is None or done < self.rounds:
-            await Doing(MemoryStep(REMAINDER))
+            await StepAwaitable(MemoryStep(REMAINDER))
             await self.acquire()
-            await Doing(MemoryStep(CRITICAL))
+            await StepAwaitable(MemoryStep(CRITICAL))
             await self.release()
             done += self.rounds is not None
 

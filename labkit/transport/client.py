@@ -12,8 +12,8 @@ from labkit.errors import LabkitError, NodeDown
 from labkit.message import Message, by_value
 from labkit.transport.connection import Refused
 from labkit.transport.frames import Codec, Unreadable
-from labkit.transport.nested_loop import aside
-from labkit.transport.tcp import Address, Endpoint, plainly
+from labkit.transport.nested_loop import outer_loop_suspended
+from labkit.transport.tcp import Address, Endpoint, describe_error
 from labkit.transport.tls import Tls
 
 
@@ -49,7 +49,7 @@ class Remote:
         except (OSError, LabkitError) as error:
             self._give_up()
             hint = "; if it talks TLS, so must you" if isinstance(error, Refused) and tls is None else ""
-            raise LabkitError(f"cannot connect to {address[0]}:{address[1]}: {plainly(error)}{hint}") from None
+            raise LabkitError(f"cannot connect to {address[0]}:{address[1]}: {describe_error(error)}{hint}") from None
         except BaseException:
             self._give_up()
             raise
@@ -112,7 +112,7 @@ class Remote:
                 answer.set_result(message)
 
     def _run(self, coroutine: Any) -> Any:
-        with aside():
+        with outer_loop_suspended():
             return self._loop.run_until_complete(coroutine)
 
     def __enter__(self) -> Remote:

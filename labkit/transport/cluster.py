@@ -18,7 +18,7 @@ from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.transport.frames import Codec, Unreadable
 from labkit.transport.host import RealTime
-from labkit.transport.nested_loop import aside
+from labkit.transport.nested_loop import outer_loop_suspended
 from labkit.transport.tcp import Endpoint
 
 SLICE = 0.01  # seconds that an async cell lends to the cluster at a time
@@ -136,7 +136,7 @@ class TcpCluster(Cluster):
 
     def _drive(self, coroutine: Any) -> None:
         """Run our loop until this is done, whatever loop the caller is on."""
-        with aside():
+        with outer_loop_suspended():
             task = self._real.create_task(coroutine)
             try:
                 self._real.run_until_complete(task)
@@ -287,7 +287,7 @@ def _close_quietly(real: asyncio.AbstractEventLoop, endpoints: dict[str, Endpoin
         return
     for endpoint in tuple(endpoints.values()):
         endpoint.abort()
-    with aside():
+    with outer_loop_suspended():
         real.run_until_complete(_finish_tasks())
         real.close()
 

@@ -23,7 +23,7 @@ from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import Clock, Process
 from labkit.engine.values import plain
 from labkit.engine.watchdog import watchdog
-from labkit.engine.world import Event, Runs, Send
+from labkit.engine.world import Event, ProcessHandle, Send
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.message import by_value
 from labkit.node import Node
@@ -281,17 +281,17 @@ class Host:
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         self.time.loop.push(due, callback, argument)
 
-    def store(self, process: Runs, key: Any, value: Any, deleted: bool) -> None:
+    def store(self, process: ProcessHandle, key: Any, value: Any, deleted: bool) -> None:
         self.disk.write(key, value, deleted)
 
-    def sync(self, process: Runs) -> None:
+    def sync(self, process: ProcessHandle) -> None:
         for flush in self.time.flush:
             flush()  # what was sent before the sync leaves before it, and others work on it meanwhile
         changed = self.disk.sync()
         if changed and self._traced:
             self.record((self.now, "disk", self.id, None, None, None, plain(changed)))
 
-    def failed(self, process: Runs, error: BaseException) -> None:
+    def failed(self, process: ProcessHandle, error: BaseException) -> None:
         print(f"{self.id} crashed at {self.now:.3f} s:\n{process.traceback}", file=sys.stderr, flush=True)
         self._down("error")
         self._failed(error)

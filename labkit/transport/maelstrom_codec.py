@@ -31,7 +31,7 @@ def snake(name: str) -> str:
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])", "_", name).lower()
 
 
-class Bodies:
+class BodyCodec:
     """The messages that a program knows, by their types."""
 
     def __init__(self, program: type[Node]):

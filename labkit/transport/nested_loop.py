@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 
 @contextmanager
-def aside() -> Iterator[None]:
+def outer_loop_suspended() -> Iterator[None]:
     """Put this thread's running asyncio loop aside, so that another may run to completion in a synchronous call.
 
     The outer loop waits meanwhile, as it does for any cell that computes. Nothing of asyncio is patched, and no cell

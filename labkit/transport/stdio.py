@@ -29,7 +29,7 @@ from labkit.node import Node
 from labkit.transport.files import FileStore
 from labkit.transport.host import Host, RealTime
 from labkit.transport.loading import load
-from labkit.transport.maelstrom_codec import Bodies, Body
+from labkit.transport.maelstrom_codec import Body, BodyCodec
 
 NOT_SUPPORTED, MALFORMED = 10, 12
 CALLS = 1 << 32  # a process numbers its calls from a multiple of this
@@ -90,7 +90,7 @@ class _Served:
     ):
         self.program, self.data, self.out, self.end = program, data, out, end
         self.time = RealTime(asyncio.get_running_loop())
-        self.bodies = Bodies(program)
+        self.bodies = BodyCodec(program)
         self.host: Host | None = None
         self.store: FileStore | None = None
         self._early: list[tuple[str, Body]] = []  # what came before init

@@ -145,7 +145,7 @@ class Endpoint:
         except Refused as error:
             log.warning("%s refused %s: %s", self.id, where, error)
         except OSError as error:  # ssl.SSLError is one
-            log.warning("%s refused %s: %s", self.id, where, plainly(error))
+            log.warning("%s refused %s: %s", self.id, where, describe_error(error))
         finally:
             if connection.transport is None:
                 taken.close()
@@ -220,7 +220,7 @@ class Endpoint:
             except (OSError, Refused, TimeoutError) as error:
                 if not self._awake[peer].is_set():  # else it came up while this attempt was failing
                     queue.missed()
-                why = plainly(error)
+                why = describe_error(error)
                 if why != complained:  # once, not at every attempt
                     level = logging.WARNING if queue.waits else logging.INFO
                     log.log(level, "%s cannot connect to %s: %s", self.id, peer, complained := why)
@@ -308,7 +308,7 @@ class Endpoint:
             self._listener = None
 
 
-def plainly(error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     """An error of sockets or TLS in words."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"its certificate does not hold: {error.verify_message}"

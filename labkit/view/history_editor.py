@@ -10,7 +10,7 @@ import traitlets
 
 from labkit.check import History
 from labkit.check.diagram import figure, picture
-from labkit.check.litmus import judged
+from labkit.check.litmus import classify
 from labkit.check.verdict import SIGNS, UNKNOWN
 from labkit.errors import LabkitError
 from labkit.view import assets
@@ -87,7 +87,7 @@ def verdicts(text: str) -> list[dict[str, Any]]:
             "why": "" if verdict else verdict.why,
             "core": [[op.process, op.time] for op in getattr(verdict, "core", ())],
         }
-        for model, verdict in judged(text).items()
+        for model, verdict in classify(text).items()
     ]
 
 

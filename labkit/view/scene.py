@@ -6,7 +6,7 @@ from bisect import bisect_right
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.engine.descriptions import several, sides
+from labkit.engine.descriptions import id_list, sides
 from labkit.view.parts import inner, inner_state
 
 LEADERS = frozenset({"leader", "primary", "coordinator", "master"})
@@ -93,10 +93,10 @@ class Scene:
             parts.append(f"{node.id} leads" if node.term is None else f"{node.id} leads term {node.term}")
         down = [node.id for node in self.nodes if node.look == "down"]
         if down:
-            parts.append(f"{several(down)} crashed")
+            parts.append(f"{id_list(down)} crashed")
         paused = [node.id for node in self.nodes if node.up and node.paused]
         if paused:
-            parts.append(f"{several(paused)} paused")
+            parts.append(f"{id_list(paused)} paused")
         if self.groups:
             parts.append(f"the network is split: {sides(self.groups)}")
         if self.flights:

@@ -13,7 +13,7 @@ from typing import Any
 from labkit.cluster import Cluster
 from labkit.cluster.membership import Nodes
 from labkit.display import STYLE
-from labkit.engine.descriptions import brief, describe, several, sides
+from labkit.engine.descriptions import brief, describe, id_list, sides
 from labkit.engine.faults import Fault, Faults
 from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
@@ -131,7 +131,7 @@ def _troubles(moment: ClusterState) -> Iterable[str]:
         numbers = sorted(set(moment.sides.values()))
         yield f"split: {sides([id for id, side in moment.sides.items() if side == number] for number in numbers)}"
     if moment.paused:
-        yield f"paused: {several(sorted(moment.paused))}"
+        yield f"paused: {id_list(sorted(moment.paused))}"
 
 
 # --- as HTML

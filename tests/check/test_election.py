@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import Trace
-from labkit.check import moments, no_errors
+from labkit.check import iter_states, no_errors
 from labkit.protocols.raft.invariants import (
     elected_by_majority,
     election_safety,
@@ -128,7 +128,7 @@ def test_guards_speak_of_runs_that_say_nothing():
 def test_moments_tell_the_cluster_after_each_event():
     story = three().add("partition", data=[["n1"], ["n2", "n3"]]).add("crash", "n2", data="fault")
     last = None
-    for _, moment in moments(story.trace):
+    for _, moment in iter_states(story.trace):
         last = moment
     assert set(last.state) == {"n1", "n3"}
     assert last.sides == {"n1": 0, "n2": 1, "n3": 1}

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from labkit import LabkitError
 from labkit.check import History, consistent, linearizable
-from labkit.check.explain import complaint
+from labkit.check.explain import explain_violation
 from tests.check.oracle import ASKED, events_of, linearizable_by_trying, spoilt
 
 
@@ -255,4 +255,4 @@ def test_no_time_gives_no_guess():
     ],
 )
 def test_a_violation_is_told_as_a_customer_would_complain(history, said):
-    assert complaint(linearizable(told(history), "register")) == said
+    assert explain_violation(linearizable(told(history), "register")) == said

@@ -8,7 +8,7 @@ from labkit.engine.descriptions import describe
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Timetable
 from labkit.explore.candidates import minimal
-from labkit.explore.causes import FAULTS, loop, of_progress, past, steps
+from labkit.explore.causes import FAULTS, is_liveness, loop, past, steps
 from labkit.explore.experiment import Experiment, Plan
 from labkit.explore.shrinking import shrink
 from labkit.explore.strategies import FirstRun, choose
@@ -122,7 +122,7 @@ def test_a_crash_is_a_step_though_it_matters_only_by_what_never_came():
 
 def test_what_goes_round_and_changes_nothing_is_not_counted():
     trace, violation = run_of("two_phase_commit", "tells once")
-    assert of_progress(trace, violation)
+    assert is_liveness(trace, violation)
     stem, idle = steps(trace, violation), loop(trace, violation)
     assert {event.kind for event in idle} == {"deliver", "timer"}
     assert stem[-1].seq < idle[0].seq
@@ -133,7 +133,7 @@ def test_what_goes_round_and_changes_nothing_is_not_counted():
 
 def test_a_violation_of_safety_has_no_loop():
     trace, violation = run_of("abd", "reads one replica")
-    assert not of_progress(trace, violation) and not loop(trace, violation)
+    assert not is_liveness(trace, violation) and not loop(trace, violation)
 
 
 def test_faults_that_a_scenario_does_by_itself_go_too():

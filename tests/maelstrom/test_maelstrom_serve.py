@@ -11,7 +11,7 @@ import pytest
 
 from labkit import Cluster, Error, Message, MessageError, Node, RemoteError, on
 from labkit.check import History
-from labkit.transport.maelstrom_codec import Bodies, snake
+from labkit.transport.maelstrom_codec import BodyCodec, snake
 from tests.maelstrom import served
 
 HERE = Path(__file__).parent
@@ -176,7 +176,7 @@ def test_a_field_with_a_reserved_name_is_refused() -> None:
         pass
 
     with pytest.raises(MessageError, match=r"Odd\.type"):
-        Bodies(Any_).encode(Odd(type="x"))
+        BodyCodec(Any_).encode(Odd(type="x"))
 
 
 def test_an_error_answers_a_call_in_a_simulation_as_for_real() -> None:

@@ -15,7 +15,7 @@ from labkit.engine.descriptions import brief, describe
 from labkit.engine.message_faults import in_flight
 from labkit.engine.process import Process
 from labkit.engine.timers import Timer
-from labkit.engine.values import Opened, opened, plain
+from labkit.engine.values import ObjectState, object_state, plain
 from labkit.node import Node
 
 LONG, SHORT = 700, 200  # characters of a value: of one node, and of several nodes
@@ -60,7 +60,7 @@ def _known(cluster: Cluster, id: str, disk: bool) -> dict[str, Any]:
         and not OPAQUE.search(repr(shown := _opened(value)))
     }
     if disk:
-        held = [*known.values(), *map(opened, vars(node).values())]
+        held = [*known.values(), *map(object_state, vars(node).values())]
         known |= {f"disk[{key!r}]": value for key, value in node.disk.items() if value not in held}
     timers = ", ".join(f"{name} in {1000 * (due - cluster.now):.0f} ms" for due, name in pending_timers(cluster, id))
     return known | ({TIMERS: timers} if timers else {})
@@ -81,7 +81,7 @@ def _attributes(cluster: Cluster, id: str) -> Iterator[tuple[str, Any]]:
     parts = process.parts if isinstance(process, Process) and process.parts else {}
     for before, node in {"": cluster.nodes[id], **{f"{path}.": part.node for path, part in parts.items()}}.items():
         for name, value in vars(node).items():
-            if type(opened(value)) is Opened and not isinstance(value, Node):
+            if type(object_state(value)) is ObjectState and not isinstance(value, Node):
                 yield from ((f"{before}{name}.{inner}", item) for inner, item in vars(value).items())
             else:
                 yield before + name, value

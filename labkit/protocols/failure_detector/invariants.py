@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit import Trace
-from labkit.check import StablePeriod, Violation, events, read_once, steered
+from labkit.check import StablePeriod, Violation, events, is_scheduled, read_once
 
 
 @dataclass
@@ -36,7 +36,7 @@ class Suspicions:
 
     def __init__(self, trace: Trace):
         self.trace = trace
-        self.steered = steered(trace)
+        self.steered = is_scheduled(trace)
         self.mistakes: list[Span] = []  # suspected, and up
         self.blind: list[Span] = []  # trusted, and down
         self.changes: list[tuple[float, str, str, bool]] = []  # when, who, of whom, whether it suspects
@@ -120,7 +120,7 @@ def eventual_accuracy(trace: Trace, within: float = 1.0) -> Violation | None:
     slow."""
     stability = StablePeriod.at_end(trace)
     moment, long = stability.moment, trace.now - stability.last
-    ill = [id for id in moment.state if stability.ill.get(id)]
+    ill = [id for id in moment.state if stability.node_faults.get(id)]
     if long < within or ill or not moment.clean or len(set(moment.sides.values())) > 1:
         return None
     for node, state in moment.state.items():

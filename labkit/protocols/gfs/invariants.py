@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from labkit import Trace
-from labkit.check import StablePeriod, Violation, events, moments_of, show
+from labkit.check import StablePeriod, Violation, events, events_with_state, show
 from labkit.protocols.gfs.nodes.messages import MASTER, PAD
 
 COPIES = 3
@@ -23,7 +23,7 @@ def what_is_written_stays(trace: Trace) -> Violation | None:
     asked: dict[tuple[Any, Any], dict[str, Any]] = {}
     written: dict[str, dict[int, str]] = {}  # handle: offset: data
     current: dict[str, int] = {}  # handle: its version, as the master has it
-    for event, moment in moments_of(trace, "invoke", "ok", "state"):
+    for event, moment in events_with_state(trace, "invoke", "ok", "state"):
         if event.kind == "invoke":
             asked[event.node, event.id] = event.data
             if event.data["$"] == "Push":

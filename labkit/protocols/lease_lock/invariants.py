@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 from labkit import Trace
-from labkit.check import Violation, events, moments_of
+from labkit.check import Violation, events, events_with_state
 
 # --- for any lock whose nodes tell whether they hold it (`holding`), and which token they have let in (`accepted`)
 
 
 def mutual_exclusion(trace: Trace) -> Violation | None:
     """At most one node holds the lock at any moment (Dijkstra 1965). A node that is down holds nothing."""
-    for event, moment in moments_of(trace, "state"):
+    for event, moment in events_with_state(trace, "state"):
         holders = sorted(id for id, state in moment.state.items() if state.get("holding") is True)
         if len(holders) > 1 and event.data.get("holding") is True:
             return Violation.at(event, "Mutual exclusion", f"{' and '.join(holders)} both hold the lock", *holders)

@@ -21,7 +21,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster, Event, Trace
-from labkit.check import ClusterState, Violation, events, moments_of, show
+from labkit.check import ClusterState, Violation, events, events_with_state, show
 from labkit.engine.state import CHANGING
 
 DISTURBANCES = ("start", "crash", "partition", "heal", "link", "clock")
@@ -33,7 +33,7 @@ STEADY = 0.5  # seconds: a leader that has led for so long is known to all who c
 def election_safety(trace: Trace) -> Violation | None:
     """Election Safety: at most one leader can be elected in a given term (Figure 3)."""
     leaders: dict[Any, str] = {}
-    for event, moment in moments_of(trace, "state"):
+    for event, moment in events_with_state(trace, "state"):
         node = str(event.node)
         state = moment.state[node]
         if state.get("role") == "leader" and (first := leaders.setdefault(state.get("term"), node)) != node:
@@ -84,7 +84,7 @@ def elected_by_majority(trace: Trace) -> Violation | None:
     got: dict[tuple[str, int], set[str]] = {}
     refused: dict[str, list[tuple[str, int, bool]]] = {}  # answers that are no votes in the present term
     seen: set[tuple[str, Any]] = set()
-    for event, moment in moments_of(trace, "deliver", "state"):
+    for event, moment in events_with_state(trace, "deliver", "state"):
         node = str(event.node)
         if event.kind == "deliver":
             if _is_granted(event.data):
@@ -226,7 +226,7 @@ def leader_stays(trace: Trace) -> Violation | None:
     """
     stable_from = 0.0
     led: dict[str, tuple[int, float]] = {}  # who leads, in which term, since when
-    for event, moment in moments_of(trace, "state", *DISTURBANCES):
+    for event, moment in events_with_state(trace, "state", *DISTURBANCES):
         node = str(event.node)
         if event.kind != "state":
             stable_from = event.time
@@ -351,7 +351,7 @@ class _Logs:
 
 def _log_changes(trace: Trace, logs: _Logs) -> Iterator[tuple[Event, ClusterState, str, int]]:
     """Each state event of a node that has a log, with the first index (from 0) that it changed."""
-    for event, moment in moments_of(trace, "state"):
+    for event, moment in events_with_state(trace, "state"):
         node, state = str(event.node), moment.state[str(event.node)]
         if isinstance(state.get("log"), list):
             changed = "log" in event.data or "discarded" in event.data
@@ -492,7 +492,7 @@ def elected_by_members(trace: Trace) -> Violation | None:
     majority of the new ones (Ongaro 2014, sections 4.1 and 4.3)."""
     votes: dict[tuple[str, Any], set[str]] = {}
     leads: dict[str, Any] = {}
-    for event, moment in moments_of(trace, "deliver", "state"):
+    for event, moment in events_with_state(trace, "deliver", "state"):
         node, state = str(event.node), moment.state.get(str(event.node), {})
         if event.kind == "deliver":
             if event.data.get("$") == "Vote" and event.data["granted"]:
@@ -515,7 +515,7 @@ def log_stays_small(most: int) -> Callable[[Trace], Violation | None]:
     """The property that no server keeps more than so many entries that it has applied (section 5.1 of the thesis)."""
 
     def the_log_stays_small(trace: Trace) -> Violation | None:
-        for event, moment in moments_of(trace, "state"):
+        for event, moment in events_with_state(trace, "state"):
             state = moment.state[str(event.node)]
             kept = state.get("last_applied", 0) - state.get("discarded", 0)
             if kept > most:
@@ -530,7 +530,7 @@ def leads_with_a_majority(trace: Trace, seconds: float = 0.7) -> Violation | Non
     """A leader that a partition has cut off from the majority steps down (section 6.2 of the thesis), so that its
     clients ask elsewhere."""
     apart = 0.0
-    for event, moment in moments_of(trace, "timer", "partition", "heal"):
+    for event, moment in events_with_state(trace, "timer", "partition", "heal"):
         if event.kind != "timer":
             apart = event.time
             continue
@@ -546,7 +546,7 @@ def undisturbed(trace: Trace) -> Violation | None:
     """Once there is a leader, nobody begins another term: for runs in which it always reaches a majority (sections
     4.2.3 and 9.6 of the thesis)."""
     led: tuple[Any, str] | None = None
-    for event, moment in moments_of(trace, "state"):
+    for event, moment in events_with_state(trace, "state"):
         state = moment.state[str(event.node)]
         if led is None and state.get("role") == "leader":
             led = state["term"], str(event.node)

@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit import Cluster, Event, Trace
 from labkit.authoring import Part, StepCheck, request
-from labkit.check import Violation, moments_of
+from labkit.check import Violation, events_with_state
 
 STABLE = 1.0  # seconds: longer than any message takes
 CLOCKED = 30  # Ann's clock begins at 60, and there are four changes
@@ -65,7 +65,7 @@ def calms(trace: Trace) -> Iterator[tuple[Event, dict[str, Any], Changes]]:
     and all changes so far."""
     changes, under_way = Changes(trace), 0
     last = len(trace) - 1
-    for event, moment in moments_of(trace):
+    for event, moment in events_with_state(trace):
         if event.kind == "deliver" and event.node in trace.nodes:
             changes.take(event)
         under_way += {"send": 1, "deliver": -1}.get(event.kind, 0)

@@ -9,7 +9,7 @@ from typing import Any
 
 from labkit import Cluster, Trace
 from labkit.authoring import Part, StepCheck
-from labkit.check import Violation, events, moments_of
+from labkit.check import Violation, events, events_with_state
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety
 
@@ -72,7 +72,7 @@ def night(find: Callable[[str], Any]) -> tuple[str, Trace]:
     forgot = _after(find("night"), find("Forgetful"))
     found = election_safety(forgot)
     if found is None:
-        states = (moment.state[str(event.node)] for event, moment in moments_of(forgot, "state"))
+        states = (moment.state[str(event.node)] for event, moment in events_with_state(forgot, "state"))
         several = len({state["term"] for state in states if state.get("role") == "leader"}) > 1
         raise AssertionError(
             "There were several leaders, each in a term of its own. Somebody must be asked for a vote a second time in "

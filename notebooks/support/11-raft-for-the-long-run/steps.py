@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit import Cluster, Fault, Trace
 from labkit.authoring import Part, StepCheck, request
-from labkit.check import Violation, moments_of
+from labkit.check import Violation, events_with_state
 from labkit.protocols.raft import AddServer, Raft, RemoveServer
 from labkit.protocols.raft.invariants import leader_of
 from labkit.protocols.sessions import Done, Put
@@ -30,7 +30,7 @@ def power_cut(cluster: Cluster) -> None:
 def adds_up(trace: Trace) -> Violation | None:
     """The till knows of every order, and counts it once."""
     ordered = served = 0
-    for event, moment in moments_of(trace, "deliver", "ok", "state"):
+    for event, moment in events_with_state(trace, "deliver", "ok", "state"):
         ordered += event.kind == "deliver" and event.node == "till"
         served += event.kind == "ok"
         if event.kind != "state" or event.node != "till":
@@ -57,7 +57,7 @@ def _teas(number: int) -> str:
 
 def tidied_up(trace: Trace) -> Violation | None:
     """The log never gets long."""
-    for event, moment in moments_of(trace, "state"):
+    for event, moment in events_with_state(trace, "state"):
         if event.node == "till" and (kept := len(moment.state["till"].get("log", []))) > FULL:
             what, hint = f"The log holds {kept} orders", "Empty it, in self.log as well as on the disk"
             return Violation.at(event, "The log stays short", what, "till", hint=hint)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit import Cluster, Event, Trace
-from labkit.authoring import Part, StepCheck, request, several
+from labkit.authoring import Part, StepCheck, id_list, request
 from labkit.check import Violation, events
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
@@ -86,7 +86,7 @@ def _why(trace: Trace, asked: Event, told: Event, newest: int) -> str:
         return "Your phone had heard of the newer gate, too. Every `Gate` has a `version`: which of them is the newest?"
     if len(heard) < 3:
         return (
-            f"Three servers had the newer gate, and your phone asked {several(sorted(heard))}. How many must it ask, "
+            f"Three servers had the newer gate, and your phone asked {id_list(sorted(heard))}. How many must it ask, "
             "to be sure that one of those three is among them?"
         )
     return (

@@ -4,7 +4,7 @@
 class TwoLock(Lock):
     async def run(self):
         while True:
-            await Lock.run.__globals__["Doing"](Lock.run.__globals__["Step"]("remainder"))
+            await Lock.run.__globals__["StepAwaitable"](Lock.run.__globals__["Step"]("remainder"))
 
     async def acquire(self):
         pass
@@ -16,7 +16,7 @@ class TwoLock(Lock):
 class ManyLock(Lock):
     async def run(self):
         while True:
-            await Lock.run.__globals__["Doing"](Lock.run.__globals__["Step"]("remainder"))
+            await Lock.run.__globals__["StepAwaitable"](Lock.run.__globals__["Step"]("remainder"))
 
     async def acquire(self):
         pass

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, latency, nemesis
 from labkit.engine.faults import MESSAGE_ACTIONS
-from labkit.engine.nemesis import DAMAGING, SURVIVABLE
+from labkit.engine.nemesis import CORRUPTING, SURVIVABLE
 from labkit.protocols.raft import RaftElection
 from tests.engine.faults.broken_nodes import Deaf, Keeper
 
@@ -187,7 +187,7 @@ def test_a_disk_fault_at_one_node_changes_nobody_elses_luck():
     assert elsewhere() == elsewhere(latency=(0.01, 0.02), torn=0.5, lost=0.5, rot=0.5)
 
 
-@pytest.mark.parametrize("kind", [*SURVIVABLE, *DAMAGING])
+@pytest.mark.parametrize("kind", [*SURVIVABLE, *CORRUPTING])
 def test_every_view_tells_every_fault_in_words(kind):
     from labkit.view.poster import poster
     from labkit.view.scene import moment

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, UnknownNode, latency, nemesis
-from labkit.engine.nemesis import DAMAGING, SURVIVABLE
+from labkit.engine.nemesis import CORRUPTING, SURVIVABLE
 from labkit.protocols.raft import RaftElection
 
 CRASHES = Faults([Fault(1.0, "crash", "n1"), Fault(2.0, "restart", "n1")])
@@ -83,7 +83,7 @@ def test_wrong_faults_are_refused_when_they_are_made():
 
 @given(
     seed=st.integers(), size=st.integers(1, 7), seconds=st.floats(0.1, 100), heal=st.none() | st.floats(0.1, 0.9),
-    kinds=st.none() | st.lists(st.sampled_from([*SURVIVABLE, *DAMAGING]), min_size=1),
+    kinds=st.none() | st.lists(st.sampled_from([*SURVIVABLE, *CORRUPTING]), min_size=1),
 )  # fmt: skip
 def test_a_nemesis_is_a_function_of_its_arguments_and_prints_and_keeps_a_majority(seed, size, seconds, heal, kinds):
     heal_at = heal and heal * seconds
