@@ -1,5 +1,4 @@
-"""labkit: a distributed-systems laboratory. Write the nodes, run the cluster in virtual time, watch it, break it, wind
-it back."""
+"""labkit, a distributed-systems laboratory: write nodes, run them in virtual time, inject faults, replay the run."""
 
 from labkit.client import Client, Operation
 from labkit.cluster import Cluster

@@ -1,4 +1,4 @@
-"""Clients: the users of a cluster. What they ask, and what they were told, is the history that checkers judge."""
+"""Clients of a cluster. Their requests and replies form the history that the checkers judge."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ class ClientHost(Protocol):
 
 
 class Operation:
-    """One request of a client. `invoked` and `completed` are virtual seconds; `reply` is None until an answer has come.
+    """One request of a client. `invoked` and `completed` are virtual seconds; `reply` is None until one arrives.
 
-    `outcome` is "pending", "ok", or "info": no answer came in time, so nobody knows whether the request took effect.
+    `outcome` is "pending", "ok", or "info": the request timed out, and may or may not have taken effect.
     """
 
     def __init__(self, client: str, number: int, to: str, request: Message, invoked: float):
@@ -45,14 +45,13 @@ class Operation:
 
 
 class ClientNode(Node):
-    """The program of a client's machine."""
+    """The empty node program that sends a client's requests."""
 
 
 class Client:
-    """A client of a cluster, with an id such as "c1". It is no node: nobody's peer, and on every side of a partition.
+    """A client of a cluster, with an id such as "c1". It is not a peer of any node, and partitions do not affect it.
 
-    A client waits for one answer at a time, as a process of a history does; for concurrent requests use several
-    clients.
+    A client has at most one pending request. Use several clients for concurrent requests.
     """
 
     def __init__(self, cluster: ClientHost, id: str):
@@ -61,10 +60,9 @@ class Client:
         self._pending: Operation | None = None
 
     def invoke(self, to: str, msg: Message, *, timeout: float | None = 1.0) -> Operation:
-        """Send a request, and go on without waiting: it makes progress when the cluster runs. With None as the timeout,
-        it waits for the answer for ever.
+        """Send a request and return its `Operation` at once. The operation completes as the cluster runs.
 
-        Raises LabkitError if the client's last request is still pending.
+        timeout: in virtual seconds, or None to wait forever. Raises LabkitError if a request is still pending.
         """
         if self._pending is not None:
             raise LabkitError(
@@ -98,7 +96,7 @@ class Client:
             self._pending = None
 
     def call(self, to: str, msg: Message, *, timeout: float = 1.0) -> Any:
-        """Send a request and run the cluster until the answer has come; returns the answer.
+        """Send a request, run the cluster until the reply arrives, and return the reply.
 
         Raises TimeoutError after `timeout` virtual seconds: the outcome is then unknown. Raises RemoteError if the
         answer is an `Error`.

@@ -1,5 +1,4 @@
-"""How labkit's stills look, in light and dark: their colours, their style sheet, and how a value shows itself in a cell
-without a widget."""
+"""Static notebook output: the light and dark colours, the style sheet, and the `Displayable` base class."""
 
 from __future__ import annotations
 
@@ -65,8 +64,7 @@ STYLE = " ".join(_STYLE.split())
 
 
 def ink(**colours: str) -> str:
-    """SVG attributes for colours that follow the theme where styles survive, and are readable on white where they do
-    not: `ink(fill="page", stroke="blue")`."""
+    """SVG attributes for theme colours, as in `ink(fill="page", stroke="blue")`. Without CSS, the light ones apply."""
     attributes = " ".join(f'{name}="{COLOURS[colour][1]}"' for name, colour in colours.items())
     style = ";".join(f"{name}:var(--{COLOURS[c][0]},{COLOURS[c][1]})" for name, c in colours.items())
     return f'{attributes} style="{style}"'
@@ -82,8 +80,10 @@ def renderer(module: str) -> Any:
 
 
 class Displayable:
-    """What shows itself in a cell, as text and as HTML: by `labkit.view.stills`, or by methods `_as_text` and
-    `_as_html` of its own."""
+    """Base class of values that a notebook displays as text and HTML.
+
+    `labkit.view.stills` renders them, unless they define `_as_text` or `_as_html`.
+    """
 
     __slots__ = ()
 
@@ -92,7 +92,7 @@ class Displayable:
 
 
 def bundle(thing: Any) -> dict[str, str]:
-    """A value by MIME type. It never raises: what cannot be shown as HTML is shown as text, and that as its `repr`."""
+    """Render a value as a MIME bundle. Never raises: if rendering fails, it falls back to text, then to `repr`."""
     made: dict[str, str] = {}
     for mime, form in (("text/plain", "text"), ("text/html", "html")):
         try:

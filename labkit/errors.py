@@ -2,11 +2,11 @@
 
 
 class LabkitError(Exception):
-    """Anything that labkit refuses to do, in one sentence that a learner can act on."""
+    """The base class of labkit's errors."""
 
 
 class MessageError(LabkitError):
-    """A message that cannot be sent as a value: a field holds what cannot be encoded, or not what was declared."""
+    """A message cannot be sent: a field cannot be encoded, or does not have its declared type."""
 
 
 class UnknownNode(LabkitError):
@@ -18,15 +18,15 @@ class HandlerError(LabkitError):
 
 
 class BudgetExceeded(LabkitError):
-    """A run that went past its budget of steps: an endless loop, or a storm of messages."""
+    """A run exceeded its budget of steps, usually because of an endless loop or a flood of messages."""
 
 
 class NodeDown(LabkitError):
-    """Something was asked of a node that is not running."""
+    """An operation needs a node that is not running."""
 
 
 class RemoteError(LabkitError):
-    """What a call raises when the other node answers with an `Error`: its `code` and its `text`."""
+    """Raised by a call whose reply is an `Error`. It has that reply's `code` and `text`."""
 
     def __init__(self, code: int, text: str = ""):
         super().__init__(f"the answer was error {code}" + (f": {text}" if text else ""))

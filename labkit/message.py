@@ -1,8 +1,7 @@
 """Messages: the values that nodes send to one another.
 
-A message is frozen, and it is copied by value when it is sent: the receiver gets what the message said at that moment,
-never an object that it shares with the sender. What could not cross a real network is refused at `send`, with the name
-of the field.
+A message is frozen and is passed by value, so the receiver never shares a mutable object with the sender. `send`
+rejects a message that cannot be encoded, and names the field.
 """
 
 from __future__ import annotations
@@ -37,10 +36,10 @@ class Message(msgspec.Struct, frozen=True, gc=False, tag_field="$", tag=True):
 
 
 class Error(Message):
-    """An answer that says no: a handler returns it, and the `call` that it answers raises RemoteError.
+    """An error reply. When a handler returns it, the sender's `call` raises RemoteError.
 
-    The codes are Maelstrom's, or from 1000 on your own: 10 not supported, 11 temporarily unavailable, 13 crash (nobody
-    knows whether it was done), 14 abort, 20 key does not exist, 22 precondition failed, 30 transaction conflict.
+    The codes are Maelstrom's: 10 not supported, 11 temporarily unavailable, 13 crash (outcome unknown), 14 abort, 20
+    key does not exist, 22 precondition failed, 30 transaction conflict. Use 1000 and above for your own.
     """
 
     code: int
@@ -48,7 +47,7 @@ class Error(Message):
 
 
 def by_value(message: Any) -> Any:
-    """The message as its receiver gets it: the same object where it is immutable all the way down, else a copy.
+    """Return a copy of the message, or the message itself if all its fields are immutable scalars.
 
     Raises MessageError, naming the field, if a field cannot be encoded or is not of its declared type.
     """
@@ -56,14 +55,13 @@ def by_value(message: Any) -> Any:
 
 
 def another(message: Any) -> Any:
-    """One more copy of a message that was copied before, for one more reader: itself where it has nothing to change."""
+    """Like `by_value`, for a message that has been validated already."""
     kind = type(message)
     return message if is_flat[kind](message) else _decoders[kind](_encode(message))
 
 
 class _FlatnessTests(dict[type, Callable[[Any], bool]]):
-    """For each class of messages, the test that every field of a message holds a scalar of exactly its declared type,
-    so that there is nothing to copy. Made when first asked for."""
+    """Maps a message class to a test of whether all fields of a message are scalars of their declared types."""
 
     def __missing__(self, kind: type) -> Callable[[Any], bool]:
         test = self[kind] = _prepare(kind)

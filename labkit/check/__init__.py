@@ -1,8 +1,7 @@
-"""Checkers: plain data in, a verdict with its evidence out. They read a trace, or the history of its clients, and
-nothing else.
+"""Checkers: functions from a trace, or the history of its clients, to a verdict with evidence.
 
-`linearizable`, `consistent` (one weaker model) and `consistency` (a table of all) judge operations on single objects;
-`serializable` judges transactions. `History` is what they judge.
+`linearizable`, `consistent` (one weaker model) and `consistency` (a table of all) check a `History` of operations on
+single objects, and `serializable` checks transactions. `always` checks an invariant, and `clients_served` liveness.
 """
 
 from typing import TYPE_CHECKING, Any

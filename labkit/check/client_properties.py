@@ -1,4 +1,4 @@
-"""What clients were told, as a property of a run: its history has to be what a model allows."""
+"""Properties of a run that check its clients' history against a consistency model."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ Property = Callable[[Trace], Violation | None]  # with `of_clients` if operation
 
 
 def session_history(trace: Trace, meaning: Meaning = by_name, until: int | None = None) -> History:
-    """The history of a run whose clients ask again, with all attempts at one command as one operation: a request with
-    the same `serial` as its client's last one is another attempt at the same command (Ongaro 2014, section 6.3).
+    """The history of a run in which clients retry, with all attempts at one command merged into one operation.
 
-    Such an operation lasts from its first attempt to the first answer. It failed only if every attempt was refused.
-    until: as it was known at the event with this number.
+    A request is a retry if it has the same `serial` as its client's previous one (Ongaro 2014, section 6.3). The
+    operation lasts from the first attempt to the first answer, and fails only if every attempt was refused.
+    until: the number of the last event to consider.
     """
     last_seq = len(trace) if until is None else until
     answers = {(e.node, e.id): e for e in trace.select("ok", "info") if e.seq <= last_seq}
@@ -74,7 +74,7 @@ def _lines(first: Event, outcomes: list[tuple[str, Event | None, dict[str, Any]]
 
 
 def answers_linearizable(model: Any = "kv", meaning: Meaning = by_name, time_limit: float = 5.0) -> Property:
-    """The property that what clients were told is linearizable. A check that takes too long finds nothing."""
+    """Return the property that the clients' history is linearizable. A check that times out reports no violation."""
 
     def linearizable_answers(trace: Trace) -> Violation | None:
         found = judged(trace, None)
@@ -98,8 +98,8 @@ def answers_linearizable(model: Any = "kv", meaning: Meaning = by_name, time_lim
 
 
 def violation_of(trace: Trace, property: str, verdict: Verdict) -> Violation | None:
-    """What a checker of histories found, as a violation of a run: at the event that told the client the answer which
-    cannot be, with the clients whose operations it contradicts."""
+    """Convert a history checker's verdict into a violation at the event that delivered the offending reply, naming the
+    clients involved. Returns None unless the verdict is "violated"."""
     if verdict.outcome != VIOLATED:
         return None
     why = explain_violation(verdict) if isinstance(verdict, Linearizability) else verdict.why

@@ -64,10 +64,10 @@ IMPLIES: dict[str, tuple[str, ...]] = {
 
 @dataclass(frozen=True, repr=False)
 class Consistent(Verdict):
-    """A verdict on one of the weaker models.
+    """A verdict on one of the weaker consistency models.
 
-    process: the one for which there is no order, if each has its own. core: operations that can have no order among
-    themselves; without any one of them they could (as far as time allowed to find out).
+    process: the process whose view has no valid order, in models with one order per process. core: a set of operations
+    that has no valid order; it is minimal if time allowed.
     """
 
     process: Any = None
@@ -89,14 +89,14 @@ class Consistent(Verdict):
 def consistent(
     history: History | Iterable[dict[str, Any]] | str, model: Any, consistency: str, *, time_limit: float = 60.0
 ) -> Verdict:
-    """Does the history keep to a consistency model, one of `IMPLIES`?
+    """Check a history against one consistency model, a key of `IMPLIES`.
 
-    model: what the objects do, as for `linearizable`; "kv" or "register" for most. Which write a read saw is told by
-    its value; where two writes of a key have the same value, "causal" and the session guarantees may come out as
-    "unknown". So do session guarantees of anything but reads and writes, and a model whose orders could not all be
-    tried in `time_limit` seconds (to decide sequential consistency is NP-complete: Gibbons and Korach 1997).
+    model: the sequential specification, as for `linearizable`. time_limit: seconds of real time. Reads are matched to
+    writes by value, so if two writes of a key have the same value, "causal" and the session guarantees may be
+    "unknown". So are session guarantees for operations other than reads and writes, and searches that time out
+    (deciding sequential consistency is NP-complete: Gibbons and Korach 1997).
 
-    Raises LabkitError for an unknown model, operations that the object does not have, and whatever the model raises.
+    Raises LabkitError for an unknown model or operation, and if the model raises.
     """
     history = history if isinstance(history, History) else History(history)
     if consistency not in IMPLIES:
@@ -158,7 +158,7 @@ def _session(operations: list[Op], views: Views, guarantee: str, deadline: float
 
 @dataclass(frozen=True)
 class ConsistencyTable(Displayable):
-    """Which models a history keeps to: a verdict for each, strongest first: `table["causal"]`."""
+    """The verdicts of all consistency models on one history, strongest first. Index it by name: `table["causal"]`."""
 
     verdicts: dict[str, Verdict]
 
@@ -196,10 +196,10 @@ class ConsistencyTable(Displayable):
 def consistency(
     history: History | Iterable[dict[str, Any]] | str, model: Any, *, time_limit: float = 60.0
 ) -> ConsistencyTable:
-    """Which of the consistency models a history keeps to, as a table that shows itself in a cell or on a terminal.
+    """Check a history against all consistency models, and return the verdicts as a table.
 
-    model and `time_limit` (seconds, for each consistency model) as for `linearizable`. What a stronger model implies
-    is not tried again.
+    `model` and `time_limit` (seconds per consistency model) are as for `linearizable`. Models that a stronger one
+    implies are not checked again.
     """
     history = history if isinstance(history, History) else History(history)
     verdicts: dict[str, Verdict] = {}

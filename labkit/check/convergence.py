@@ -1,8 +1,7 @@
-"""Eventual consistency, as far as a history that stops can tell (Terry and others 1995; Shapiro and others 2011).
+"""Eventual consistency, as far as a finite history can show it (Terry and others 1995; Shapiro and others 2011).
 
-"Eventually" is never broken by a certain time: whoever disagrees now may agree later. So a history keeps to it if all
-processes have read the same since the last update; as long as they have not, it is "unknown". What breaks the promise
-at once is a read of something that nobody wrote.
+Replicas that disagree may still converge later. So the verdict is "holds" if all processes have read the same value
+since the last update, and "unknown" otherwise. Only a read of a value that nobody wrote violates eventual consistency.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Is there an execution of the transactions that explains what they read: a serial one, or one on snapshots?"""
+"""Searches for a serial or snapshot-isolated execution that explains what the transactions read."""
 
 from __future__ import annotations
 

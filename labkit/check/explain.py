@@ -1,4 +1,4 @@
-"""What is wrong with an answer, as the clients saw it."""
+"""Explains a linearizability violation from the clients' point of view."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ READ, WRITTEN = ("read", "get"), ("write", "put")
 
 
 def explain_violation(verdict: Linearizability) -> str:
-    """What a client would complain about: "c2 read 3 from x after c1 had been told that 5 is stored there"."""
+    """Describe the violation in a sentence: "c2 read 3 from x after c1 had been told that 5 is stored there"."""
     wrong = verdict.operation
     if wrong is None:
         return verdict.why

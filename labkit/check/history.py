@@ -47,13 +47,13 @@ SHOWN = 12  # operations of a history on a terminal
 
 
 class History(Displayable):
-    """The operations of a system's clients. Iterate for its operations (`Op`), in the order of their invocations.
+    """The operations of a system's clients. Iteration yields them (`Op`) in order of invocation.
 
-    events: dicts as the module's table has them, or a drawing as text. independent: whether each value is a pair
-    [key, value], as Jepsen's independent workloads and Maelstrom's lin-kv write it; None finds out, and only when no
-    event has a key and some read is invoked with [key, null].
+    events: dicts as in the module's table, or a text diagram. independent: whether each value is a pair [key, value],
+    as in Jepsen's independent workloads and Maelstrom's lin-kv. None assumes so if no event has a key and some read is
+    invoked with [key, null].
 
-    Raises LabkitError, naming the event, where the events make no history.
+    Raises LabkitError, naming the event, if the history is malformed.
     """
 
     def __init__(self, events: Iterable[dict[str, Any]] | str, *, independent: bool | None = None):
@@ -62,8 +62,7 @@ class History(Displayable):
 
     @classmethod
     def open(cls, path: str | Path, *, independent: bool | None = None) -> History:
-        """Read a file of JSON lines; "-" is the standard input. Raises LabkitError, naming the line, where it is no
-        history."""
+        """Read a file of JSON lines, or standard input for "-". Raises LabkitError, naming an invalid line."""
         history = cls.__new__(cls)
         name = "standard input" if str(path) == "-" else str(path)
         with collector_paused():
@@ -90,11 +89,11 @@ class History(Displayable):
 
     @classmethod
     def of(cls, run: Cluster | Trace, meaning: Meaning = by_name) -> History:
-        """The history of a cluster's clients (`cluster.client`), or of those in a trace.
+        """The history of the clients of a cluster or a trace.
 
-        meaning: what a request and its reply say in a history's terms; the default reads it off their names and
-        fields (`labkit.check.semantics.by_name`). Raises LabkitError for a request that `meaning` cannot tell, and for
-        a cluster that keeps no trace.
+        meaning: maps a request and its reply to an operation; the default uses their class and field names
+        (`labkit.check.semantics.by_name`). Raises LabkitError for a request that `meaning` cannot interpret, and for a
+        cluster without a trace.
         """
         trace = run if isinstance(run, Trace) else run.trace
         if not isinstance(run, Trace) and run.history and not len(trace):

@@ -1,4 +1,4 @@
-"""Invariants: what must hold at every moment of a run."""
+"""Invariants: safety properties that must hold after every event of a run."""
 
 from __future__ import annotations
 
@@ -17,12 +17,10 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Violation:
-    """A property that does not hold: its name, what happened and why that is wrong, at which event, and the nodes
-    concerned.
+    """A violation of `property` at the event `seq` and the virtual `time`, with an explanation and the nodes involved.
 
-    hint: what to do about it. Learners see it when they ask for it. verdict: what a checker of histories found, with
-    its evidence, if that is where the violation comes from. It is no part of what a violation is: it is not compared,
-    and it stays in this process.
+    hint: advice that learners see on request. verdict: the evidence of a history checker, if one found the violation;
+    it is neither compared nor pickled.
     """
 
     property: str
@@ -40,14 +38,14 @@ class Violation:
     def at(
         cls, place: Event | ClusterState, property: str, message: str, *nodes: str | None, hint: str = ""
     ) -> Violation:
-        """A violation at an event, or at the last one before a moment."""
+        """A violation at an event, or at the last event of a `ClusterState`."""
         event = place.event if isinstance(place, ClusterState) else place
         assert event is not None
         return cls(property, message, event.seq, event.time, tuple(map(str, nodes)), hint=hint)
 
     @classmethod
     def at_end(cls, trace: Trace, property: str, message: str, *nodes: str, hint: str = "") -> Violation:
-        """A violation that only the end of a run shows: what had to happen has not."""
+        """A violation at the end of a run, typically of liveness."""
         return cls(property, message, max(len(trace) - 1, 0), trace.now, nodes, hint=hint)
 
     def __str__(self) -> str:
@@ -55,7 +53,7 @@ class Violation:
 
 
 def iter_states(trace: Trace) -> Iterator[tuple[Event, ClusterState]]:
-    """Each event with the cluster just after it, in order. The moment is one object, brought up to date as you go."""
+    """Yield each event with the cluster state just after it. The state is one object, updated in place."""
     moment = ClusterState()
     for event in trace:
         moment.apply(event)
@@ -66,10 +64,10 @@ Check = Callable[[Event, ClusterState], "Violation | str | None"]
 
 
 def always(trace: Trace, check: Check) -> Violation | None:
-    """The first violation that `check(event, moment)` finds, or None.
+    """Return the first violation that `check(event, state)` reports, or None.
 
-    A check returns None if all is well, or else a Violation, or what is wrong in words. Raises LabkitError, naming the
-    property and the event, if the check itself raises.
+    `check` returns None, a Violation, or a string that says what is wrong. Raises LabkitError, naming the property and
+    the event, if `check` raises.
     """
     for event, moment in iter_states(trace):
         try:
@@ -103,7 +101,7 @@ def failed_check(check: Callable[..., Any], event: Event, error: Exception) -> L
 
 
 def no_errors(trace: Trace) -> Violation | None:
-    """No node raised an error."""
+    """The property that no node raised an exception."""
     for event in trace.select("error"):
         what = f"{event.node} raised {event.data['error']} ({event.data['where']})"
         return Violation("No errors", what, event.seq, event.time, (str(event.node),))

@@ -72,14 +72,13 @@ class Linearizability(Verdict):
 def linearizable(
     history: History | Iterable[dict[str, Any]] | str, model: Any, *, time_limit: float = 60.0
 ) -> Linearizability:
-    """Is the history linearizable with respect to the model?
+    """Check whether a history is linearizable with respect to a sequential specification.
 
-    model: "register", "cas-register", "kv", "set", "queue", "lock", "mutex", or a model of your own
-    (`labkit.check.models`). time_limit: seconds of real time, after which the verdict is "unknown"; so it is when the
-    search would need too much memory. Operations on different keys are judged apart, which is right because
-    linearizability is local (Herlihy and Wing 1990, section 3.3).
+    model: "register", "cas-register", "kv", "set", "queue", "lock", "mutex", or your own (`labkit.check.models`).
+    time_limit: seconds of real time. The verdict is "unknown" if time or memory runs out.
+    Each key is checked separately, because linearizability is local (Herlihy and Wing 1990, section 3.3).
 
-    Raises LabkitError if the model does not know an operation of the history, or raises at one.
+    Raises LabkitError if the model does not support an operation of the history, or raises.
     """
     history = history if isinstance(history, History) else History(history)
     deadline = time.monotonic() + time_limit

@@ -1,4 +1,4 @@
-"""Small histories of reads and writes, judged by the models that a course teaches, with operations to point at."""
+"""Litmus tests: small histories of reads and writes, checked against several consistency models."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ SECONDS = 2.0  # for each model
 
 
 def classify(history: History | str) -> dict[str, Verdict]:
-    """What each of `MODELS` says of a small history: whether it admits it, and if not, one sentence why, and the fewest
-    operations that show it (`core`).
+    """Return the verdict of each of `MODELS` on a small history. A violation has a one-sentence reason and a minimal
+    set of operations (`core`).
 
-    Raises LabkitError if the history is none, has more than reads and writes, or is too long for this.
+    Raises LabkitError if the history is malformed, too long, or has operations other than reads and writes.
     """
     history = history if isinstance(history, History) else History(history)
     if len(history) > MOST:

@@ -1,9 +1,7 @@
-"""Progress: what must happen in the end, or within so many seconds of virtual time (Alpern and Schneider 1985 call it
-liveness).
+"""Liveness: what must happen within a bound in virtual time (Alpern and Schneider 1985).
 
-No protocol gets on while nothing can pass. So seconds count only in calm: not while a node is paused, slow or has a bad
-disk, while links are cut, clogged or lossy, or (with `quorum`) while no majority of the nodes is up and can talk; and
-they begin anew with every disturbance.
+No protocol makes progress under arbitrary faults, so time counts only during a stable period: all nodes are up and
+healthy, and the network is neither partitioned nor faulty. Every fault restarts the count.
 """
 
 from __future__ import annotations
@@ -23,10 +21,7 @@ DISTURBANCES = frozenset(
 
 
 class StablePeriod:
-    """Whether the cluster is left in peace, followed event by event.
-
-    quorum: a majority of the nodes that is up and well is peace enough; else all must be.
-    """
+    """Tracks, event by event, whether the cluster is free of faults. `last` is the time of the last disturbance."""
 
     def __init__(self, trace: Trace):
         self.trace = trace
@@ -37,14 +32,14 @@ class StablePeriod:
 
     @classmethod
     def at_end(cls, trace: Trace) -> StablePeriod:
-        """The same at the end of a run."""
+        """The tracker after the last event of a trace."""
         stability = cls(trace)
         for event in trace.select(*CHANGING, *DISTURBANCES):
             stability.apply(event)
         return stability
 
     def apply(self, event: Event) -> None:
-        """Go on to just after the next event."""
+        """Update the tracker with the next event."""
         self.moment.apply(event)
         if event.kind not in DISTURBANCES:
             return
@@ -68,25 +63,24 @@ class StablePeriod:
 
     @property
     def is_stable(self) -> bool:
-        """Whether nothing is wrong now."""
+        """Whether all nodes are up, healthy and connected by healthy links."""
         if not self.moment.clean or any(s.get("reorder") or s.get("bandwidth") for s in self.moment.links.values()):
             return False
         healthy = [id for id in self.nodes if not self.node_faults.get(id) and id in self.moment.state]
         return len(healthy) == len(self.nodes) and len(set(self.moment.sides.values())) <= 1
 
     def stable_since(self) -> float | None:
-        """Since when there is peace; None if there is none."""
+        """The virtual time at which the current stable period began, or None if the cluster is not stable."""
         return self.last if self.is_stable else None
 
 
 def clients_served(
     within: float = 1.0, meaning: Meaning = by_name, *, fair: bool = True
 ) -> Callable[[Trace], Violation | None]:
-    """The property that a client that keeps asking is served, not only refused, within so many seconds of calm.
+    """Return the property that a client that keeps asking is served within `within` seconds of a stable period.
 
-    Only what clients ask in calm counts, and whoever stops asking is owed nothing. meaning: as for a history; requests
-    that it leaves out don't count. fair: False if it is enough that one of the clients is served, as with a lock that
-    keeps no queue.
+    A refusal does not count as service. meaning: as for `History.of`; requests that it omits are ignored. fair: False
+    if it suffices that any one client is served, as with a lock that has no queue.
     """
 
     def clients_are_served(trace: Trace) -> Violation | None:

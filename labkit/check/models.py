@@ -1,4 +1,4 @@
-"""Models: what an object does when its operations come one at a time (its sequential specification).
+"""Sequential specifications: how an object behaves when its operations run one at a time.
 
 A model of your own is a class with a start and a step::
 
@@ -30,7 +30,7 @@ from labkit.errors import LabkitError
 
 
 class Specification:
-    """What the models here have in common."""
+    """The base class of the built-in sequential specifications."""
 
     name = "model"
     reads: frozenset[str] = frozenset()
@@ -234,8 +234,8 @@ MODELS: dict[str, Callable[..., Specification]] = {
 
 
 def find(model: Any, operations: Iterable[Op]) -> Any:
-    """The model of this name, or the model itself. Raises LabkitError if it is none, or if the history has operations
-    that it does not know."""
+    """Resolve a model's name, or validate a custom model. Raises LabkitError if it is invalid or does not support an
+    operation of the history."""
     operations = list(operations)
     if isinstance(model, str):
         if model not in MODELS:

@@ -1,4 +1,4 @@
-"""One operation of a history: what a client asked, and what it was told."""
+"""`Op`, one operation of a history, and helpers for its values."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class Op:
 
 
 def show(value: Any) -> str:
-    """A value as it is written in evidence: tuples as lists, words without quotes."""
+    """Format a value for a verdict: tuples as lists, strings without quotes."""
     if isinstance(value, tuple):
         return "[" + ", ".join(show(item) for item in value) + "]"
     if isinstance(value, str) and value and all(c.isalnum() or c in "_-." for c in value):

@@ -1,5 +1,5 @@
-"""Is there an order of some things, one after the other, that keeps to what must precede what, and that explains every
-answer? This is what most consistency models ask for, each with its own "must precede"."""
+"""Searches for a total order that extends a partial order and explains every result. Most consistency models reduce to
+this, each with its own partial order."""
 
 from __future__ import annotations
 

@@ -1,5 +1,4 @@
-"""From the events of a history to its operations: each answer goes with its request; what makes no sense is refused, by
-its place."""
+"""Pairs the invocations and completions of a history into operations, and rejects malformed events."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the answers of later operations say about the order of earlier ones: it spares the search most of its work.
+"""Pruning for the linearizability search: later results constrain the order of earlier operations.
 
 - In a register, a value that only one operation can have put there is gone for good once it is overwritten. So if that
   value was seen after another pending operation was over, or what that one put there was seen, the other goes first

@@ -1,5 +1,4 @@
-"""What every judge of a history does around its work: it keeps Python's collector still, and when a model of one's own
-raises, it says at which operation."""
+"""Context managers for history checkers: pausing the garbage collector, and reporting errors in a custom model."""
 
 from __future__ import annotations
 
@@ -14,8 +13,7 @@ from labkit.errors import LabkitError
 
 @contextmanager
 def collector_paused() -> Iterator[None]:
-    """Without Python's collector of cycles: a history is a lot of data without any, and to look at all of it again and
-    again takes as long as a check."""
+    """Pause the cyclic garbage collector. A history has no cycles, and scanning it costs as much as checking it."""
     collecting = gc.isenabled()
     gc.disable()
     try:

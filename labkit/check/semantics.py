@@ -1,4 +1,4 @@
-"""What the requests of a student's clients mean in the terms of a history.
+"""Maps the requests and replies of a learner's protocol to the operations of a history.
 
 `History.of(cluster)` needs to know that `Put(key="x", value=1)` is a put. By default that is told by names: the class
 `Put` is the operation "put", its fields `key` and `value` are what they say, and the reply's `value` is what was read.
@@ -38,12 +38,12 @@ _NO_RESULT = frozenset({"write", "put", "append", "add", "delete", "enqueue", "r
 
 
 def by_name(request: Any, reply: Any) -> dict[str, Any]:
-    """Reads the meaning off the class and the fields: `Get(key)`, `Put(key, value)`, `Cas(key, old, new)`,
-    `Enqueue(value)`, `Acquire(owner)`, …, also as `GetRequest` or `CompareAndSet`.
+    """Infer an operation from class and field names: `Get(key)`, `Put(key, value)`, `Cas(key, old, new)`,
+    `Enqueue(value)`, `Acquire(owner)`, …, also spelled `GetRequest` or `CompareAndSet`.
 
-    What came back is the reply's field `result`, `value` or `ok`, or its only one. A reply of a class that is named
-    `Fail…`, `Refused…` or `Rejected…`, and an `ok=False` to a write, mean that it did not happen; so does an `Error`,
-    but one of code 0 or 13 leaves that open. Raises LabkitError where the fields do not tell.
+    The result is the reply's field `result`, `value` or `ok`, or its only field. The operation failed if the reply's
+    class is `Fail…`, `Refused…` or `Rejected…`, if a write gets `ok=False`, or on an `Error`; the error codes 0 and 13
+    leave the outcome unknown. Raises LabkitError if the fields are ambiguous.
     """
     fields = plain(request)
     if not isinstance(fields, dict) or "$" not in fields:

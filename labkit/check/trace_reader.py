@@ -1,4 +1,4 @@
-"""How rules read a trace: once for all of them, with every message as plain data."""
+"""Cached access to a trace's events, with messages as plain data, shared by all rules that check it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ Read = TypeVar("Read")
 
 
 def read_once(read: Callable[[Trace], Read]) -> Callable[[Trace], Read]:
-    """Make a reading of a trace serve all rules that ask for it, one after the other. The last one is kept."""
+    """Decorate a function of a trace so that it caches its result for the most recent trace."""
 
     @lru_cache(maxsize=1)
     def kept(trace: Trace, length: int) -> Read:
@@ -79,13 +79,13 @@ def _fields(message: Any) -> Any:
 
 
 def events(trace: Trace, *kinds: str) -> Iterator[Event]:
-    """The events of a trace, or those of these kinds. A message is a dict with the name of its class under "$"; a
-    delivery has the message that arrives as its data."""
+    """Iterate over the events of these kinds, or over all. Messages are dicts with their class name under "$", and a
+    delivery carries the delivered message as its data."""
     return iter(_read(trace).select(frozenset(kinds)))
 
 
 def events_with_state(trace: Trace, *kinds: str) -> Iterator[tuple[Event, ClusterState]]:
-    """The same, each with the cluster just after it. The moment is one object, brought up to date as you go."""
+    """Like `events`, with the cluster state just after each event. The state is one object, updated in place."""
     moment = ClusterState()
     for event in _read(trace).select(CHANGING.union(kinds) if kinds else frozenset()):
         if event.kind in CHANGING:
@@ -95,6 +95,5 @@ def events_with_state(trace: Trace, *kinds: str) -> Iterator[tuple[Event, Cluste
 
 
 def is_scheduled(trace: Trace) -> bool:
-    """Whether a schedule decides when messages arrive. It may hold any of them back for ever, so nothing can be said of
-    what must happen in time."""
+    """Whether the run follows a schedule that may withhold messages forever, so that liveness cannot be required."""
     return any(event.data.get("schedule") for event in trace.select("link"))

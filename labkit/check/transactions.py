@@ -98,16 +98,16 @@ def serializable(
     linearizable_keys: bool = False,
     time_limit: float = 60.0,
 ) -> Isolation:
-    """Do the transactions of a history seem to run one after the other? Or, with `consistency`, do they keep to
-    another level: "read-uncommitted", "read-committed", "snapshot-isolation", "strong-session-serializable",
-    "strict-serializable". All levels are judged at once; this one decides what the verdict says.
+    """Check whether the transactions of a history are serializable, or satisfy another isolation level.
 
-    model: "list-append" or "rw-register"; None finds out. linearizable_keys: whether each key by itself is known to be
-    linearizable, which tells more about the order of a register's versions. time_limit: seconds for the search for an
-    order, which is needed where a rw-register history tells too little; "unknown" after that.
+    consistency: the level that decides the verdict, although all are checked: "read-uncommitted", "read-committed",
+    "snapshot-isolation", "serializable", "strong-session-serializable" or "strict-serializable".
+    model: "list-append" or "rw-register"; None detects it.
+    linearizable_keys: whether each key is known to be linearizable, which constrains the order of its versions.
+    time_limit: seconds for the search that an ambiguous rw-register history needs; after that the verdict is "unknown".
 
-    An anomaly is reported only if the history proves it. Raises LabkitError for histories of another kind, and if a
-    value is written to a key twice, since its readers could then not be told apart.
+    An anomaly is reported only if the history proves it. Raises LabkitError for other kinds of history, and if the same
+    value is written to a key twice.
     """
     history = history if isinstance(history, History) else History(history)
     if consistency not in LEVELS:

@@ -1,4 +1,4 @@
-"""Verdicts: what every checker of histories answers, with its evidence as data."""
+"""`Verdict`, the result of every history checker."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ HOLDS, VIOLATED, UNKNOWN = "holds", "violated", "unknown"
 
 @dataclass(frozen=True)
 class Verdict(Displayable):
-    """Whether a history keeps to a consistency model.
+    """Whether a history satisfies a consistency model. A verdict is true if and only if it does.
 
-    `outcome` is "holds", "violated", or "unknown" (time or memory ran out, or the history does not tell), and `why`
-    says it in words. A verdict is true if and only if the property holds.
+    `outcome` is "holds", "violated", or "unknown" (time or memory ran out, or the history is ambiguous). `why` explains
+    it.
     """
 
     consistency: str

@@ -34,7 +34,7 @@ class Dependency:
 
 @dataclass(frozen=True)
 class Anomaly:
-    """What no history of a consistency model shows.
+    """A pattern of transactions that an isolation level forbids.
 
     name: Adya's (1999) where it has one, such as "G-single"; known_as: its common name, such as "lost update";
     transactions: those concerned, by name; words: what happened; steps: the edges of its cycle, if it is one.

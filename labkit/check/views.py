@@ -1,4 +1,4 @@
-"""The views of processes: which operations each must put into an order, and what the order must keep."""
+"""Per-process views: the operations that each process must order, and the constraints on that order."""
 
 from __future__ import annotations
 

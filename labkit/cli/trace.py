@@ -1,4 +1,4 @@
-"""`labkit trace`: look at a run that was saved, or make something else of it."""
+"""`labkit trace`: inspect a saved trace, or convert it to another format."""
 
 from __future__ import annotations
 

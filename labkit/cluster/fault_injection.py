@@ -1,6 +1,6 @@
-"""What can be done to a cluster by hand: to a node, a link, a clock, a disk, or one message on its way.
+"""The methods of `Cluster` that inject a fault into a node, link, clock, disk or message.
 
-Each is a `Fault`, done now; so what was done by hand is `cluster.faults`, and can be done again to another cluster.
+Each creates a `Fault` at the current time and records it in `cluster.faults`, so it can be replayed in another run.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class FaultInjection:
-    """The faults of a cluster, as its methods."""
+    """Mixin that gives `Cluster` one method for each kind of fault."""
 
     ids: tuple[str, ...]
     scripted: bool
@@ -32,8 +32,7 @@ class FaultInjection:
         def do(self, fault: Fault) -> None: ...
 
     def crash(self, id: str) -> None:
-        """Stop a node at once. Its state is lost; its disk keeps what was synced. Nothing happens if it is down
-        already."""
+        """Crash a node. It loses its state and keeps what was synced to its disk. Does nothing if the node is down."""
         self.do(Fault(self._injection_time(), "crash", self.check_id(id)))
 
     def restart(self, id: str) -> None:
@@ -41,10 +40,10 @@ class FaultInjection:
         self.do(Fault(self._injection_time(), "restart", self.check_id(id)))
 
     def add(self, id: str, *, like: str | None = None, peers: Iterable[str] = ()) -> None:
-        """Let a new node join the running cluster. It runs the program of the node `like`, by default the first one's.
+        """Add a node to the cluster. It runs the same class as the node `like`, by default the first node.
 
-        Nobody is told. The others' `peers` stay as they are, and the new node's are those that you give: who is a
-        member, nodes tell each other by messages. Raises LabkitError if the id is taken or the cluster has a topology.
+        The new node knows only `peers`, and the other nodes' `peers` do not change: membership is up to the protocol.
+        Raises LabkitError if the id is taken or the cluster has a topology.
         """
         options: dict[str, Any] = {} if like is None else {"like": self.check_id(like)}
         if peers:
@@ -53,12 +52,11 @@ class FaultInjection:
         self.do(Fault(self._injection_time(), "add", id, **options))
 
     def remove(self, id: str) -> None:
-        """Take a node out of the cluster for good, and its disk with it. Nobody is told; what is sent to it is lost."""
+        """Remove a node and its disk permanently. The other nodes are not notified, and messages to it are lost."""
         self.do(Fault(self._injection_time(), "remove", self.check_id(id)))
 
     def pause(self, id: str) -> None:
-        """Stop the world at a node, as a garbage collector does: whatever is due there waits until `resume`, and then
-        happens late, in the same order. Others cannot tell it from a crash."""
+        """Pause a node, like a long garbage collection. Its messages and timers wait, in order, until `resume`."""
         self.do(Fault(self._injection_time(), "pause", self.check_id(id)))
 
     def resume(self, id: str) -> None:
@@ -66,8 +64,8 @@ class FaultInjection:
         self.do(Fault(self._injection_time(), "resume", self.check_id(id)))
 
     def slow(self, id: str, seconds: Latency | None) -> None:
-        """Let each message and each timer take so many seconds of a node's time (a number, a pair or a distribution;
-        0 or None: no time, as usual). It works on one after the other; the rest queue."""
+        """Make a node spend `seconds` (a number, a pair of bounds or a distribution) on each message and timer. Events
+        queue while it is busy. 0 or None restores the normal speed."""
         self.do(Fault(self._injection_time(), "slow", self.check_id(id), seconds=seconds))
 
     def partition(self, *groups: Any, one_way: bool = False) -> None:
@@ -84,19 +82,19 @@ class FaultInjection:
         self.do(Fault(self._injection_time(), "partition", *sides, *([rest] if rest else []), **options))
 
     def heal(self) -> None:
-        """End the partition, every cut and every clog. Loss, delay and the like stay."""
+        """End the partition, all cuts and all clogs. Other link settings, such as loss and latency, remain."""
         self.do(Fault(self._injection_time(), "heal"))
 
     def link(self, a: str | None = None, b: str | None = None, *, one_way: bool = False, **settings: Any) -> None:
-        """Change the link between two nodes (both ways, or only from `a` to `b`); without ids, or with one, every link
-        that fits. What is not named stays as it was.
+        """Change the link between `a` and `b`, in both directions unless `one_way`. An omitted id matches every node.
 
-        latency: seconds, (shortest, longest), a distribution, or None for the cluster's own. loss, duplicate, reorder,
-        corrupt: probability for each message. burst: how many are lost in a row on average (None: each by itself). A
-        reordered message is held back, so that later ones overtake it. A corrupted one is dropped by its receiver;
-        with checksum=False it arrives with a wrong value in one field. bandwidth: bytes a second, in each direction,
-        of the message's encoding; queue: how many messages may wait to be sent, before more are dropped. cut: True to
-        lose everything, False to mend. clog: True to hold everything, False to let it all arrive, in order.
+        latency: seconds, (shortest, longest), a distribution, or None for the cluster's default.
+        loss, duplicate, reorder, corrupt: probabilities per message. A corrupted message is dropped on arrival; with
+        checksum=False it is delivered with one wrong field.
+        burst: the mean number of consecutive losses, or None for independent losses.
+        bandwidth: bytes per second in each direction. queue: how many messages may wait before more are dropped.
+        cut: True drops all messages. clog: True holds all messages, and False releases them in order.
+        Settings that are not given keep their values.
         """
         for id in (a, b):
             if id is not None:
@@ -104,49 +102,49 @@ class FaultInjection:
         self.do(Fault(self._injection_time(), "link", a, b, **settings, **({"one_way": True} if one_way else {})))
 
     def clock(self, id: str, **settings: Any) -> None:
-        """Set a node's own clock: with offset (0 if not given) and rate (1), it shows `offset + rate * time`. Or change
-        it from what it shows: jump=0.5 moves it by half a second, drift=0.01 lets it gain 1% from now on.
+        """Set or skew a node's local clock.
 
-        Timers, sleeps and timeouts run on the node's monotonic clock: a jump does not move them, and a new rate holds
-        from the next one set.
+        offset (seconds, default 0) and rate (default 1) make it read `offset + rate * time`. Alternatively, jump=0.5
+        moves it by 0.5 s and drift=0.01 makes it gain 1%. Timers, sleeps and timeouts use the node's monotonic clock: a
+        jump does not move them, and a new rate applies only to those set afterwards.
         """
         self.do(Fault(self._injection_time(), "clock", self.check_id(id), **settings))
 
     def disk(self, id: str, **settings: Any) -> None:
-        """Make a node's disk slow, full or faulty. What is not named stays as it was.
+        """Make a node's disk slow, full or faulty. Settings that are not given keep their values.
 
-        latency: seconds that a sync takes (as for a link); the node is blocked meanwhile, and what it sends after the
-        sync leaves after it. full: True to refuse writes with OSError (ENOSPC). survive: which writes that were not yet
-        durable a crash leaves: "prefix" (some first ones), "subset" (any) or "none". torn: probability that the first
-        write that a crash stopped is half written. lost, misdirect: probability that a write never reaches the disk, or
-        lands on another key. rot: probability, for each value at each boot, that it has changed. A damaged value cannot
-        be read (OSError, EIO); with checksum=False it is read as it is.
+        latency: seconds per sync, as for a link. The node blocks meanwhile, and its later sends wait.
+        full: True makes writes raise OSError (ENOSPC).
+        survive: which unsynced writes survive a crash: "prefix", "subset" or "none".
+        torn: the probability that the first write lost in a crash is half written.
+        lost, misdirect: the probability that a write never reaches the disk, or lands on another key.
+        rot: the probability, per value and boot, of silent corruption.
+        checksum: if True (the default), reading a corrupt value raises OSError (EIO); if False, it returns that value.
         """
         self.do(Fault(self._injection_time(), "disk", self.check_id(id), **settings))
 
     def drop(self, sender: str, receiver: str, kind: str | None = None, number: int = 1) -> None:
-        """Lose one message on its way from sender to receiver. kind: its class's name (None: any). number: which of
-        those on their way, in the order in which they were sent.
+        """Drop one message that is in flight from `sender` to `receiver`.
 
-        Raises LabkitError if there is none; as part of a script (`Fault`), it does nothing then.
+        kind: its class name, or None for any. number: its position among those in flight, from 1 in sending order.
+        Raises LabkitError if there is no such message; a scheduled `Fault` does nothing in that case.
         """
         self._do_to_message("drop", sender, receiver, kind, number)
 
     def deliver(self, sender: str, receiver: str, kind: str | None = None, number: int = 1) -> None:
-        """Let one message (named as for `drop`) arrive now, before all others."""
+        """Deliver one message now. It is identified as for `drop`."""
         self._do_to_message("deliver", sender, receiver, kind, number)
 
     def delay(
         self, sender: str, receiver: str, kind: str | None = None, number: int = 1, *, seconds: float = 0.1
     ) -> None:
-        """Let one message (named as for `drop`) arrive so many seconds later than it would have."""
+        """Delay one message by `seconds`. It is identified as for `drop`."""
         self._do_to_message("delay", sender, receiver, kind, number, seconds=seconds)
 
     def duplicate(
         self, sender: str, receiver: str, kind: str | None = None, number: int = 1, *, seconds: float | None = None
     ) -> None:
-        """Make a copy of one message (named as for `drop`). It arrives right after the message, or so many seconds
-        from now."""
+        """Duplicate one message, identified as for `drop`. The copy arrives right after it, or `seconds` from now."""
         self._do_to_message("duplicate", sender, receiver, kind, number, seconds=seconds)
 
     def _do_to_message(self, action: str, *args: Any, **options: Any) -> None:

@@ -1,8 +1,7 @@
-"""Forks: from a moment of a run, another future.
+"""Forking a run: replay it up to some point in a new cluster, which can then diverge.
 
-A run is a function of code, seed and what is done to it from outside. A cluster remembers the latter, with the point at
-which each thing was done (`Input`), so a fork does it all again up to its moment, and no state is ever copied.
-Determinism makes that exact; the part that both share is compared event by event all the same.
+A run is a function of the code, the seed and the external inputs. A cluster logs each `Input`, so a fork replays them
+and never copies state. The shared prefix is then compared event by event, to detect nondeterminism.
 """
 
 from __future__ import annotations

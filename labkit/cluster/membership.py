@@ -1,4 +1,4 @@
-"""Who is in a cluster: which class runs at which id, which links there are, and the nodes that are running."""
+"""Cluster membership: which class runs at which id, the links between nodes, and the mapping of running nodes."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class Nodes(Displayable, Mapping[str, Node]):
 def assign(
     node: type[Node] | None, size: int | None, nodes: Mapping[str, type[Node]] | None, topology: nx.Graph | None
 ) -> tuple[dict[str, type[Node]], list[list[str]] | None]:
-    """Which class runs at which id, and the links (None: all). Raises LabkitError if that cannot be told."""
+    """Return the class of each node id, and the links (None: all pairs). Raises LabkitError for invalid arguments."""
     programs: dict[str, Any]
     edges = None
     if nodes is not None:
@@ -96,14 +96,13 @@ def assign(
 
 
 def drawings(programs: Mapping[str, type[Node]]) -> dict[str, dict[str, Any]]:
-    """How the nodes want to be drawn: for each id whose class says so, its class attribute `drawn`.
+    """Collect and validate the class attribute `drawn` of each node, which tells the views what to display.
 
-    `drawn = {"label": "ballot", "badge": "queue", "log": "journal"}` writes the attribute `ballot` below the node's
-    name and `queue` on a badge, and tells the views that its log is in `journal`. Raises LabkitError, naming the class,
-    for a sign that there is not (`DRAWN` has them), and for what is no public attribute's name.
+    `drawn = {"label": "ballot", "badge": "queue", "log": "journal"}` shows the attribute `ballot` below the node's name
+    and `queue` on a badge, and says that its log is in `journal`. Raises LabkitError for a key that is not in `DRAWN`,
+    or a value that is not the name of a public attribute.
 
-    `"says": {"rallies": "{} has won {} rallies."}` is the sentence for a change of `rallies`: its two gaps are the node
-    and the new value.
+    `"says": {"rallies": "{} has won {} rallies."}` captions a change of `rallies` with the node and the new value.
     """
     found = {}
     for id, program in programs.items():

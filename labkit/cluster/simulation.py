@@ -1,5 +1,4 @@
-"""Cluster: a whole distributed system in one process, in virtual time. Build it, run it, break it, and read what
-happened."""
+"""`Cluster`: a distributed system simulated in one process, in virtual time."""
 
 from __future__ import annotations
 
@@ -38,19 +37,19 @@ Examiner = Callable[["Cluster", int], int]  # gets a new cluster and its seed, a
 
 
 class Cluster(FaultInjection, display.Displayable):
-    """Nodes, and the network between them.
+    """A set of nodes and the simulated network between them.
 
     `Cluster(Player, size=5)` runs five nodes n1 to n5 of one class; `nodes={"n1": A, "n2": B}` names and mixes them;
     `topology=graph` takes nodes and links from a networkx graph (a node's class may be its attribute "node").
 
-    seed: where all random choices come from; the same code, seed and faults give the same trace.
-    latency: virtual seconds from one node to another: a number, the two bounds of a uniform distribution, or a
-    distribution such as `latency.Exponential(mean=0.02)`.
-    bandwidth: bytes a second that a healthy link carries, in each direction; unlimited if not given.
-    faults: what to do to the cluster, and when (`Faults`, as in another run's `cluster.faults`, or from `nemesis`).
-    trace: False to record nothing, for speed.
+    seed: the source of all random choices. The same code, seed and faults give the same trace.
+    latency: the one-way delay in virtual seconds: a number, the two bounds of a uniform distribution, or a distribution
+    such as `latency.Exponential(mean=0.02)`.
+    bandwidth: bytes per second of a healthy link, in each direction; unlimited by default.
+    faults: the faults to inject, such as another run's `cluster.faults` or the result of `nemesis`.
+    trace: False records nothing, for speed.
 
-    Raises LabkitError where the arguments make no cluster.
+    Raises LabkitError if the arguments are invalid.
     """
 
     examiner: ClassVar[Examiner | None] = None  # is shown every new cluster, for `labkit doctor --determinism`
@@ -122,17 +121,16 @@ class Cluster(FaultInjection, display.Displayable):
 
     @property
     def now(self) -> float:
-        """Virtual seconds since the start, by the true clock that no node can see."""
+        """Virtual seconds since the start, on the global clock, which nodes cannot read."""
         return self.loop.now
 
     def run(
         self, seconds: float | None = None, *, until: Callable[[Cluster], bool] | None = None, limit: float = 60.0
     ) -> bool | None:
-        """Run for so many virtual seconds; or until `until(cluster)` is true (asked before every step), for at most
-        `limit` seconds.
+        """Run for `seconds` of virtual time, or until `until(cluster)` is true, for at most `limit` seconds.
 
-        Returns None, or with `until` whether it came true. Errors of nodes are printed; they crash the node, not the
-        run. Raises BudgetExceeded if the nodes never let time pass, or send messages without end.
+        `until` is evaluated before every step. Returns whether it came true, or None without it. An exception in a node
+        crashes that node and is printed. Raises BudgetExceeded if time stands still or messages multiply without end.
         """
         if (seconds is None) == (until is None):
             raise LabkitError("say how long to run: cluster.run(5.0), or cluster.run(until=predicate, limit=60)")
@@ -150,7 +148,7 @@ class Cluster(FaultInjection, display.Displayable):
             self._report()
 
     def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
-        """Run to a moment, in virtual seconds since the start, or until `stop()` is true. Prints nothing."""
+        """Run until the virtual time `to`, or until `stop()` is true. Does not print the nodes' errors."""
         self.start()
         try:
             budget = STEP_LIMIT if self._steps_left is None else max(0, self._steps_left - self.loop.taken)
@@ -162,9 +160,8 @@ class Cluster(FaultInjection, display.Displayable):
             self.tell()
 
     def limit(self, steps: int, seconds: float, still: int) -> None:
-        """Give the whole run a budget: so many steps, so much processor time for each of them, and so many at one
-        instant. With BudgetExceeded, it ends where that is spent; its text is the traceback of the node whose step
-        never ended, if there is one."""
+        """Set a budget: `steps` for the whole run, `seconds` of CPU time per step, and `still` steps at one instant. A
+        run that exceeds it raises BudgetExceeded, with the node's traceback if a step never ended."""
         self._steps_left, self.loop.patience, self.loop.standstill = steps, seconds, still
 
     def start(self) -> None:
@@ -218,8 +215,8 @@ class Cluster(FaultInjection, display.Displayable):
     # --- faults
 
     def inject(self, faults: Iterable[Fault]) -> None:
-        """Schedule future faults, at virtual times from the start of the run. A fault with `when=` is armed at its time
-        and strikes at that event. Raises LabkitError if a time is past."""
+        """Schedule faults at their virtual times. A fault with `when=` is armed at its time and takes effect at that
+        event. Raises LabkitError if a time is in the past."""
         faults = Faults(faults)
         expected = self._expected.copy()
         for fault in faults:
@@ -241,10 +238,10 @@ class Cluster(FaultInjection, display.Displayable):
                 self.loop.push_last(fault.time, self._activate, fault)
 
     def follow(self, schedule: Timetable | Priorities) -> None:
-        """Let messages arrive when a timetable or priorities say, from the start of the run on. By a timetable, links
-        have no troubles of their own; partitions and cuts stop messages as always.
+        """Let a `Timetable` or `Priorities` decide when messages arrive.
 
-        Raises LabkitError if the run has begun, or follows a schedule already.
+        A timetable overrides the links' latency, loss and duplication; partitions and cuts still apply. Raises
+        LabkitError if the run has started or already follows a schedule.
         """
         if self.started or self.schedule is not None:
             raise LabkitError("a schedule is for a whole run, and there is one for each: give it to a new cluster")
@@ -255,8 +252,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.network.disturb(self.network.machines)
 
     def _injection_time(self) -> float:
-        """When a fault done now strikes: after everything else that happens at this time (so that a replay is
-        exact)."""
+        """The time of a fault injected now. Events that are due run first, so that a replay is exact."""
         if not self.started:
             return 0.0
         if self.loop.is_running():
@@ -266,7 +262,7 @@ class Cluster(FaultInjection, display.Displayable):
         return self.now
 
     def do(self, fault: Fault) -> None:
-        """Let a fault strike now."""
+        """Inject a fault now."""
         if self.scripted:
             return
         self.remember("fault", fault)
@@ -279,7 +275,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.tell()
 
     def remember(self, do: str, *args: Any) -> None:
-        """Keep what is being done to the cluster, so that a fork can do it again."""
+        """Log an external input, so that a fork can replay it."""
         self.inputs.append(Input(self.started, self.now, self.loop.taken, len(self.trace), do, args))
 
     def _activate(self, fault: Fault) -> None:
@@ -332,12 +328,11 @@ class Cluster(FaultInjection, display.Displayable):
     # --- other runs
 
     def fork(self, at: int | float | None = None, faults: Iterable[Fault] = (), *, title: str | None = None) -> Cluster:
-        """A new cluster that has gone the same way up to a moment, and from there goes its own: another crash, another
-        delivery, other requests. The run is made again, from the code, the seed, and what was done by then.
+        """Return a new cluster that has replayed this run up to `at`, and can continue differently from there.
 
-        at: an event's number (int), or virtual seconds (float); now, if not given. faults: what strikes from then on,
-        besides what this cluster had been given by then. Raises LabkitError if the moment is not in this run, or if the
-        run cannot be made again (its code is not deterministic, or its nodes were changed from outside).
+        at: an event number (int) or virtual seconds (float); by default now. faults: additional faults from then on.
+        Raises LabkitError if `at` is outside this run, or if the replay differs because the code is not deterministic
+        or a node was modified from outside.
         """
         other = type(self)(**(self.arguments if title is None else self.arguments | {"title": title}))
         replay(self, other, at, faults)
@@ -346,8 +341,7 @@ class Cluster(FaultInjection, display.Displayable):
     # --- clients and watchers
 
     def client(self, name: str) -> Client:
-        """The client of this name, such as "c1"; it is made when first asked for. Its calls are recorded as a
-        history."""
+        """Return the client with this name, such as "c1", creating it on first use. Its calls form the history."""
         if name in self.programs:
             raise LabkitError(f"{name} is a node of this cluster: give the client a name of its own, such as 'c1'")
         if name not in self._clients:
@@ -378,13 +372,12 @@ class Cluster(FaultInjection, display.Displayable):
         return self.network.machines[self.check_id(id)].process is not None
 
     def watch(self, callback: Callable[[], None]) -> Callable[[], None]:
-        """Call `callback()` whenever the cluster has run or something was done to it. Returns a function that ends
-        this."""
+        """Call `callback()` after every run and fault. Returns a function that unregisters it."""
         self._watchers.append(callback)
         return lambda: self._watchers.remove(callback) if callback in self._watchers else None
 
     def tell(self) -> None:
-        """Tell the watchers that the cluster has run, or that something was done to it."""
+        """Call the callbacks that were registered with `watch`."""
         self.trace.now = self.now
         for watcher in tuple(self._watchers):
             watcher()

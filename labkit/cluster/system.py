@@ -1,8 +1,8 @@
-"""DistributedSystem: a cluster built node by node, in the words of the usual first lesson.
+"""`DistributedSystem`: a builder for a cluster, with the vocabulary of introductory courses.
 
-A system holds nodes; nodes are connected; the system starts and stops them. Each word is one of `Cluster` and `Node`:
+Each operation has an equivalent in `Cluster` and `Node`:
 
-| here | there |
+| DistributedSystem | Cluster |
 |---|---|
 | `system.add_node("a", A)` | `Cluster(nodes={"a": A, ...})` |
 | `system.connect("a", "b")` | `Cluster(topology=...)`: an edge; without any, everybody reaches everybody |
@@ -24,7 +24,7 @@ from labkit.node import Node
 
 
 class DistributedSystem:
-    """Nodes and their connections, to be started and stopped::
+    """A cluster that is built node by node, then started and stopped::
 
         system = DistributedSystem(seed=1)
         system.add_node("a", Greeter)
@@ -34,9 +34,8 @@ class DistributedSystem:
         system.run(1.0)
         system.stop("a")
 
-    Options are those of `Cluster` (seed, latency, faults, ...). The nodes are as in every cluster: `self.send`,
-    `await self.receive()`, handlers, timers; `self.connections` says whom a node is connected to. A stopped node has
-    crashed: its state is lost, its disk is not.
+    The options are those of `Cluster` (seed, latency, faults, ...). Nodes are ordinary `Node` classes, and
+    `self.connections` lists a node's neighbours. Stopping a node crashes it: it loses its state and keeps its disk.
     """
 
     def __init__(self, **options: Any):
@@ -46,7 +45,7 @@ class DistributedSystem:
         self._cluster: Cluster | None = None
 
     def add_node(self, id: str, node: type[Node]) -> str:
-        """Add a node of this class. Returns its id. Raises LabkitError if there is one, or the system has started."""
+        """Add a node and return its id. Raises LabkitError if the id is taken or the system has started."""
         self._check_not_started("add a node")
         if id in self._programs:
             raise LabkitError(f"the system has a node {id!r} already; give each its own id")
@@ -65,7 +64,7 @@ class DistributedSystem:
 
     @property
     def cluster(self) -> Cluster:
-        """The cluster that this is. From the first look at it on, no nodes and connections can be added."""
+        """The underlying `Cluster`. After the first access, no nodes or connections can be added."""
         if self._cluster is None:
             options = dict(self._options)
             if self._edges:

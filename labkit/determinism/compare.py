@@ -1,7 +1,7 @@
 """`labkit doctor --determinism FILE`: run a program in three processes, compare the traces, and name the likely cause.
 
-The first two processes have the same hash seed, the third another one. So what differs between the first two is no
-matter of hashes; and what only the third does otherwise is.
+The first two processes share a hash seed and the third has another. A difference that only the third shows therefore
+comes from hash order.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Reading a program for what depends on hashes: loops over sets, whose order differs from process to process."""
+"""Static analysis that finds loops over sets, whose order can depend on the hash seed."""
 
 from __future__ import annotations
 

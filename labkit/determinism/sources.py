@@ -1,7 +1,7 @@
-"""What differs from process to process, watched: the clock, unseeded random numbers, addresses, hashes, and so on.
+"""Detects calls whose results differ between processes: clocks, unseeded random numbers, addresses and hashes.
 
-`watch` replaces the functions that give such things by ones that remember who called them. It is for a process that
-does nothing else, and is not undone.
+`watch` replaces those functions with wrappers that record their callers. It cannot be undone, so it is meant for a
+dedicated process.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _INSIDE = tuple(path for path in {sysconfig.get_path(name) for name in ("stdlib"
 
 
 class SourceMonitor:
-    """Who asked for what differs from process to process."""
+    """Records where the examined program calls a source of nondeterminism."""
 
     def __init__(self, watched: str) -> None:
         self._watched = watched  # what the names of the examined program's files begin with

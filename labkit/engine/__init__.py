@@ -1,2 +1,1 @@
-"""The simulator: virtual time, the network, disks, faults and the trace. It knows nothing of widgets, courses or
-grades."""
+"""The simulator: virtual time, processes, the network, disks, faults and the trace."""

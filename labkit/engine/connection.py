@@ -27,7 +27,7 @@ TIME_WAIT = 60.0  # a closed connection still answers a peer whose last segments
 
 
 class Segment(Message):
-    """What travels. `seq` is the number of its first byte (a SYN or a FIN counts as one), `ack` that of the next."""
+    """A TCP segment. `seq` numbers its first byte (a SYN or FIN counts as one), `ack` the next byte expected."""
 
     from_port: int
     to_port: int
@@ -62,7 +62,7 @@ class RST(Segment):
 
 
 def length(segment: Segment) -> int:
-    """How many numbers it takes up."""
+    """How many sequence numbers the segment occupies."""
     return len(segment.data) if isinstance(segment, DATA) else isinstance(segment, SYN | SYN_ACK | FIN)
 
 

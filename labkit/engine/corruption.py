@@ -1,4 +1,4 @@
-"""Damage to data: what a flipped bit on a wire or a platter makes of a value, without leaving its type."""
+"""Data corruption: bit flips and torn writes that change a value but preserve its type."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ def alter(value: Any, rng: random.Random) -> Any:
 
 
 def mix(old: Any, new: Any, rng: random.Random) -> Any:
-    """What a write leaves that was stopped halfway: the beginning of the new value, and the end of the old one.
+    """Return the result of a torn write: a prefix of the new value followed by the rest of the old one.
 
-    None if there is no such mixture: a number, say, is written as a whole or not at all.
+    Returns None for values that are written atomically, such as numbers.
     """
     if isinstance(new, Message) and type(old) is type(new):
         fields = type(new).__struct_fields__

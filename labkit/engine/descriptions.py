@@ -1,4 +1,4 @@
-"""Events in words: what happened, in a short sentence."""
+"""One-line descriptions of events and values."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ def sides(groups: Iterable[Iterable[str]], most: int = 6) -> str:
 
 
 def id_list(ids: Sequence[str], most: int = 6) -> str:
-    """Some nodes by their names: "n1, n2"; the first of them if there are more than `most`."""
+    """Join node ids as "n1, n2", abbreviating a list of more than `most`."""
     return ", ".join(ids) if len(ids) <= most else f"{', '.join(ids[: most - 1])} and {len(ids) - most + 1} more"
 
 

@@ -1,4 +1,4 @@
-"""Where two traces differ first, in words."""
+"""Finds and describes the first difference between two traces."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Row = list[Any]  # time, kind, node, peer, id, due, data: an event as JSON
 
 @dataclass(frozen=True)
 class Difference:
-    """Event number `seq` is one thing in the first run and another in the second (None: the run is over there)."""
+    """The event number `seq` at which two runs differ, and that event in each (None: that run has ended)."""
 
     seq: int
     first: Row | None

@@ -1,4 +1,4 @@
-"""Disks: what a node keeps through a crash."""
+"""Simulated disks: the storage that survives a node's crash."""
 
 from __future__ import annotations
 
@@ -17,8 +17,7 @@ Write = tuple[Any, Any, bool]  # key, value, deleted
 
 
 class Store:
-    """What is on a disk: what is durable, and the writes that are not yet. Belongs to the machine and outlives its
-    processes. One that is slow or faulty is a `labkit.engine.faulty_disk.FaultyStore`."""
+    """The contents of a machine's disk: durable data and pending writes. It outlives the machine's processes."""
 
     full = False
     broken: tuple[Any, ...] = ()  # keys whose values can no longer be read
@@ -47,22 +46,20 @@ class Store:
         return changed
 
     def crash(self, rng: random.Random) -> None:
-        """Of the pending writes, some first ones reached the disk and the rest are lost."""
+        """Keep a prefix of the pending writes and lose the rest."""
         if self.pending:
             del self.pending[rng.randint(0, len(self.pending)) if self.survive is None else self.survive :]
             self.sync()
 
 
 class Disk(MutableMapping[Any, Any]):
-    """A node's disk: a mapping of plain data that survives a crash. What is read is a copy, and what is written is
-    copied.
+    """A node's disk: a mapping of plain data that survives a crash. Values are copied on read and on write.
 
-    Every write is durable at once, unless `autosync` is set to False: then a write is durable when `sync()` has
-    returned, and a crash may lose the writes since the last one (the later ones first).
+    Every write is durable at once, unless `autosync` is False. Then writes are durable when `sync()` returns, and a
+    crash may lose any suffix of the writes since the last sync.
 
-    A faulty disk (`cluster.disk`) raises OSError: with errno ENOSPC for a write when it is full, with errno EIO for a
-    read of what it finds damaged. A running node reads what it wrote itself from memory, as from an operating system's
-    page cache: damage shows after a restart.
+    A faulty disk (`Cluster.disk`) raises OSError: ENOSPC for a write when it is full, EIO for a read of corrupt data. A
+    running node reads its own writes from memory, as from a page cache, so corruption shows only after a restart.
     """
 
     def __init__(self, process: Process, stored: dict[Any, Any]):
@@ -104,7 +101,7 @@ class Disk(MutableMapping[Any, Any]):
             self._process.world.sync(self._process)
 
     def corner(self, name: str) -> Disk:
-        """The disk of a part: from now on, the keys that begin with its name are the part's own."""
+        """Split off the disk of a part, which owns all keys that start with `name.` from now on."""
         prefix, stored, broken = f"{name}.", {}, []
         for key in list(self._data):
             if type(key) is str and key.startswith(prefix):

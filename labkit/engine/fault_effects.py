@@ -1,5 +1,4 @@
-"""What each fault does to the network and its machines. Crashes and restarts, which end and begin processes, are the
-cluster's own (`labkit.cluster`)."""
+"""The effect of each fault on the network and its machines. `labkit.cluster` handles crashes and membership."""
 
 from __future__ import annotations
 

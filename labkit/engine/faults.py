@@ -1,5 +1,4 @@
-"""Faults as data: everything that is done to a cluster, by code, by clicks, by a script or by a nemesis, as a value
-that can be saved, printed, combined, shrunk and replayed."""
+"""Faults as values that can be saved, printed, combined, shrunk and replayed."""
 
 from __future__ import annotations
 
@@ -21,16 +20,15 @@ ACTIONS = (*NODE_ACTIONS, *MESSAGE_ACTIONS, "link", "partition", "heal")
 
 
 class Fault(Displayable):
-    """One thing done to a cluster at a virtual time: `action` is the name of the cluster's method, with its arguments.
+    """A fault at a virtual `time`. `action` names a method of `Cluster`, and the other arguments are that method's.
 
-    It strikes after everything else that happens at that time; at time 0, before the nodes boot.
+    It takes effect after all other events at that time; at time 0, before the nodes boot.
 
-    With `when`, it waits from that time on until something happens, and strikes then, before anything else does:
-    `when=("deliver", "n2", 3)` is the third event of that kind at n2 (None: at any node), `when=("write", "n2", 1)` the
-    next write to its disk, `when=120` the event of the trace with that number. A node that is to crash at a message it
-    sends, or at a write or sync of its disk, stops right there: the rest of the step never runs.
+    With `when`, it is armed at `time` and takes effect right after a trigger: `("deliver", "n2", 3)` is the third
+    delivery at n2 (None: at any node), `("write", "n2", 1)` the next write to its disk, and `120` the event with that
+    number. A crash that is triggered by the node's own send, write or sync interrupts the handler at that point.
 
-    Raises LabkitError where the arguments make no such fault.
+    Raises LabkitError if the arguments are invalid.
     """
 
     __slots__ = ("action", "args", "options", "time", "when")
@@ -47,12 +45,12 @@ class Fault(Displayable):
 
     @property
     def count(self) -> int:
-        """How many of the events that it waits for there have to be."""
+        """How many occurrences of its trigger it waits for."""
         return self.when[2] if isinstance(self.when, tuple) else 1
 
     @property
     def nodes(self) -> list[str]:
-        """The nodes that it strikes; none for links and messages, which clients have too."""
+        """The nodes that it targets. Empty for link and message faults, whose endpoints may be clients."""
         if self.action == "partition":
             return [id for group in self.args for id in group]
         return [self.args[0]] if self.action in NODE_ACTIONS else []
@@ -85,8 +83,8 @@ class Fault(Displayable):
 
 
 class Faults(Displayable, list[Fault]):
-    """A list of faults in the order in which they strike. `print(faults)` gives Python to paste, `to_json` a text to
-    keep; `a + b` merges two, `shift` moves them in time, `only` picks some, `smaller` lists simpler ones to try."""
+    """A list of faults, sorted by time. `print(faults)` gives Python source and `to_json` gives JSON. `a + b` merges
+    two lists, `shift` moves them in time, `only` filters them, and `smaller` yields candidates for shrinking."""
 
     def __init__(self, faults: Iterable[Fault] = ()):
         faults = list(faults)
@@ -128,9 +126,9 @@ class Faults(Displayable, list[Fault]):
         return Faults(fault for fault in self if (not actions or fault.action in actions) and where(fault))
 
     def smaller(self) -> Iterator[Faults]:
-        """Simpler faults to try in search of the simplest that still fail, the boldest first: without large parts of
-        these (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", TSE 2002), without single
-        ones, with one coming sooner after the one before it, with one weaker."""
+        """Yield simpler lists for shrinking, the most aggressive first: without large chunks (Zeller and Hildebrandt,
+        "Simplifying and Isolating Failure-Inducing Input", TSE 2002), without single faults, then with one fault
+        earlier or weaker."""
         size = len(self)
         part = size
         while part:

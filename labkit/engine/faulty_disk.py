@@ -46,7 +46,7 @@ def check_settings(settings: dict[str, Any]) -> None:
 
 
 class FaultyStore(Store):
-    """A store in which things go wrong. What a running node reads is not touched: damage shows after a restart."""
+    """A slow or faulty store. A running node's reads are unaffected: corruption shows after a restart."""
 
     def __init__(self, network: Network, machine: Machine):
         super().__init__()

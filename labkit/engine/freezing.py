@@ -1,8 +1,8 @@
-"""Any state of a program as one hashable value, so that a search can tell whether it has been there before.
+"""Converts a program's state into a hashable key, so that a search can recognize states that it has visited.
 
-Equal keys mean equal futures. So a key tells 1 from True and from 1.0, and two names for one list from two lists that
-are equal now. A coroutine that waits is a chain of frames, and a frame is the instruction where it stopped, its local
-variables, and what lies on its stack (such as the iterator of a `for`), which CPython shows to its garbage collector.
+Equal keys imply equal future behaviour. A key therefore distinguishes 1 from True and 1.0, and two aliases of one list
+from two equal lists. A suspended coroutine is a chain of frames, each identified by its instruction, its local
+variables and its value stack (such as the iterator of a `for`), which CPython exposes to the garbage collector.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""What a task of a node waits for in `receive`, `call` and `sleep`: a future for one task, resolved in a step of its
-own.
+"""Lightweight futures for `receive`, `call` and `sleep`, and deferred replies.
 
-asyncio's Future wakes its task through the loop's queue, because anything may be running when it is resolved. Here
-nothing is: an event of the simulation resolves it. So the task runs at once, which costs half as much.
+asyncio's Future wakes its task through the loop's queue, because other code may be running when it is resolved. A
+`Waiter` is resolved only by a simulation event, so it resumes its task directly, at half the cost.
 """
 
 from __future__ import annotations
@@ -69,8 +68,8 @@ def _cancelled() -> NoReturn:
 
 @dataclass(slots=True)
 class Later:
-    """An answer that a handler gives later: whom to, and to which call of theirs. Plain data, so that a node's state
-    can be copied. A handler makes one with `self.later()` and returns it; `self.answer` answers."""
+    """A deferred reply, created by `Node.later` and sent by `Node.answer`. It is plain data, so a search can compare it
+    as part of a node's state."""
 
     to: str = ""
     call: int | None = field(default=None, repr=False)

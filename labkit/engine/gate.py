@@ -1,6 +1,6 @@
-"""What is due at a node that is paused, slow, or blocked by its disk waits here, and comes later in the same order.
+"""The queue of events at a node that is paused, slow, or blocked on its disk. Events leave it in order.
 
-A node without such a fault has no gate, and pays nothing for those that others have.
+A node that never had such a fault has no gate, and no overhead.
 """
 
 from __future__ import annotations
@@ -19,8 +19,7 @@ Call = tuple[float, Callable[[Any], Any], Any]  # when it was due, what to call,
 
 
 class Gate:
-    """The queue before one node. It lets in one event at a time, when the node has time for it: a message, or what the
-    node asked to be woken for."""
+    """The event queue of one node. It admits one message or timer at a time, when the node is free."""
 
     def __init__(self, network: Network, machine: Machine):
         self._network, self._machine, self.id = network, machine, machine.id
@@ -70,8 +69,7 @@ class Gate:
         return "pause" if self.paused else "disk" if self.blocked_until > now else "slow"
 
     def show(self, event: Event) -> None:
-        """The node's state has changed. It comes to that when the writes before have reached the disk; who crashes
-        before has never been in that state."""
+        """Record a state change once the preceding writes are durable. A crash before then discards it."""
         if self.blocked_until > self._network.now:
             self._network.loop.push(self.blocked_until, self._show_late, (event, self._machine.process))
         else:

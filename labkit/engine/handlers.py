@@ -1,4 +1,4 @@
-"""Which method of a node handles which message. `@on(Ping)` marks the method; the engine reads the marks here."""
+"""The handler table of a node class, built from the marks that `@on` puts on its methods."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def by_base(program: type, kind: type) -> Handler | None:
 
 
 def why_none(program: type, kind: type) -> str:
-    """Why nodes of this class can't handle a message, and what to do about it."""
+    """The error text for a message class that `program` has no handler for."""
     name, known = kind.__name__, handled(program)
     if any(other.__name__ == name for other in known):
         return (

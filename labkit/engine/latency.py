@@ -1,8 +1,8 @@
-"""How long a message is on its way: a number of virtual seconds, a pair (uniform between the two), or one of the
-distributions below. All of them are plain data: they print as Python, and are saved as JSON.
+"""Message latencies: a number of virtual seconds, a pair of uniform bounds, or one of the distributions below. All are
+plain data that print as Python and serialize as JSON.
 
-The distributions take one uniform number for each sample and return their quantile there, rounded to a nanosecond,
-so that a computer whose logarithm differs in the last bit still gives the same run.
+The distributions sample by inverse transform and round to a nanosecond, so that platforms whose logarithms differ in
+the last bit give the same run.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ class Model(msgspec.Struct, frozen=True, tag_field="$", tag=True, forbid_unknown
     """A distribution of latencies, in virtual seconds."""
 
     def quantile(self, u: float) -> float:
-        """The latency that a share `u` (0 to 1, 1 excluded) of all messages stays below."""
+        """The latency below which a fraction `u` of all messages stay, for 0 <= u < 1."""
         raise NotImplementedError
 
     def sampler(self, draw: Callable[[], float]) -> Callable[[], float]:
-        """A function that gives one latency after the other; `draw` gives uniform random numbers."""
+        """Return a function that samples latencies. `draw()` must return uniform random numbers in [0, 1)."""
         quantile = self.quantile
         return lambda: round(quantile(draw()), 9)
 
@@ -35,7 +35,7 @@ class Model(msgspec.Struct, frozen=True, tag_field="$", tag=True, forbid_unknown
 
 
 class Exponential(Model, frozen=True):
-    """Memoryless, as the waiting time of a queue with random arrivals: `mean` seconds in all, never below `floor`."""
+    """An exponential distribution, shifted to start at `floor` seconds, with an overall mean of `mean` seconds."""
 
     mean: float
     floor: float = 0.0
@@ -49,8 +49,8 @@ class Exponential(Model, frozen=True):
 
 
 class LogNormal(Model, frozen=True):
-    """Its logarithm is normal: what round trips over wide-area networks look like. Half of all messages take less than
-    `median`; `sigma` is the standard deviation of the logarithm (0.5: one in a hundred takes 3.2 times the median)."""
+    """A log-normal distribution, typical of wide-area networks. `median` and `floor` are in seconds. `sigma` is the
+    standard deviation of the logarithm (at 0.5, one message in a hundred takes 3.2 times the median)."""
 
     median: float
     sigma: float
@@ -68,9 +68,9 @@ class LogNormal(Model, frozen=True):
 
 
 class Pareto(Model, frozen=True):
-    """A heavy tail, as of a service whose slowest one in a thousand is what users feel (Dean and Barroso, "The Tail at
-    Scale", CACM 2013). No message takes less than `shortest`; a share of (shortest / t) ** alpha takes longer than t.
-    With alpha up to 2 the variance is infinite, with alpha up to 1 the mean is too."""
+    """A heavy-tailed distribution (Dean and Barroso, "The Tail at Scale", CACM 2013). No message takes less than
+    `shortest` seconds, and a fraction (shortest / t) ** alpha takes longer than t. The variance is infinite for alpha
+    <= 2, and the mean for alpha <= 1."""
 
     shortest: float
     alpha: float
@@ -86,8 +86,7 @@ class Pareto(Model, frozen=True):
 
 
 class Measured(Model, frozen=True):
-    """Latencies that were measured somewhere, in seconds, given again in their order and over and over. Each sender
-    starts at a place of its own, drawn from the seed."""
+    """Measured latencies in seconds, replayed cyclically. Each sender starts at its own random position."""
 
     samples: tuple[float, ...]
 
@@ -119,7 +118,7 @@ DEFAULT: Latency = (0.005, 0.025)
 
 
 def check(value: Any, name: str = "latency") -> None:
-    """Raises LabkitError if this is no latency."""
+    """Raise LabkitError if `value` is not a valid latency."""
     if isinstance(value, Model):
         return
     low, high = value if isinstance(value, tuple | list) and len(value) == 2 else (value, value)

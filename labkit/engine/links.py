@@ -1,7 +1,7 @@
-"""Links that are not like the rest: slow, lossy, narrow, clogged, cut, or across a partition.
+"""Link faults: latency, loss, duplication, corruption, limited bandwidth, clogs, cuts and partitions.
 
-Nothing here runs for a message between nodes that no fault ever touched, unless the cluster has a bandwidth. Every
-trouble of every link draws from a stream of its own, so one changes neither another link's luck nor another trouble's.
+Messages between nodes that no fault has touched bypass this module, unless the cluster has a bandwidth. Each link has
+its own random streams, so a fault on one link does not change what happens on another.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def check_settings(settings: dict[str, Any]) -> None:
 
 
 class Link:
-    """One direction of a link that is not, or was not always, like the rest."""
+    """The settings and state of one direction of a link."""
 
     def __init__(self, stream: Callable[[str], random.Random], name: str):
         self._stream, self._name = stream, name
@@ -118,7 +118,7 @@ class Link:
 
 
 class Links:
-    """All links that are unlike the rest, and the partition."""
+    """The links that have their own state, and the current partition."""
 
     def __init__(self, network: Network):
         self._network = network
@@ -190,7 +190,7 @@ class Links:
         return False
 
     def obstacle(self, src: str, to: str) -> str | None:
-        """What a message cannot pass now: "cut", "partition" or nothing."""
+        """What blocks a message now: "cut", "partition" or None."""
         link = self._links.get((src, to))
         if link is not None and link.cut:
             return "cut"

@@ -1,8 +1,7 @@
-"""What can be done to one message on its way: drop it, deliver it now, delay it, double it.
+"""Faults that target one message in flight: drop, deliver now, delay and duplicate.
 
-A message is named by who sent it, who gets it, its kind, and its place among those of that name that are on their way
-at that moment, in the order in which they were sent. So the name may still fit when the faults before it change, and a
-run without such a fault counts nothing.
+A fault identifies the message by sender, receiver, class name, and position among such messages in flight, in sending
+order. That often still matches when earlier faults change, and needs no bookkeeping in runs without these faults.
 """
 
 from __future__ import annotations
@@ -39,7 +38,7 @@ class PendingDelivery(NamedTuple):
 
 
 def in_flight(network: Network) -> list[PendingDelivery]:
-    """The messages on their way, in the order in which they were sent; not those that wait at a node."""
+    """The messages in flight, in sending order. Messages that are queued at a node's gate are not included."""
     arrivals = (network.arrive, network.arrive_corrupted, network.arrive_past_clog)
     found: list[tuple[Envelope, Any, Link | None]] = [
         (Envelope._make(entry[3]), entry, None) for entry in network.loop.heap if entry[2] in arrivals
@@ -58,7 +57,7 @@ def in_flight(network: Network) -> list[PendingDelivery]:
 def find_pending(
     network: Network, sender: str, receiver: str, kind: str | None = None, number: int = 1
 ) -> PendingDelivery | None:
-    """The message that is named so, or None if it is not on its way. Without a kind, all kinds count."""
+    """The message in flight that these arguments identify, or None. A `kind` of None matches every class."""
     which = 0
     for one in in_flight(network):
         if one[:2] == (sender, receiver) and kind in (None, one.kind):
@@ -69,7 +68,7 @@ def find_pending(
 
 
 def interfere(network: Network, fault: Fault) -> None:
-    """Do to a message what a fault says. If it is not on its way, nothing happens."""
+    """Apply a message fault. Does nothing if the message is not in flight."""
     one = find_pending(network, *fault.args)
     if one is None:
         return
@@ -95,7 +94,7 @@ def interfere(network: Network, fault: Fault) -> None:
 
 
 def take_out(network: Network, one: PendingDelivery) -> None:
-    """Take a message off its way."""
+    """Remove a message from the heap or from its clogged link."""
     if one.link is not None:
         one.link.held.remove(one.envelope)
     else:

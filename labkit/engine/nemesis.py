@@ -19,7 +19,7 @@ Act = tuple[str, tuple[Any, ...], dict[str, Any]]  # an action, its arguments, i
 
 
 class Episode(NamedTuple):
-    """A trouble and its end."""
+    """A fault and the action that undoes it."""
 
     start: float
     end: float
@@ -37,16 +37,17 @@ def nemesis(
     heal_at: float | None = None,
     down: int | None = None,
 ) -> Faults:
-    """Random faults for `seconds` of virtual time. The same arguments give the same faults::
+    """Generate random faults for `seconds` of virtual time. The same arguments give the same faults::
 
         Cluster(Raft, size=5, faults=nemesis(seed=7, nodes=5, seconds=30, heal_at=20))
 
-    nodes: their ids, or how many there are (n1, n2, ...). kinds: exactly these kinds of fault, instead of a random
-    subset of those that a correct crash-recovery protocol survives; "garble", "torn", "lost", "misdirect", "rot" and
-    "full", which damage data, strike only when named. heal_at: when everything is undone, for good; without it, what
-    would end after `seconds` stays. down: how many nodes may be crashed or paused at once (a minority, if not given).
+    nodes: their ids, or their number (n1, n2, ...).
+    kinds: the kinds of fault to use. The default is a random subset of those that a correct crash-recovery protocol
+    survives, which excludes "garble", "torn", "lost", "misdirect", "rot" and "full".
+    heal_at: the time by which all faults are undone. Without it, a fault that would end after `seconds` remains.
+    down: how many nodes may be crashed or paused at once; by default a minority.
 
-    Raises LabkitError if there is no such kind, or the numbers make no sense.
+    Raises LabkitError for an unknown kind or an invalid number.
     """
     ids = _ids(nodes)
     known = [*SURVIVABLE, *CORRUPTING]

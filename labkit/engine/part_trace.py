@@ -1,4 +1,4 @@
-"""The trace of one part of the nodes, as if each node were that part and nothing else."""
+"""Projects a trace onto one part of its nodes, as if each node consisted of that part alone."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Parts of a node: several nodes in one process, each with messages, timers and a disk of its own.
+"""Parts: several node programs in one process, each with its own messages, timers and disk keys.
 
-Whatever belongs to a part has the part's name in front: the message `log.Vote`, the attribute `log.term`, the timer
-`log.tick`, the key `log.vote` on the disk. So the network, the disk and the trace need to know nothing of parts.
+Everything that belongs to a part is prefixed with its name: the message `log.Vote`, the attribute `log.term`, the timer
+`log.tick`, the disk key `log.vote`. The network, the disk and the trace therefore need no support for parts.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ class Parts(dict[str, "PartProcess"]):
 
 
 class PartProcess:
-    """What a part of a node runs on: the process of the whole node (`main`), under the part's own name (`path`)."""
+    """The process interface of a part. It delegates to the node's process, `main`, under the prefix `path`."""
 
     def __init__(
         self, outer: Process | PartProcess, name: str, program: type[NodeProgram], peers: Collection[str] | None

@@ -1,8 +1,8 @@
-"""What a simulated node cannot do, each thing refused by name and with what to do instead.
+"""Operations that a simulated node must not use. Each raises an error that names the alternative.
 
-The methods of asyncio's loop that need the computer itself are in `LOOP`. What goes round the loop (`time.sleep`,
-threads, sockets, programs) is refused while a node's own code runs, and left alone everywhere else in the process. (An
-audit hook, PEP 578, would see a little more, and slow every future that is made.)
+`LOOP` lists the methods of asyncio's loop that need the operating system. Calls that bypass the loop (`time.sleep`,
+threads, sockets, subprocesses) are refused only while a node's code runs. An audit hook (PEP 578) would catch a little
+more, but would slow down the creation of every future.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Moments: the cluster at one point of a run, as its trace tells it."""
+"""`Event`, one entry of a trace, and `ClusterState`, the state of the cluster after a prefix of the trace."""
 
 from __future__ import annotations
 
@@ -32,11 +32,10 @@ CHANGING = frozenset(
 
 @dataclass
 class ClusterState(Displayable):
-    """The cluster at a moment of a run, as the trace tells it.
+    """The state of the cluster just after `event`, reconstructed from the trace.
 
-    `state` maps each running node to its public attributes; `sides` maps nodes to their side of a partition (empty
-    when there is none); `paused` are the nodes that are; `links` maps pairs of nodes (None: any) to the settings of the
-    links that were changed; `added` and `removed` are the nodes that joined and left the cluster since its beginning.
+    `state` maps each running node to its public attributes. `sides` maps nodes to their side of the partition, if any.
+    `links` maps pairs of nodes (None: any) to changed link settings. `paused`, `added` and `removed` are sets of ids.
     """
 
     event: Event | None = None
@@ -48,7 +47,7 @@ class ClusterState(Displayable):
     removed: frozenset[str] = frozenset()
 
     def apply(self, event: Event) -> None:
-        """Go on to just after the next event."""
+        """Update the state with the next event."""
         self.event = event
         node, data = event.node or "", event.data
         if event.kind == "state":
@@ -92,6 +91,6 @@ class ClusterState(Displayable):
         return tuple(most) if 2 * len(most) > len(nodes) else ()
 
     def copy(self) -> ClusterState:
-        """A moment that may go its own way."""
+        """Return a copy that can be updated independently."""
         state, sides, links = dict(self.state), dict(self.sides), dict(self.links)
         return ClusterState(self.event, state, sides, self.paused, links, self.added, self.removed)

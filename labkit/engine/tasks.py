@@ -1,4 +1,4 @@
-"""The tasks of one process: closed when it crashes, and never left to fail in silence."""
+"""The asyncio tasks of one process. They are closed when it crashes, and unretrieved exceptions are raised."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from labkit.engine.loop import Task, VirtualLoop
 
 
 class Tasks:
-    """The tasks of the node `id` since it booted, those that are done left out now and then."""
+    """The tasks that the node `id` has started since it booted. Finished tasks are pruned periodically."""
 
     def __init__(self, id: str, loop: VirtualLoop):
         self._id, self._loop = id, loop

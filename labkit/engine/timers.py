@@ -1,4 +1,4 @@
-"""Timers of a node. One that is set anew or cancelled stays on the heap and dies there: the heap is never searched."""
+"""Node timers. A reset or cancelled timer leaves a stale entry on the heap, which is ignored when it is due."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class Timer:
-    """What `after` and `every` return. It calls a method of the node after `delay` seconds of the node's own clock."""
+    """A timer, as returned by `Node.after` and `Node.every`. It calls a method after `delay` seconds of local time."""
 
     __slots__ = ("_process", "args", "cancelled", "delay", "due", "id", "interval", "method", "name")
 
@@ -47,13 +47,12 @@ class Timer:
         return self.due is not None and self._process.alive
 
     def reset(self, delay: float | None = None) -> None:
-        """Start it again from now, with the same delay or another one. A timer that fired or was cancelled starts
-        anew."""
+        """Restart the timer from now, even if it has fired or was cancelled. `delay` (seconds) replaces its delay."""
         self.cancelled = False
         self._set(self.delay if delay is None else delay)
 
     def cancel(self) -> None:
-        """It will not fire. Cancelling twice, or after it fired, does nothing."""
+        """Cancel the timer. It is safe to call this twice, or after the timer has fired."""
         self.cancelled = True
         if self.due is not None:
             self.due = None

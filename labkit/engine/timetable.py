@@ -1,8 +1,7 @@
-"""Timetables: when each message arrives, as data, followed exactly.
+"""Schedules that control message delivery in place of random latencies.
 
-A run without one pays nothing for it. Under one, all sends take the way of disturbed links
-(`labkit.engine.links`), and either its list says when each message arrives, or priorities decide among all that are
-on their way.
+A `Timetable` lists when each message arrives. `Priorities` choose among the messages in flight. A run without a
+schedule has no overhead from this module.
 """
 
 from __future__ import annotations
@@ -22,8 +21,8 @@ if TYPE_CHECKING:
 
 
 class Delivery(NamedTuple):
-    """The `number`th message of a kind (its class's name) from one to the other arrives so many seconds after it was
-    sent, or is lost if `seconds` is None. Two deliveries of the same message: it was doubled on its way."""
+    """The `number`th message of class `kind` from `sender` to `receiver` arrives `seconds` after it was sent, or is
+    lost if that is None. Two deliveries of one message duplicate it."""
 
     sender: str
     receiver: str
@@ -40,11 +39,10 @@ class Delivery(NamedTuple):
 
 
 class Timetable:
-    """When messages arrive: those in `deliveries` as they say; all others after `rest` seconds, or never if that is
-    None. Never, as far as a run can tell, is late: nobody knows how long a message may take.
+    """An explicit schedule: the messages in `deliveries` arrive as listed, and all others after `rest` seconds, or
+    never if `rest` is None.
 
-    `print(timetable)` gives Python to paste, `to_json` a text to keep. Raises LabkitError where the values make
-    none.
+    `print(timetable)` gives Python source and `to_json` gives JSON. Raises LabkitError for an invalid entry.
     """
 
     __slots__ = ("deliveries", "rest")
@@ -57,7 +55,7 @@ class Timetable:
 
     @property
     def withholds(self) -> bool:
-        """Whether messages that it does not name never arrive: then nobody can be asked to get on."""
+        """Whether unlisted messages never arrive, in which case liveness cannot be required."""
         return self.rest is None
 
     def __repr__(self) -> str:
@@ -139,8 +137,7 @@ def _delivery(entry: Any) -> Delivery:
 
 
 class TimetableScheduler:
-    """Follows a list of deliveries: it sees to every send, in place of the links' own troubles. Partitions and cuts
-    still stop what it lets pass."""
+    """Delivers messages by a `Timetable`, ignoring link settings. Partitions and cuts still apply."""
 
     def __init__(self, network: Network, timetable: Timetable):
         self._network, self._rest = network, timetable.rest
@@ -175,7 +172,7 @@ class TimetableScheduler:
 
 
 class PriorityScheduler:
-    """Follows priorities. What is due goes into the pool; from there, one message after the other arrives."""
+    """Delivers messages by `Priorities`: due messages enter a pool and leave it one at a time."""
 
     def __init__(self, network: Network, priorities: Priorities):
         self._network, self._step = network, priorities.step

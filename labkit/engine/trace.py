@@ -113,22 +113,22 @@ class Trace(Displayable):
             self.drawn[id] = self.drawn[like]
 
     def members(self, moment: ClusterState) -> tuple[str, ...]:
-        """The nodes that are in the cluster at a moment: not those that join later, nor those that left."""
+        """The nodes that belong to the cluster in this state: not those that join later or have left."""
         absent = moment.removed | (set(self.joined) - moment.added)
         return tuple(id for id in self.nodes if id not in absent)
 
     def part(self, name: str) -> Trace:
-        """What one part of the nodes did (`Node.part`), under the names that its class uses.
+        """Project the trace onto one part of the nodes (`Node.part`), without the part's name as a prefix.
 
-        So what judges or shows a run of Raft does the same for a part: `Replay(trace.part("log"))`. Raises LabkitError
-        if no node has such a part.
+        Checkers and views of a protocol then work on a part: `Replay(trace.part("log"))`. Raises LabkitError if no node
+        has such a part.
         """
         from labkit.engine.part_trace import of_part
 
         return of_part(self, name)
 
     def settle(self) -> None:
-        """Put old events away, if there are many. The run calls this now and then; reading does not notice."""
+        """Compact old events if there are many. The loop calls this periodically; readers are unaffected."""
         if len(self._tail) >= 2 * KEPT * _CHUNK:
             for number in range(KEPT):
                 values = self._tail[number * _CHUNK : (number + 1) * _CHUNK]
@@ -279,13 +279,13 @@ class Trace(Displayable):
         return True
 
     def at(self, time: float) -> ClusterState:
-        """The cluster at a moment, in virtual seconds, as far as the trace tells: after all that happened by then."""
+        """The state of the cluster after all events up to `time`, in virtual seconds."""
         return self.after(self.count(time) - 1)
 
     def after(self, seq: int) -> ClusterState:
-        """The cluster just after an event; before all of them, for -1.
+        """The state of the cluster just after the event `seq`, or the initial state for -1.
 
-        The way there starts from the last of the moments that are kept, one in every 2,000 events.
+        It is replayed from the nearest checkpoint; there is one every 2,000 events.
         """
         if not -1 <= seq < len(self):
             raise IndexError(f"event {seq} of a trace of {len(self)} events")
@@ -313,7 +313,7 @@ class Trace(Displayable):
         return moment
 
     def mark(self, seq: int, label: str, kind: str = "violation") -> None:
-        """Put a mark on an event, in words; the picture shows it on the timeline."""
+        """Label an event. The animation shows the label on its timeline."""
         self.marks.append({"seq": seq, "time": self[seq].time, "label": label, "kind": kind})
 
     def digest(self) -> str:

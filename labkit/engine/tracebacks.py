@@ -1,4 +1,4 @@
-"""Tracebacks as a student should see them: their own lines, and no others."""
+"""Tracebacks that show the learner's frames and hide those of labkit and asyncio."""
 
 from __future__ import annotations
 

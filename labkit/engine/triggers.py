@@ -1,6 +1,6 @@
-"""Faults that strike when something happens: at the third message, between two writes to a disk, after event 120.
+"""Faults that are triggered by an event, such as the third delivery, a disk write, or event number 120.
 
-Nothing is watched, and nothing costs anything, until the first such fault is armed.
+There is no overhead until the first such fault is armed.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class FaultTriggers:
-    """Looks at every event of a run for what faults wait for. `inject(fault)` carries one out."""
+    """Matches the events of a run against the armed faults, and calls `inject(fault)` when one is triggered."""
 
     def __init__(self, network: Network, trace: Trace, inject: Callable[[Fault], None]):
         self._network, self._trace, self._inject = network, trace, inject
@@ -54,7 +54,7 @@ class FaultTriggers:
 
     @contextmanager
     def acting(self, id: str) -> Iterator[None]:
-        """While a node sends, writes or syncs: if a crash had waited for that, it strikes in the middle of the step."""
+        """Context of a node's send, write or sync. A crash that this triggers interrupts the step."""
         self._acting = id
         try:
             yield

@@ -1,4 +1,4 @@
-"""Plain data: what may be stored on a disk, and how a node's public state is shown."""
+"""Plain data: copying values for the disk, and recording changes to a node's public state."""
 
 from __future__ import annotations
 
@@ -144,8 +144,7 @@ class ObjectState(dict[str, Any]):
 
 
 def object_state(value: Any) -> Any:
-    """An object of a plain class by its public attributes, which change while it stays the same object; anything else
-    as it is."""
+    """Return the public attributes of an instance of a user-defined class, and any other value unchanged."""
     kind = type(value)
     if kind in _BUILT_IN or kind.__module__.partition(".")[0] in sys.stdlib_module_names:
         return value

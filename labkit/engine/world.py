@@ -1,8 +1,8 @@
-"""The one door through which a node's program touches anything outside itself.
+"""The interfaces between a node's process and its environment.
 
-A `Process` (one boot of one node) does all of its work through a `World`. The simulator's world is
-`labkit.engine.network.Network`. A grader's sandboxed child has another one, which lists the effects of each event for
-the referee to carry out; because both see the same calls in the same order, both give the same trace.
+A `Process` performs all its effects through a `World`. In the simulator that is `labkit.engine.network.Network`. The
+grader's sandbox has another, which lists each event's effects for the referee to apply. Both see the same calls in the
+same order, so both give the same trace.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class ProcessHandle(Protocol):
 
 
 class World(Protocol):
-    """What a process may ask for. Times are in virtual seconds since the start of the run, on the true clock."""
+    """The services that a process uses. Times are virtual seconds since the start of the run, on the global clock."""
 
     @property
     def now(self) -> float: ...

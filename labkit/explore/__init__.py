@@ -1,11 +1,9 @@
-"""Search for the run that breaks a program::
+"""Search for a run that violates a property::
 
     from labkit.explore import explore
 
-    explore(MyRaft, size=3, scenario=drive, properties=[election_safety], seconds=20)
-
-A search makes many runs, each with other delays and other faults, judges all of them, and makes the first that violates
-a property as small as can be.
+A search executes many runs with different delays and faults, checks each one, and shrinks the first that violates a
+property to a minimal counterexample.
 """
 
 from __future__ import annotations
@@ -138,7 +136,7 @@ def rerun(
     size: int | None = None,
     **options: Any,
 ) -> Run:
-    """Make one run, as a finding names it, and judge it. The result has its `trace` and its `violation` (or None)."""
+    """Reproduce and check the run of a finding. The result has a `trace`, and a `violation` or None."""
     experiment = Experiment(_maker(make, size, options), scenario or _run_for_a_while, _listed(properties))
     return experiment.run(Plan(seed, Faults(faults), schedule, scripted))
 

@@ -1,8 +1,7 @@
-"""Smaller runs to try: each is run, and if it goes wrong for the same cause, it is the best so far.
+"""The building blocks of shrinking: a candidate run replaces the best one if it fails for the same cause.
 
-`minimal` leaves out as much of a list as can be left out (delta debugging: Zeller and Hildebrandt, "Simplifying and
-Isolating Failure-Inducing Input", TSE 2002). `random_subplan` searches again near a run that violates a
-property, with fewer requests, fewer faults and less time.
+`minimal` is delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", TSE 2002).
+`random_subplan` proposes a similar run with fewer requests, fewer faults and less time.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ SLACK = 0.3  # seconds that a violation may come later in a smaller run
 
 
 class BudgetExhausted(Exception):
-    """No more runs may be made."""
+    """Shrinking has used up its runs or its time."""
 
 
 def length(run: Run) -> int:
@@ -34,8 +33,8 @@ def length(run: Run) -> int:
 
 
 class Candidates:
-    """The smallest run so far, `best`, and how many `runs` that took. `at_end`: whether the violation is told at the
-    end of a run only, as one of progress is."""
+    """Tracks the smallest failing run, `best`, and the number of `runs` tried. `at_end` is true if the violation shows
+    only at the end of a run, as a liveness violation does."""
 
     def __init__(self, experiment: Experiment, first: Run, runs: int, seconds: float):
         assert first.violation is not None
@@ -94,9 +93,9 @@ class Candidates:
 
 
 def minimal(items: Sequence[Item], fails: Callable[[list[Item]], bool]) -> list[Item]:
-    """A part of the items, in their order, that still fails, while it does not without any single one of them.
+    """Return a 1-minimal sublist that still fails: removing any single item makes it pass.
 
-    `fails(items)` is true of all items. Large parts are left out first, then smaller ones, down to single ones.
+    `fails(items)` must be true of the whole list. Large chunks are removed first, then smaller ones.
     """
     kept = list(items)
     if not kept or fails([]):
@@ -124,8 +123,7 @@ def without_parts(kept: list[Item], size: int, fails: Callable[[list[Item]], boo
 
 
 def random_subplan(plan: Plan, seconds: float, rng: random.Random) -> Plan:
-    """A plan with a random part of what a plan with a script has, in a run that ends sooner: the same luck, or
-    another."""
+    """Return a plan with a random subset of this plan's requests and faults, an earlier end, and maybe another seed."""
     assert plan.script is not None
     shorter = rng.choice((1.0, 1.0, 0.8, 0.5))
     start = rng.choice((0.0, 0.0, rng.uniform(0, 0.5))) * seconds

@@ -1,13 +1,12 @@
-"""What led to a violation: the events in its causal past (Lamport, "Time, Clocks, and the Ordering of Events in a
-Distributed System", CACM 1978), and the steps among them that count.
+"""The causal past of a violation (Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System", CACM
+1978), and the steps of a counterexample.
 
-The *length* of a counterexample is its number of steps: messages delivered and timers fired in the causal past of the
-violation, and all faults, wherever they strike: a crash may matter by what did not happen because of it. A timer does
-not count if nobody can see that it did anything: no public attribute and no disk changed, and none of its messages
-arrived.
+The *length* of a counterexample is its number of steps: the deliveries and timers in the causal past of the violation,
+and all faults, since a crash can matter through what it prevents. A timer does not count if it had no visible effect:
+no public attribute or disk changed, and none of its messages arrived.
 
-A violation of progress, told only after a while in which something has not happened, is a stem and a loop (a lasso):
-the steps that led to a change are its length, and what goes round and round after the last of them is not.
+A liveness counterexample is a lasso: a stem that ends with the last state change, and a loop that repeats afterwards.
+Only the stem counts towards the length.
 """
 
 from __future__ import annotations
@@ -27,13 +26,13 @@ BEGINS = frozenset({"start", "deliver", "timer", "invoke"}) | FAULTS  # what beg
 
 
 def is_liveness(trace: Trace, violation: Violation) -> bool:
-    """Whether a violation is of something that did not happen: then it is told later than the event it names."""
+    """Whether this is a liveness violation, which is reported at a later time than the event that it names."""
     return violation.seq < len(trace) and violation.time > trace[violation.seq].time
 
 
 def cause(property: str, message: str, hint: str = "") -> tuple[str, str]:
-    """What is wrong, whoever did it and whenever: the property, and what is said without names, numbers and
-    remarks in parentheses. Two runs with the same cause show the same mistake."""
+    """A key that is equal for violations with the same cause: the property, and its text without names, numbers and
+    parenthetical remarks."""
     said = re.sub(NAMES, "#", re.sub(r" \([^()]*\)", "", f"{message} {hint}"))
     return property, re.sub(r"#(?:(?:, | and |, and | or )#)+", "#", said)
 
@@ -91,7 +90,7 @@ def loop(trace: Trace, violation: Violation) -> list[Event]:
 
 
 def first_round(trace: Trace, violation: Violation) -> list[Event]:
-    """The first of each kind of step in the loop: what goes on all the same, in vain."""
+    """The first step of each kind in the loop of a liveness counterexample."""
     seen: dict[tuple[Any, ...], Event] = {}
     for event in loop(trace, violation):
         seen.setdefault((event.node, event.kind, event.peer, event.data if event.kind == "timer" else None), event)
@@ -165,9 +164,8 @@ def _idle_timers(events: list[Event], arrived: set[int | None]) -> set[int]:
 
 
 def picture(trace: Trace, violation: Violation) -> dict[str, Any]:
-    """The run up to the violation as a document to show, without what had no part in it: messages that never arrived,
-    timers that did nothing, what happened elsewhere. States stay. What a checker of histories found is in it, for the
-    view of the history."""
+    """The trace document of a counterexample, for a replay. It ends at the violation, omits irrelevant messages and
+    timers, and includes the evidence of a history checker, if any."""
     kept = {event.seq for event in past(trace, violation)}
     last = violation.seq
     if is_liveness(trace, violation):  # all that changes anything, and once what goes on in vain

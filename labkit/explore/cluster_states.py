@@ -1,8 +1,7 @@
-"""The states of a whole cluster, and the steps from one to the next.
+"""The state space of a cluster, for the exhaustive search.
 
-A state is a tuple of small numbers. There is one for each node and each client, which says in what state it is and
-which messages are on their way to it; one for what the observer remembers; and one for how many faults may still
-happen. What a step does to each of them is worked out once, and looked up from then on.
+A state is a tuple of small ids: one per node and client, for its local state and the messages in flight to it; one for
+the observer's state; and one for the remaining fault budget. The effect of a step on each component is memoized.
 """
 
 from __future__ import annotations
@@ -46,7 +45,7 @@ SPENDS = {"timer": "timers", "lose": "losses", "duplicate": "duplicates", "crash
 
 
 class TransitionTable(dict[int, int]):
-    """What one part of a state becomes when something happens to it, for each number that it may have."""
+    """Maps the id of one state component to its id after a given change, or to -1 if the change is impossible."""
 
     def __init__(self, part: InternTable[Any], change: Any):
         super().__init__()
@@ -59,7 +58,7 @@ class TransitionTable(dict[int, int]):
 
 
 class Transition(NamedTuple):
-    """A step of one node or client, from one of its numbers to another; what else it changes; what it spends."""
+    """A step of one node or client: its next local state, its effect on other components, and the budget it uses."""
 
     place: int
     event: NodeEvent
@@ -70,7 +69,7 @@ class Transition(NamedTuple):
 
 
 class StateSpace:
-    """All that is known of the states of a cluster."""
+    """The states and transitions of a cluster, computed on demand."""
 
     def __init__(
         self, members: Sequence[NodeSpec], asked: Clients, observer: Observer | None, crashes: bool, exact: bool

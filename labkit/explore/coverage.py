@@ -1,4 +1,4 @@
-"""Coverage: what the runs of a search have touched, so that a learner can tell a thorough search from an idle one."""
+"""Coverage of a search: the handlers, node states and kinds of fault that its runs have exercised."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ EVERY = 4  # one run in so many is looked at: counting costs about as much as a 
 
 @dataclass
 class Coverage:
-    """`edges` are pairs of a node's class and what it handled (a kind of message, a timer); `states` are hashes of the
-    public attributes of one node, as they were at some moment; `faults` says how often each kind struck."""
+    """`edges` are pairs of a node class and a message class or timer that it handled. `states` are hashes of the public
+    attributes of single nodes. `faults` counts the injected faults by kind."""
 
     edges: set[tuple[str, str]] = field(default_factory=set)
     states: set[int] = field(default_factory=set)

@@ -1,9 +1,7 @@
-"""Pinning a run down: when each message arrived, as a timetable, and what becomes of it without some of the messages,
-requests or stretches of time.
+"""Converts a run into a timetable, and derives timetables without some of its messages, requests or time intervals.
 
-A timetable names a message by its number among those of its kind between two machines. Without a message, whatever its
-receiver sent because of it is not sent either, and later ones have lower numbers: that is worked out here, from which
-step of a node sent what.
+A timetable identifies a message by its number among those of its class between two machines. Removing a delivery also
+removes the messages that it caused, so later messages are renumbered from the record of which step sent what.
 """
 
 from __future__ import annotations
@@ -38,7 +36,7 @@ class Provenance:
 
 
 class DeliveryLog:
-    """The deliveries of a run up to a violation, in order: each is the message's id, and what was delivered."""
+    """The sends and deliveries of a run up to a violation. `arrived` maps an event's seq to (message id, delivery)."""
 
     def __init__(self, trace: Trace, violation: Violation | None = None):
         self.sent: dict[int, Provenance] = {}
@@ -131,8 +129,7 @@ def delivered(trace: Trace, violation: Violation) -> list[Delivery]:
 
 
 def deviations(trace: Trace, usual: float) -> list[Delivery]:
-    """What the network did to messages that a perfect one would not have done: it lost them, doubled them, or took
-    another time than the usual."""
+    """The deliveries that differ from a perfect network with a latency of `usual` seconds."""
     recorded, arrived = DeliveryLog(trace), dict[tuple[Channel, int], list[Delivery]]()
     for _, delivery in recorded.arrived.values():
         arrived.setdefault((delivery.message[:3], delivery.number), []).append(delivery)
@@ -185,7 +182,7 @@ def _sooner(time: float, cuts: list[tuple[float, float]]) -> float:
 
 
 def simpler_crashes(trace: Trace, fault: Fault) -> list[Fault] | None:
-    """Simpler faults than one that waited for an event: at the time when it struck, or waiting from just before."""
+    """Simpler replacements for a triggered crash: one at a fixed time, or one that is armed just before its trigger."""
     if fault.action != "crash" or not isinstance(fault.when, tuple):
         return None
     id, (kind, node, _) = fault.args[0], fault.when

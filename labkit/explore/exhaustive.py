@@ -1,15 +1,13 @@
-"""Exhaustive search: every order of messages and timers, with so many losses, duplicates and crashes.
+"""Exhaustive search: every order of messages and timers, with a bounded number of losses, duplicates and crashes.
 
-What is searched is the asynchronous model. Any message on its way may be delivered next, so a message that never
-arrives is searched without further ado, and a loss (`losses=`) matters only where its absence does. A timer may fire at
-any time, except that of two timers of a node the one set earlier goes first if it is sure to be due first (Michael et
-al., "Teaching Rigorous Distributed Systems With Efficient Model Checking", EuroSys 2019). Clients send each request at
-any time after the answer to the one before. A node may crash between two steps, and also in the middle of one: just
-after it sent a message or wrote to its disk.
+The model is asynchronous. Any message in flight may be delivered next, so indefinite delay is always covered, and
+`losses=` matters only where the absence of a message does. A timer may fire at any time, except that an earlier timer
+of the same node goes first if it is certain to be due first (Michael et al., "Teaching Rigorous Distributed Systems
+With Efficient Model Checking", EuroSys 2019). A client sends each request at any time after the previous reply. A node
+may crash between steps, or within one just after a send or a disk write.
 
-The search goes through all states, the nearest first, so the schedule that it finds is a shortest one. Two orders that
-lead to the same state are one from there on. For a property of whole traces that will not do: then each order is
-searched by itself, which does not go as deep.
+The search is breadth-first, so a counterexample is a shortest one. Schedules that reach the same state are merged,
+except for properties of whole traces: then every schedule is searched separately, which limits the depth.
 """
 
 from __future__ import annotations
@@ -132,7 +130,7 @@ def _finding(experiment: Experiment, schedule: Schedule, exact: bool) -> Finding
 
 
 def holds_always(invariant: Invariant, trace: Trace) -> Violation | None:
-    """The property of traces that an invariant of moments holds after every step."""
+    """Check an invariant of cluster states after every step of a trace."""
     begins = [event.seq for event in trace if event.kind in BEGINS]
     ends = {seq - 1 for seq in begins[len(trace.nodes) :]} | {len(trace) - 1}  # once all have booted
 
@@ -172,9 +170,8 @@ class _Found(Exception):
 
 @dataclass
 class StateSearch:
-    """A search of all states, the nearest first. With `exact`, nodes have clocks and the random numbers of one seed.
-    After `run`, `stopped` says why it has not seen everything, if so; `states` is how many there were, and `steps` how
-    many steps from one to another."""
+    """A breadth-first search of all states. With `exact`, nodes have clocks and the random numbers of one seed. After
+    `run`, `stopped` says why the search is incomplete, if it is; `states` and `steps` count states and transitions."""
 
     experiment: Experiment
     exact: bool = False

@@ -1,4 +1,4 @@
-"""One run of a search: a cluster is made, driven and judged. A run is a function of its plan, and of nothing else."""
+"""One run of a search: build a cluster, drive it, and check the properties. The run is determined by its `Plan`."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ ENDS = (TimeoutError, RemoteError, NodeDown, BudgetExceeded)  # what a scenario 
 
 
 class Plan(NamedTuple):
-    """All that decides how a run goes, as plain data. A `script` drives the run in place of the scenario. With
-    `scripted`, the scenario does drive it, but only the faults listed here strike: its own have no effect."""
+    """The inputs that determine a run, as plain data. A `script` replaces the scenario. With `scripted`, the scenario
+    runs, but only the faults listed here take effect."""
 
     seed: int
     faults: Faults
@@ -43,7 +43,7 @@ class Plan(NamedTuple):
 
 @dataclass
 class Run:
-    """What came of a run. `ended` says why the scenario stopped before its end, if it did."""
+    """The result of a run. `ended` says why the scenario stopped early, if it did."""
 
     plan: Plan
     trace: Trace
@@ -67,10 +67,11 @@ class _TimeLimitReached(BaseException):
 
 
 class Experiment:
-    """A cluster, a scenario that drives it, and properties that must hold. `guards` are judged only where the
-    properties hold: what must be true for a run to mean anything. With `strict`, errors of the scenario and the
-    properties are raised as they are. `control`: the same with a program that is known to be right, which must pass
-    whatever is held against this one."""
+    """A cluster factory, a scenario that drives the cluster, and the properties to check.
+
+    guards: checked only if all properties hold. strict: let errors of the scenario and the properties propagate.
+    `control` is the same experiment with a correct program, which must pass every shrunk counterexample.
+    """
 
     control: Experiment | None = None
 
@@ -119,7 +120,7 @@ class Experiment:
         return Script.of(Experiment(self.make, self.scenario, ()).run(Plan(0, Faults())).trace)
 
     def only(self, trace: Trace, violation: Violation) -> Experiment:
-        """The same, with those properties alone that tell of this violation: to judge by fewer is faster."""
+        """The same experiment with only the properties that report this violation, which is faster to check."""
         named = []
         for (name, asks), check in zip(self._judges, (*self.properties, *self.guards), strict=True):
             found = check(asks(trace)) if check is not no_errors else None
@@ -208,7 +209,7 @@ def _ask(name: str, asks: Callable[[Trace], Any], check: Property, trace: Trace)
 
 
 def is_of_clients(check: Property) -> bool:
-    """Whether a property asks for nothing but what clients asked and were told."""
+    """Whether a property depends only on the clients' history."""
     return _asks(check) is _history or bool(getattr(check, "of_clients", False))
 
 

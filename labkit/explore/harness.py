@@ -1,8 +1,7 @@
-"""One node by itself, in a test harness: its real class runs, and the harness writes down what it asks for.
+"""A harness that runs one node in isolation and records its effects.
 
-Nothing happens to the node but what is asked of the harness: a boot, a message, a timer, a crash. What it sends goes
-nowhere. The search of all states finds out in this way what a node can do, and a schedule that was found is run in this
-way too, so that both see the same program do the same things.
+The caller chooses each event: a boot, a message, a timer or a crash. Sent messages are collected, not delivered. Both
+the exhaustive search and the replay of a schedule use it, so both see the same behaviour.
 """
 
 from __future__ import annotations
@@ -61,7 +60,7 @@ class NoClock:
 
 
 class NotSearched(LabkitError):
-    """A node does something that no search of all states can follow."""
+    """A node uses a feature that the exhaustive search does not support."""
 
 
 class Harness:

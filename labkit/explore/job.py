@@ -17,9 +17,8 @@ COLLECT = 16  # runs between two garbage collections, which do not run otherwise
 
 @dataclass
 class Chunk:
-    """What came of the runs from `start` to `stop`, the latter excluded: small plain data, as traces stay where they
-    were made. It ends at the first run that violates a property (`violation`, and the `digest` of its trace) or cannot
-    be judged (`error`)."""
+    """The summary of the runs from `start` up to but excluding `stop`. Traces stay in the worker. A chunk ends at the
+    first run that violates a property (`violation`, and its trace's `digest`) or cannot be judged (`error`)."""
 
     start: int
     stop: int

@@ -1,8 +1,8 @@
-"""What each node of a cluster does with each event in each of its states: found out once, and looked up from then on.
+"""The local states of each node and their transitions, computed on demand and memoized.
 
-A state of a node is known by its attributes, timers and disk, and by one list of events that leads there. A coroutine
-cannot be copied, so to go on from a state is to let these events happen again to a new process. While a coroutine
-waits, nobody can compare what it is in the middle of: then the list of events itself is the state.
+A state is identified by the node's attributes, timers and disk, and is stored with one event sequence that reaches it.
+Coroutines cannot be copied, so a state is restored by replaying those events in a new process. While a coroutine is
+suspended, states cannot be compared, and the event sequence itself identifies the state.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ Value = TypeVar("Value")
 
 
 class InternTable(Generic[Value]):
-    """Gives each value a number, from 0, by its key."""
+    """Assigns consecutive ids, from 0, to values with distinct keys."""
 
     def __init__(self) -> None:
         self.values: list[Value] = []

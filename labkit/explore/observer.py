@@ -1,8 +1,7 @@
-"""Observers: what happened on the way to a state, where a property is about that and not about the state alone.
+"""Observers: history variables for properties that depend on the path to a state.
 
-An observer is an auxiliary variable (Owicki and Gries 1976): it sees some of the messages, and never changes what the
-nodes do. What it remembers is part of the state, so two ways to the same state count as two where it can tell them
-apart.
+An observer is an auxiliary variable (Owicki and Gries 1976): it sees some of the messages and never affects the nodes.
+Its value is part of the state, so paths that it distinguishes are not merged.
 """
 
 from __future__ import annotations
@@ -19,8 +18,7 @@ STEP = 0.001  # virtual seconds between two events of a history whose times are 
 
 
 class Observer:
-    """Derive from it. What it remembers is any hashable value, at first `start`. `judge` says whether something is
-    wrong with that."""
+    """Base class of observers. The value is hashable and starts as `start`; `judge` returns True for a violation."""
 
     start: Any = None
 
@@ -81,7 +79,7 @@ class ClientHistory(Observer):
 
 
 class CheckedHistory(ClientHistory):
-    """The history of a script's clients, judged by `check(trace)`, of a trace that has their operations alone."""
+    """The history of a script's clients. `check(trace)` judges a trace that contains only their operations."""
 
     def __init__(self, asked: Clients, check: Callable[[Trace], bool]):
         super().__init__(asked)

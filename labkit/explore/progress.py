@@ -1,4 +1,4 @@
-"""What a search tells while it goes on: one line, on a terminal or in a cell, that is gone when it is over."""
+"""A transient progress line for a search, on a terminal or in a notebook cell."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ EVERY = 0.4  # seconds between two looks
 
 
 class Progress:
-    """Shows a line while in use. Where nobody looks (a script, a test) it shows nothing."""
+    """A context manager that shows a progress line. Without a terminal or a notebook, it shows nothing."""
 
     def __init__(self, wanted: bool = True):
         self._wanted, self._last = wanted, 0.0

@@ -1,4 +1,4 @@
-"""A finding as a Python test: what is imported, the run, and the property that must hold."""
+"""Exports a finding as the source of a pytest test."""
 
 from __future__ import annotations
 

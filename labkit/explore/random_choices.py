@@ -1,8 +1,8 @@
-"""A node's random numbers, when every way that they may come out is to be searched.
+"""A node's random numbers in an exhaustive search.
 
-A draw from a few values (`choice`, `randrange`, `shuffle`) is a choice of the search. A draw from a continuum
-(`random`, `uniform`) gives a `Interval`, a number of which only the bounds are known. That is enough for a timer's
-delay, because the search leaves out how much time passes. A node that decides by such a number needs an exact search.
+A discrete draw (`choice`, `randrange`, `shuffle`) is a branch of the search. A continuous draw (`random`, `uniform`)
+returns an `Interval`, of which only the bounds are known. That suffices for a timer's delay, because the search
+abstracts from time. A node that branches on such a number needs an exact search.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ MOST = 64  # ways in which the draws of one step may come out
 
 
 class Unsearchable(Exception):
-    """A node does something that is not to be known where time is left out. The text says what, to follow "because"."""
+    """A node depends on something that the untimed search abstracts away. The text is worded to follow "because"."""
 
 
 class EnumeratedRandom(random.Random):
-    """Gives the draws of one step: those that it was told, then the first of each."""
+    """A generator that replays a given prefix of draws and then draws 0, for enumerating all outcomes."""
 
     def __init__(self) -> None:
         super().__init__(0)
@@ -69,7 +69,7 @@ class EnumeratedRandom(random.Random):
 
 
 class Interval(float):
-    """A number between `low` and `high`; as a float, one of them. It counts with its bounds, and tells nothing else."""
+    """An unknown number between `low` and `high`, with interval arithmetic. Branching on it is `Unsearchable`."""
 
     low: float
     high: float

@@ -1,4 +1,4 @@
-"""What a search found: a report, and in it a finding, a run that violates a property, as data that can be run again."""
+"""The results of a search: a `Report`, and the reproducible `Finding` in it if a property was violated."""
 
 from __future__ import annotations
 
@@ -37,10 +37,10 @@ LEFT_OVER = (
 
 @dataclass
 class Finding:
-    """A run that violates a property, and the smallest one found that still does.
+    """A counterexample: a run that violates a property, after shrinking.
 
-    `seed`, `faults`, `schedule` and `script` make the small run; `replay()` makes it again, `view()` shows it,
-    `as_test()` writes it down as a test. `original` is the plan of the run that the search met, number `number`.
+    `seed`, `faults`, `schedule` and `script` determine the shrunk run. `replay()` reproduces it, `view()` shows it, and
+    `as_test()` exports it. `original` is the plan of the run that the search found, and `number` its index.
     """
 
     experiment: Experiment = field(repr=False)
@@ -105,7 +105,7 @@ class Finding:
         return self.experiment.run(self.shrunk.plan)
 
     def shrink(self, *, runs: int = 3000, seconds: float = 15.0) -> Finding:
-        """Try to make it smaller still, with so many more runs and seconds."""
+        """Continue shrinking, for at most `runs` more runs and `seconds` of real time."""
         if self.exact:
             return self
         return shrunk_finding(self.experiment, self.number, self.original, self.before, self.run, runs, seconds)
@@ -176,10 +176,10 @@ class Finding:
 
 @dataclass
 class Report:
-    """The verdict of a search. It is true if every property held in all runs made, which proves nothing (unless the
-    strategy is "exhaustive": then it is one, within the bounds).
+    """The verdict of a search. It is true if every property held in every run. That is a proof only for the
+    "exhaustive" strategy, and only within its bounds.
 
-    `outcome` is "holds", "violated", or "unknown" (no run was made to its end).
+    `outcome` is "holds", "violated", or "unknown" (no run finished, or an exhaustive search was cut short).
     """
 
     outcome: str
@@ -277,8 +277,8 @@ def examine(
     met: Run | None = None,
     others: Iterable[Plan] = (),
 ) -> Finding:
-    """Make a run that a search has met again, compare, and shrink it. `met` is the run itself, if it was made here; one
-    of the `others` may be a shorter one."""
+    """Reproduce a failing run, check that it is deterministic, and shrink it. `met` is the original run, if it was
+    executed in this process. `others` are plans that may fail in fewer steps."""
     first = experiment.run(plan)
     if first.trace.digest() != digest or first.violation is None:
         second = experiment.run(plan)

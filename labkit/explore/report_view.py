@@ -1,4 +1,4 @@
-"""How a report shows itself in a cell, in light and dark."""
+"""Renders reports, findings and runs as HTML."""
 
 from __future__ import annotations
 

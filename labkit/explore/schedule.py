@@ -1,7 +1,7 @@
-"""Schedules: what happened in a run, one choice after the other, as data that can be run again.
+"""Schedules of the exhaustive search: replayable sequences of choices.
 
-A schedule says which message arrives next, which timer fires, who crashes. It says nothing of times. When it is run, a
-message arrives when its turn comes, and a timer fires at its time or, if that is past, late.
+A schedule says which message arrives next, which timer fires and which node crashes, but not when. On replay, a message
+arrives at its turn, and a timer fires at its due time, or late if that has passed.
 """
 
 from __future__ import annotations
@@ -61,8 +61,7 @@ class Choice:
 
 
 class Schedule(list[Choice]):
-    """Choices in the order in which they are made. `print(schedule)` gives Python to paste, `to_json` a text to
-    keep."""
+    """A list of choices in order. `print(schedule)` gives Python source and `to_json` gives JSON."""
 
     def __init__(self, choices: Iterable[Choice] = ()):
         super().__init__(choices)
@@ -89,7 +88,7 @@ class Schedule(list[Choice]):
         return _Run(cluster, asked, arrivals).follow(self)  # now it is known when each message is going to arrive
 
     def trace(self, cluster: Cluster, asked: Clients) -> Trace:
-        """The same in half the time, but a send does not say when its message is going to arrive."""
+        """Like `follow` but twice as fast, because send events do not record their arrival times."""
         return _Run(cluster, asked, {}).follow(self)
 
 

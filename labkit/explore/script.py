@@ -1,5 +1,4 @@
-"""Scripts: what clients ask of a cluster, as data. So a search can leave out single requests, or choose when each is
-made."""
+"""Scripts: client requests as data, so that a search can remove or reorder them."""
 
 from __future__ import annotations
 
@@ -88,9 +87,8 @@ class Script:
 
     @classmethod
     def of(cls, trace: Trace, seconds: float = math.inf) -> Script:
-        """What the clients asked in a run, or in its first `seconds`. How long a client would have waited for an answer
-        that came, nobody knows: at least as long as for one that did not come. A client that still waits when the run
-        ends would have waited on."""
+        """Extract the clients' requests from a trace, or from its first `seconds`. The trace does not record timeouts
+        that did not expire, so those are estimated from the ones that did."""
         ends = {(event.node, event.id): event for event in trace.select("ok", "info")}
         asked = [event for event in trace.select("invoke") if event.time < seconds]
         patience: dict[str | None, float] = {}

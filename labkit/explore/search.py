@@ -1,6 +1,5 @@
-"""The search for a run that violates a property. Runs are handed out to workers in the order of their numbers, a few at
-a time, until one violates a property, or runs or time are used up. Whatever the number of workers, the run reported is
-the first by its number."""
+"""The randomized search. It hands batches of numbered runs to workers until a property is violated or the budget is
+used up. The violation reported is the one with the lowest run number, whatever the number of workers."""
 
 from __future__ import annotations
 

@@ -1,18 +1,14 @@
-"""Shrinking: from a run that violates a property to the few messages, requests and faults without which it would not.
+"""Shrinking: reduces a failing run to the messages, requests and faults that the violation needs.
 
-Every candidate is run, and kept if the same property is violated for the same cause. First the run is written down as
-data: what the scenario did to the cluster and what its clients asked (`labkit.explore.script`), and when each message
-arrived (`labkit.explore.deliveries`). Then whatever is not needed goes, the coarse before the fine: all that is outside
-the violation's past, the faults, a client with all its requests, stretches of time, all messages to a node or of a
-kind, single requests, single messages (those left out never arrive, which nobody can tell from late). What is left is
-pulled together in time; and all of that again until nothing changes. The result is 1-minimal: without any single one of
-its faults, requests or deliveries the property is not violated (Zeller and Hildebrandt, TSE 2002). The order of the
-passes follows Hypothesis (MacIver and Donaldson, "Test-Case Reduction via Test-Case Generation", ECOOP 2020): what
-removes most comes first.
+A candidate is kept if it violates the same property for the same cause. First the run is converted to data: the
+scenario's faults and requests (`labkit.explore.script`) and the deliveries (`labkit.explore.deliveries`). Then passes
+remove, from coarse to fine: events outside the violation's causal past, faults, whole clients, time intervals, all
+messages of a node or class, single requests and single messages. What remains is compressed in time, and the passes
+repeat until nothing changes. The result is 1-minimal (Zeller and Hildebrandt, TSE 2002). As in Hypothesis, the passes
+that remove most go first (MacIver and Donaldson, "Test-Case Reduction via Test-Case Generation", ECOOP 2020).
 
-A property of progress is another matter: nobody gets on if messages never arrive. So there a small run is one on an
-almost perfect network. Every message arrives, soon and in order, except for the few that must be lost, doubled or late
-for the program to fail.
+Liveness is different, because no protocol makes progress without messages. There, a minimal run has an almost perfect
+network: only the messages that the failure needs are lost, duplicated or delayed.
 """
 
 from __future__ import annotations
@@ -44,8 +40,7 @@ OVERRIDDEN = frozenset({"latency", "loss", "burst", "duplicate", "reorder", "ban
 
 @dataclass
 class ShrinkResult:
-    """The smallest run found: how to have it again, what came of it, how many runs that took, and whether it was
-    shrunk to the end."""
+    """The smallest run found, its plan, the number of runs that shrinking took, and whether shrinking finished."""
 
     plan: Plan
     run: Run
@@ -56,10 +51,9 @@ class ShrinkResult:
 def shrink(
     experiment: Experiment, first: Run, *, runs: int = 3000, seconds: float = 15.0, others: Iterable[Plan] = ()
 ) -> ShrinkResult:
-    """Make a run that violates a property as small as can be, within so many runs and seconds.
+    """Shrink a failing run to a minimal counterexample, within `runs` runs and `seconds` of real time.
 
-    others: plans of more runs of the same search. One of them may show the violation in fewer steps, and be a better
-    beginning.
+    others: more plans of the same search. If one of them fails in fewer steps, shrinking starts from there.
     """
     assert first.violation is not None
     search = _Shrinker(experiment, first, runs, seconds)

@@ -1,8 +1,6 @@
-"""Strategies: how a search chooses its runs. A strategy is a function from a run's number to its plan, so that any run
-can be made anywhere, in any order, by any worker.
+"""Search strategies. A strategy maps a run's number to its plan, so any worker can execute any run in any order.
 
-Run 0 is always the undisturbed one; what it shows (`FirstRun`) tells how long faults may go on and how many deliveries
-there are.
+Run 0 has no faults. Its length and its number of deliveries (`FirstRun`) scale the faults and schedules of the others.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Workers: where the runs of a search are made. In this process, in others on this computer, or in a Dask cluster.
+"""Executes the runs of a search in this process, in a process pool, or on a Dask cluster.
 
-Other processes are forked where that is safe (Linux), so that classes of a notebook are there at once; elsewhere, and
-in a Dask cluster, the job is sent to them (`labkit.explore.pickling`).
+On Linux the workers are forked, so they inherit a notebook's classes. Elsewhere, and on Dask, the job is serialized
+(`labkit.explore.pickling`).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The node programs of a test and the network between them: started, introduced, watched and killed."""
+"""Starts, initializes, monitors and stops the node programs of a test and the network between them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ T = TypeVar("T")
 
 
 class NodeExited(Exception):
-    """A node's program has ended by itself, so the test cannot go on."""
+    """A node's program has exited, so the test cannot continue."""
 
 
 @dataclass

@@ -1,4 +1,4 @@
-"""Figures of a run: how many operations went how, how long they took, and how many messages they cost."""
+"""Statistics of a test: operation counts by outcome, latencies, and messages per operation."""
 
 from __future__ import annotations
 

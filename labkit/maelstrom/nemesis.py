@@ -1,4 +1,4 @@
-"""The nemesis: cuts the network between nodes now and then, and mends it again."""
+"""The nemesis: partitions and heals the network periodically."""
 
 from __future__ import annotations
 

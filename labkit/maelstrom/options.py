@@ -1,4 +1,4 @@
-"""What a test is asked to do. The names and defaults are those of Maelstrom's command line."""
+"""The options of a test. The names and defaults are those of Maelstrom's command line."""
 
 from __future__ import annotations
 

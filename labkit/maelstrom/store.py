@@ -1,4 +1,4 @@
-"""What a test leaves behind, in `store/<workload>/<time>/`. `store/latest` is the folder of the last test.
+"""The output files of a test, in `store/<workload>/<time>/`. `store/latest` is the folder of the last test.
 
 | file | what |
 |---|---|

@@ -1,8 +1,6 @@
-"""Shared memory, at the grain of single reads and writes.
+"""Shared-memory programs, model-checked at the granularity of single reads and writes.
 
-A program is a class of processes that declares the objects they share, and awaits each operation on them::
-
-
+A program is a process class that declares the shared objects and awaits each operation on them::
 
     class Peterson(Lock):
         flag = Array(Register(False))
@@ -18,9 +16,9 @@ A program is a class of processes that declares the objects they share, and awai
         async def release(self):
             await self.flag[self.me].write(False)
 
-    search(Peterson, 2)             # every interleaving: does it hold, and if not, the shortest schedule that shows it
-    run_together(Peterson, 2)       # seen: a cluster of the processes and the memory
-    play(Peterson, 2, [0, 1, 1])    # by hand: process 0 takes a step, process 1 two
+    search(Peterson, 2)             # check every interleaving, and report the shortest counterexample
+    run_together(Peterson, 2)       # a cluster of the processes and the memory, to watch
+    play(Peterson, 2, [0, 1, 1])    # one schedule: process 0 takes a step, process 1 two
 """
 
 from labkit.shared_memory.cluster import Memory, run_together

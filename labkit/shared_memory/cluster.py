@@ -1,8 +1,7 @@
-"""Shared memory, seen: the processes and the memory as nodes of a cluster.
+"""Runs a shared-memory program as a cluster, with the processes and the memory as nodes.
 
-Each step of a process is a message to the memory and its answer; so the network's chance is the schedule, and the
-picture, the trace and the faults are those of any cluster. The memory of a given run answers in the order of its
-schedule instead.
+Each step is a request to the memory node and its reply, so network latencies decide the interleaving, and the usual
+views, traces and faults apply. When an `Execution` is replayed, the memory answers in the order of its schedule.
 """
 
 from __future__ import annotations
@@ -22,8 +21,8 @@ PACE = 0.05  # virtual seconds: how long what takes time takes, on average
 
 
 class Memory(Node):
-    """The objects that the processes share, one public attribute for each. A step is carried out when its message
-    arrives; critical sections, and operations on registers that are not atomic, take some time."""
+    """The node that holds the shared objects, one public attribute each. A step takes effect when its request arrives.
+    Critical sections and operations on non-atomic registers take time."""
 
     _program: ClassVar[type[Process]]
     _n: ClassVar[int]
@@ -126,8 +125,8 @@ def _things(program: type) -> dict[str, Any]:
 def run_together(
     program: type[Process], n: int = 2, *, seed: int = 0, buffered: bool = False, rounds: Any = ..., **options: Any
 ) -> Cluster:
-    """A cluster of `n` processes p0, p1, ... and their memory, to be seen: `view()` it, run it, crash processes. What a
-    process does next is below its name. The other options are those of `Cluster`."""
+    """Return a cluster of `n` processes p0, p1, ... and their memory, to view, run and crash. Each process is labelled
+    with its next step. Other options are passed to `Cluster`."""
     check_program(program, n)
     members: dict[str, type[Node]] = {}
     process = program if rounds is ... else type(program.__name__, (program,), {"rounds": rounds})

@@ -1,4 +1,4 @@
-"""How a schedule and the result of a search show themselves: on a terminal and in a notebook."""
+"""Renders executions and search results as text and HTML."""
 
 from __future__ import annotations
 

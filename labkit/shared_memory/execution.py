@@ -1,8 +1,8 @@
-"""One run of a program by a schedule: which process takes a step, step by step.
+"""Executes a program under a given schedule.
 
-A schedule is a list, such as `[0, 1, 1, 0]`: process 0 takes a step, process 1 takes two, process 0 one more. Where a
-step has several outcomes (a read of a safe register while it is written), `(0, True)` says which. `("crash", 1)` is the
-end of process 1, and `("flush", 0)` lets the oldest write in the store buffer of process 0 reach the memory.
+A schedule is a list such as `[0, 1, 1, 0]`: process 0 takes a step, process 1 takes two, and process 0 one more. If a
+step has several outcomes (a read of a safe register during a write), `(0, True)` selects one. `("crash", 1)` crashes
+process 1, and `("flush", 0)` moves the oldest write in the store buffer of process 0 to memory.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class Row(NamedTuple):
 
 @dataclass
 class Execution:
-    """What came of a schedule. `violation` is None, or (property, what is wrong, after how many steps)."""
+    """The result of running a schedule. `violation` is None, or (property, explanation, number of steps)."""
 
     program: type[Process]
     n: int
@@ -63,7 +63,7 @@ class Execution:
         return [local.phase for local in self.locals]
 
     def cluster(self, **options: Any) -> Any:
-        """The same run as a cluster: the processes and the memory as nodes. It has run; look at it with `view()`."""
+        """The same execution as a cluster that has already run. Show it with `view()`."""
         from labkit.shared_memory.cluster import follow
 
         return follow(self, **options)

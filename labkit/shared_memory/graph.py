@@ -1,8 +1,7 @@
-"""The graph of all states that a program with a shared memory can reach, breadth first.
+"""The reachable state graph of a shared-memory program, explored breadth-first.
 
-A state is a tuple of small numbers: the memory, what has been observed, and for each process what it is in the middle
-of. All that can happen is found out once for each part of it (what a step does to a memory; what a process does with a
-result), and looked up from then on. Spinning ends where it began: in a state that is known.
+A state is a tuple of small ids: the memory, the observers' values, and each process's local state. Transitions are
+memoized per component. A spin loop returns to a known state, so it does not make the graph infinite.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ class Action(NamedTuple):
 
 
 class PropertyViolation(NamedTuple):
-    """A property is broken: its name, what is wrong, and in which state."""
+    """A violated property: its name, the explanation, and the state in which it fails."""
 
     property: str
     message: str
@@ -109,7 +108,7 @@ class Graph:
         self.complete = self.broken is None
 
     def random_walk(self, rng: Random, longest: int) -> None:
-        """Go on at random, beyond what was searched, from the beginning and until a property is broken."""
+        """Take a random walk from an initial state, beyond the searched states, until a property is violated."""
         number = rng.randrange(self.roots)
         for _ in range(longest):
             self.expand(number)

@@ -1,16 +1,16 @@
-"""Progress: what must not go on for ever (Alpern and Schneider 1985: liveness).
+"""Liveness of shared-memory programs (Alpern and Schneider 1985).
 
-What goes on for ever in a finite graph goes in a circle. So each kind of progress asks for circles of states:
+An infinite execution in a finite graph ends in a cycle, so each liveness property is a search for cycles:
 
-- deadlock: somebody tries, and nobody ever enters;
-- starvation: one process tries for ever (others may pass);
-- wait-freedom is broken: a process takes step after step of its own and is never done.
+- deadlock: some process is trying, and no process ever enters;
+- starvation: one process tries forever, while others may enter;
+- no wait-freedom: a process takes infinitely many steps without finishing.
 
-For the first two every process that has a step to take takes it sooner or later (weak fairness); only in its remainder
-may a process stay. Wait-freedom is asked of all schedules (Herlihy 1991).
+The first two assume weak fairness: every enabled process eventually steps, unless it is in its remainder section.
+Wait-freedom must hold under all schedules (Herlihy 1991).
 
-A circle that is fair exists in a strongly connected part of the graph if and only if each process steps in it or is, in
-some state of it, not obliged to. (Tarjan 1972 finds these parts.)
+A strongly connected component (Tarjan 1972) contains a fair cycle if and only if each process either steps in it or is
+not obliged to step in one of its states.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ Keeps = Callable[[int, Action, int], bool]  # (state, action, next state): does 
 
 
 class Lasso(NamedTuple):
-    """A way from the beginning into a circle, and once around it; who waits, and whether others pass meanwhile."""
+    """A path from an initial state into a cycle and once around it, with who waits and whether others enter."""
 
     stem: list[Action]
     loop: list[Action]

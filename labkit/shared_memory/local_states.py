@@ -1,7 +1,7 @@
-"""What each process can be in the middle of, and where each result of a step takes it: made as a search asks for it.
+"""The local states of each process and their transitions, computed on demand.
 
-A coroutine cannot be copied. But a program is a function of what its steps returned, so each local state is kept with
-one list of results that leads to it, and is made again by giving these results to a new coroutine.
+A coroutine cannot be copied, but a process is a function of the results of its steps. So each local state is stored
+with one sequence of results that reaches it, and is restored by feeding them to a new coroutine.
 """
 
 from __future__ import annotations

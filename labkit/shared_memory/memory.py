@@ -1,4 +1,4 @@
-"""What a shared memory does, as data: a memory is a value, and a step gives the memories that may come of it.
+"""The memory model: a memory is an immutable value, and a step maps it to its possible successors.
 
 An operation on an atomic object is one step. One on a safe or regular register is an interval: a step in which it
 begins, and one in which it ends; what a read may return is decided by the writes that overlap it (Lamport 1986).

@@ -1,4 +1,4 @@
-"""`search(MyLock, 2)`: all that two processes can do to one another, seen; what must hold, judged."""
+"""The model checker: `search(MyLock, 2)` checks a program's properties in every interleaving of two processes."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ NO_ERRORS = "No errors"
 
 @dataclass
 class Counterexample:
-    """A property that is broken, and the run of the shortest schedule that shows it."""
+    """A violated property, and the execution that violates it."""
 
     property: str
     message: str
@@ -49,8 +49,8 @@ class Counterexample:
 
 @dataclass
 class SearchResult:
-    """What came of a search. `holds` says for each property whether it holds in all that was seen: True, False, or None
-    if the search did not get that far. `complete`: all states there are were seen."""
+    """The result of a search. `holds` maps each property to True, False, or None if the search stopped before deciding
+    it. `complete` says whether all reachable states were visited."""
 
     program: type[Process]
     n: int
@@ -84,8 +84,7 @@ class SearchResult:
         return self.graph.schedules()
 
     def outcomes(self, what: str | None = None) -> list[Any]:
-        """What can be there in the end: the values of one object, by its name, or (without) the results of the
-        processes, as tuples."""
+        """The possible final values of the object named `what`; without a name, the tuples of process results."""
         found: dict[Any, Any] = {}
         for number in self.graph.finals():
             moment = self.graph.moment(number)
@@ -132,17 +131,17 @@ def search(
     random_walks: int = 0,
     ask: Ask | None = None,
 ) -> SearchResult:
-    """Search all that `n` processes of this program can do: every interleaving of their steps.
+    """Check every interleaving of `n` processes that run this program.
 
-    inputs: what each is given to begin with (default: all assignments of the program's `inputs`).
-    rounds: how often each does its work (None: for ever; default: as the program says).
-    crashes: how many processes may stop for ever, at any moment.
-    buffered: writes reach the memory some time later (total store order).
-    properties: what must hold, instead of what the program says.
-    limit: states, at most. random_walks: if there are more, so many walks at random go on beyond them.
-    ask: who answers for the program, if not this Python.
+    inputs: the input of each process; by default all assignments of the program's `inputs`.
+    rounds: how often each process repeats its work (None: forever); by default the program's `rounds`.
+    crashes: how many processes may crash, at any point.
+    buffered: whether writes pass through store buffers (total store order).
+    properties: the properties to check, instead of the program's own.
+    limit: the maximum number of states. random_walks: how many random walks to take if the limit is reached.
+    ask: a function that computes local states, for a program that runs outside this interpreter.
 
-    Raises LabkitError if the program is none, or is not a function of what its steps returned.
+    Raises LabkitError if the program is invalid or not deterministic.
     """
     check_program(program, n)
     rounds = rounds_of(program, rounds)

@@ -24,11 +24,11 @@ Place = tuple[str, Any]  # an object's name, and its index in an array (None: it
 
 
 class ProgramError(LabkitError):
-    """A program that does what no program may."""
+    """A shared-memory program breaks the rules of the model."""
 
 
 class MemoryStep(NamedTuple):
-    """What a process does next: an operation on an object, or a step of its own (then `place` is None)."""
+    """The next step of a process: an operation on an object, or a local step, whose `place` is None."""
 
     op: str
     place: Place | None = None
@@ -40,7 +40,7 @@ class MemoryStep(NamedTuple):
 
 
 class StepAwaitable:
-    """A step that is awaited: the process stops there until somebody carries the step out and sends what it gave."""
+    """Suspends a process until its driver has executed the step and sends back the result."""
 
     __slots__ = ("step",)
 
@@ -117,8 +117,7 @@ class Register(Shared):
 
 
 class Regular(Register):
-    """A register whose operations take time. A read that overlaps writes may return the value from before them, or that
-    of any of them."""
+    """A regular register: a read that overlaps writes may return the previous value or any value being written."""
 
     kind = REGULAR
 
@@ -128,8 +127,8 @@ class Regular(Register):
 
 
 class Safe(Regular):
-    """A register of which nothing is known while it is written: a read that overlaps a write may return any value of
-    its domain (both booleans if it begins with one). `domain` bounds that; other values can be written all the same."""
+    """A safe register: a read that overlaps a write may return any value of its `domain` (both booleans if the initial
+    value is one). Values outside the domain can still be written."""
 
     kind = SAFE
 
@@ -144,7 +143,7 @@ class Safe(Regular):
 
 
 class TestAndSet(Shared):
-    """A bit. `test_and_set()` sets it and returns what it was; `reset()` clears it."""
+    """A bit. `test_and_set()` sets it and returns its old value; `reset()` clears it."""
 
     operations = ("test_and_set", "reset", "read")
     __test__ = False  # pytest: this is no test
@@ -154,8 +153,7 @@ class TestAndSet(Shared):
 
 
 class FetchAndAdd(Shared):
-    """A number. `fetch_and_add(k)` adds k and returns what it was. With a `modulo`, it begins anew from 0 there, as a
-    machine word does."""
+    """A counter. `fetch_and_add(k)` adds k and returns the old value. With `modulo`, it wraps around to 0."""
 
     operations = ("fetch_and_add", "read")
 
@@ -168,19 +166,19 @@ class FetchAndAdd(Shared):
 
 
 class Swap(Shared):
-    """`swap(new)` writes a value and returns what was there."""
+    """A register whose `swap(new)` writes a value and returns the old one."""
 
     operations = ("swap", "read", "write")
 
 
 class CompareAndSwap(Shared):
-    """`compare_and_swap(expected, new)` writes `new` if `expected` is there, and returns whether it was."""
+    """`compare_and_swap(expected, new)` writes `new` if the value is `expected`, and returns whether it did."""
 
     operations = ("compare_and_swap", "read", "write")
 
 
 class Queue(Shared):
-    """First in, first out: `enqueue(value)`, and `dequeue()`, which returns None if nothing is there."""
+    """A FIFO queue with `enqueue(value)` and `dequeue()`, which returns None if the queue is empty."""
 
     operations = ("enqueue", "dequeue")
 
@@ -189,8 +187,8 @@ class Queue(Shared):
 
 
 class Array:
-    """Many objects alike: `Array(Register(0))` has one for each process, `Array(Register(0), 4)` four, and
-    `Array(Register(0), (2, 3))` two rows of three."""
+    """An array of objects: `Array(Register(0))` has one per process, `Array(Register(0), 4)` has four, and
+    `Array(Register(0), (2, 3))` has two rows of three."""
 
     def __init__(self, of: Shared, size: int | tuple[int, ...] | None = None):
         if not isinstance(of, Shared):

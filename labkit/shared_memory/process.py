@@ -1,7 +1,7 @@
-"""Processes that share a memory. A process is a node: the same class runs in a cluster, seen, and in a search.
+"""Shared-memory processes. A process is a `Node`, so the same class runs in a cluster and in the model checker.
 
-A program awaits operations on the objects that it declares, and nothing else. So it is a function of what these
-returned: give it the same results and it does the same again. That is all that a search needs to know of it.
+A process may await only operations on the objects that it declares. Its behaviour is therefore a function of their
+results, which is all that the model checker relies on.
 """
 
 from __future__ import annotations
@@ -151,7 +151,7 @@ class Process(Node):
         raise NotImplementedError(f"{type(self).__name__} has no run()")
 
     def step(self) -> StepAwaitable:
-        """A step of its own, which touches nothing that is shared: others may go on meanwhile."""
+        """A local step that touches no shared object. Other processes may run meanwhile."""
         return StepAwaitable(MemoryStep("step"))
 
     def fence(self) -> StepAwaitable:
@@ -159,7 +159,7 @@ class Process(Node):
         return StepAwaitable(MemoryStep("fence"))
 
     def mark(self, what: Any) -> None:
-        """Announce something, a text or a tuple: a text stands in the schedule, and observers are told of both."""
+        """Announce a string or a tuple to the observers. A string also appears in the displayed schedule."""
         self._labkit_marks.append(check_plain(what, "mark()"))
 
     # --- seen: as a node of a cluster, beside the memory

@@ -1,4 +1,4 @@
-"""The kinds of programs: locks, and consensus. Each says what its processes do, and what must hold."""
+"""Base classes for locks, consensus protocols and register constructions, each with its default properties."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from labkit.shared_memory.properties import (
 
 
 class Lock(Process):
-    """A lock: write `acquire` and `release`. Each process goes round and round: remainder, acquire, critical section,
-    release; `self.rounds` times, or for ever (None).
+    """A lock: implement `acquire` and `release`. Each process cycles through remainder, acquire, critical section and
+    release, `self.rounds` times (None: forever).
 
     A process may stay in its remainder for ever, but not in its critical section (Dijkstra 1965).
     """
@@ -46,8 +46,8 @@ class Lock(Process):
 
 
 class Consensus(Process):
-    """A protocol for consensus: write `propose(value)`, which returns what is decided. All decide the same, it is what
-    one of them proposed, and each decides within a bounded number of its own steps, whatever the others do."""
+    """A consensus protocol: implement `propose(value)` to return the decision. It must satisfy agreement, validity and
+    wait-freedom."""
 
     begins: ClassVar[str] = RUNNING
     inputs = (0, 1)

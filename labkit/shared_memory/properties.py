@@ -1,7 +1,7 @@
-"""What must hold of programs that share a memory.
+"""Properties of shared-memory programs.
 
-Safety is asked of every state that can be reached (`always`), or of what the processes announced on the way there
-(`observed`). Progress is asked of what can go on for ever, see `labkit.shared_memory.liveness`.
+Safety properties check every reachable state (`always`) or the marks that processes announce (`observed`). Liveness
+properties check infinite executions; see `labkit.shared_memory.liveness`.
 """
 
 from __future__ import annotations
@@ -56,13 +56,14 @@ class Property:
 
 
 def always(name: str, check: Callable[[GlobalState], str | None]) -> Property:
-    """In every state: `check(moment)` returns None, or says what is wrong."""
+    """Return an invariant. `check(state)` gets each `GlobalState` and returns None, or a string that says what is
+    wrong."""
     return Property(name, check=check)
 
 
 def observed(name: str, begin: Any, see: Callable[[Any, int, Any], tuple[Any, str | None]]) -> Property:
-    """An observer: it begins with a value, and `see(value, process, mark)` is called for all that a process announces
-    with `self.mark`. It returns its next value, and None or what is wrong."""
+    """Return a property that is checked by an observer whose value starts as `begin`. `see(value, process, mark)` is
+    called for every `self.mark`, and returns the next value and either None or a string that says what is wrong."""
     return Property(name, begin=begin, see=see)
 
 

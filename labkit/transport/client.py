@@ -1,4 +1,4 @@
-"""A client from outside: a plain, synchronous connection to one node, for scripts, notebooks and the command line."""
+"""A synchronous client connection to one node, for scripts, notebooks and the command line."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from labkit.transport.tls import Tls
 
 
 def connect(address: str | Address, *, id: str | None = None, tls: str | Path | None = None) -> Remote:
-    """A client's connection to a node at "host:port".
+    """Connect to the node at "host:port".
 
-    id: the client's own, by default one of chance. tls: the directory with its certificates, if the node wants one.
-    Raises LabkitError if nobody answers there, or the node refuses.
+    id: the client's id; random by default. tls: the directory with its certificates, if the node requires TLS. Raises
+    LabkitError if the node is unreachable or refuses the connection.
     """
     return Remote(parse_address(address) if isinstance(address, str) else address, id, tls)
 

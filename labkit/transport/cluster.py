@@ -28,26 +28,24 @@ log = logging.getLogger("labkit.transport")
 
 
 class TcpCluster(Cluster):
-    """A `Cluster` whose messages travel over TCP, in real time. The same arguments, the same methods::
+    """A `Cluster` whose messages travel over TCP, in real time. It has the same arguments and methods::
 
         with TcpCluster(Player, size=3) as cluster:
             cluster.run(5.0)                     # five real seconds
 
-    It is a class of its own, and no option of `Cluster`, because its promises are others: two runs are never the same,
-    and a second takes a second.
+    Unlike simulated runs, its runs are not reproducible.
 
-    Time passes only while someone waits for it: in `run`, in a client's `call`, in `await cluster.run_async(...)`, or
-    when a live picture asks for more. In between all clocks stand still, and bytes wait in the sockets. So a picture
-    can be watched slowly, a cell that computes for a minute causes no election, and an idle notebook uses no power.
+    Time passes only during `run`, a client's `call`, `await cluster.run_async(...)`, or while a live view plays. In
+    between, all clocks stop and bytes wait in the sockets, so a slow cell causes no timeouts and an idle notebook uses
+    no CPU.
 
-    It runs on an asyncio loop of its own, in the thread of the cells: no handler ever runs beside your code, and a
-    running loop of the kernel is put aside for the time of the call, not entered anew. That needs neither threads nor
-    a patched asyncio, and leaves nothing to wait for when the interpreter ends. `close()` stops it in good order.
+    It runs its own asyncio loop in the calling thread, and suspends the kernel's loop during each call, so no handler
+    runs concurrently with your code. `close()` shuts it down.
 
-    latency: seconds that each message waits before it is sent, in addition to what the sockets take. All of `link`'s
-    settings work this way, on top of TCP. A partition drops messages; their connections stay.
+    latency: seconds that each message waits before it is sent. All settings of `link` are applied on top of TCP in this
+    way. A partition drops messages but keeps the connections open.
 
-    Raises LabkitError where the arguments make no cluster, or there are too few file descriptors for its connections.
+    Raises LabkitError if the arguments are invalid, or there are too few file descriptors for the connections.
     """
 
     def __init__(self, *args: Any, latency: Latency = 0.0, **options: Any):

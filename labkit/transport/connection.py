@@ -19,7 +19,7 @@ CHUNK = 256 << 10  # bytes written at once
 
 
 class Refused(LabkitError):
-    """The other end will not talk to this node, or is not the one that it should be."""
+    """The other end refuses this node, or is not the expected peer."""
 
 
 class PeerConnection(asyncio.Protocol):
@@ -100,7 +100,7 @@ class PeerConnection(asyncio.Protocol):
 
 
 class Outgoing:
-    """What waits for one peer, or one client, and the connection that it goes out by."""
+    """The send queue for one peer or client, and its current connection."""
 
     def __init__(self, endpoint: Endpoint, peer: str):
         self._endpoint, self.peer = endpoint, peer

@@ -1,13 +1,12 @@
-"""A disk that is a directory: what was synced survives `kill -9`, and a crash of the machine as far as its disk keeps
-its word.
+"""A node's disk in a directory. Synced data survives `kill -9`, and a power failure if the hardware honours fsync.
 
 The directory holds one log. Each `sync()` appends one record with all writes since the last one, and returns when the
 operating system says that it is on the disk; so the writes of one sync become durable together or not at all. A record
 is a mark, its length, a CRC-32, and the body. When a node boots, the log is read from the start:
 
-- A record that is not whole at the end of the log is what a crash in the middle of a sync leaves. It was never
-  promised, and is cut off.
-- A record that is wrong with whole ones after it is damage, and refused: to go on would be to forget what was promised.
+- An incomplete record at the end of the log comes from a crash during a sync. It was never acknowledged, and is
+  truncated.
+- An invalid record that is followed by valid ones is corruption. The log is refused, since it has lost durable data.
 
 When the log has grown to several times what it describes, a new one with the present state alone is written beside it,
 synced, and renamed over it; then the directory is synced, because else the rename itself may be lost (Pillai et al.,

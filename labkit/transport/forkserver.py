@@ -1,7 +1,7 @@
-"""Starts nodes in no time: a process that has imported what they need, and forks for each of them.
+"""A fork server: a process that imports the nodes' modules once, and forks for each node so that it starts quickly.
 
-It reads a line of JSON for each node: what `run` needs, and the file for what the node prints. It answers with the
-number of the new process. When its input ends, so does it, and all nodes with it.
+It reads one JSON line per node, with the arguments of `run` and a file for the node's output, and answers with the new
+process id. When its input closes, it exits together with all nodes.
 """
 
 from __future__ import annotations

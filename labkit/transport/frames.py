@@ -1,4 +1,4 @@
-"""What travels on a connection: frames, and the messages in them.
+"""The wire format of a connection: length-prefixed frames that contain greetings and messages.
 
 A frame is its length, four bytes with the highest first, and so many bytes of MessagePack. The first frame each way
 is a greeting (`Hello`, `Welcome`); all others are packets, `[id, call, reply, message]`: the sender's number for this

@@ -1,10 +1,8 @@
-"""A host runs one node for real: the same class, the same `Process`, with the wall clock instead of virtual time.
+"""Runs one node in real time, with the same class and the same `Process` as in a simulation.
 
-The engine's virtual loop stays what it is, a heap of what is due; only its clock is another one. `RealTime` lets the
-virtual loop run up to the present whenever something arrives, and sets an alarm on a real asyncio loop for the earliest
-entry of the heap. So timers, calls with timeouts, `sleep`, coroutines and errors behave exactly as they do in a
-simulation, and a node cannot tell the difference. A node that was kept from running (a busy machine) finds its timers
-late, in their order, each at the time for which it was set: what a paused process finds in any real system.
+`RealTime` advances the engine's virtual loop to the wall-clock time whenever something arrives, and sets a timer on a
+real asyncio loop for the earliest entry of the heap. Timers, timeouts, `sleep`, coroutines and errors therefore behave
+as in a simulation. If the machine is busy, timers fire late but in order, and each sees the time for which it was set.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""How a loop of our own runs inside a cell whose kernel has a running loop already."""
+"""Runs a private asyncio loop inside a cell whose kernel already has a running loop."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Nodes as processes on this computer, each with real sockets and a real disk."""
+"""Runs nodes as operating-system processes on this computer, with real sockets and disks."""
 
 from __future__ import annotations
 
@@ -116,7 +116,7 @@ class NodeProcesses:
         return str(found[-1]) if found else ""
 
     def connect(self, id: str) -> Remote:
-        """A connection to a node, as a customer has it. Waits until the node has started."""
+        """Return a client connection to a node, waiting until the node has started."""
         end = time.monotonic() + STARTING
         while self.runs(id) and time.monotonic() < end:
             if self.listens(id):

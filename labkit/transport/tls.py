@@ -1,4 +1,4 @@
-"""TLS between nodes: who may speak, and that nobody else listens.
+"""Mutual TLS between nodes, for authentication and encryption.
 
 Both sides show a certificate of one lab CA, over TLS 1.3, and a certificate names the node that it is for (its subject
 alternative name is the node's id). A node that claims another id than its certificate's is refused. A directory holds

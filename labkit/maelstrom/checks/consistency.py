@@ -1,4 +1,4 @@
-"""What labkit's checkers of histories say about a test: linearizability, and the anomalies of transactions."""
+"""Adapts labkit's linearizability and transaction checkers to Maelstrom tests."""
 
 from __future__ import annotations
 

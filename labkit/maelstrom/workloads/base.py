@@ -1,4 +1,4 @@
-"""What every workload has: operations to draw, a way to carry them out, and a check of what came of it."""
+"""The base class of workloads, which generate operations, execute them and check the resulting history."""
 
 from __future__ import annotations
 
