@@ -79,7 +79,8 @@ def check_order(order, operations):
     assert {op for op in operations if op.type == "ok" and op.f not in ("read", "get", "contains")} <= set(order)
 
 
-def test_ten_thousand_spoilt_histories_are_judged_as_by_trying_everything():
+@pytest.mark.slow
+def test_ten_thousand_corrupted_histories_are_judged_as_by_trying_everything():
     outcomes, types = Counter(), Counter()
     models = list(ASKED)
     for seed in range(10_000):

@@ -49,7 +49,7 @@ def short(monkeypatch):
     monkeypatch.setattr(module, "_CHUNK", 100 * module.WIDTH)
     monkeypatch.setattr(module, "KEPT", 1)
     monkeypatch.setattr(module, "IN_MEMORY", 1)
-    monkeypatch.setattr(module, "APART", 70)
+    monkeypatch.setattr(module, "CHECKPOINT_INTERVAL", 70)
 
 
 def test_old_events_are_read_as_they_were_written(short, monkeypatch):

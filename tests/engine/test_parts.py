@@ -382,6 +382,7 @@ class Shop(Node):
 ]
 
 
+@pytest.mark.slow
 def test_a_node_with_parts_runs_in_the_sandbox_as_at_home_while_nodes_join_and_leave():
     def run(build):
         cluster = build(size=3, seed=2, faults=[Fault(1.0, "crash", "n1"), Fault(1.5, "restart", "n1")])

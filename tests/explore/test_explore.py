@@ -44,6 +44,7 @@ def test_a_correct_program_holds_and_the_search_says_how_far_it_went():
     assert len(report.coverage.states) > 10 and "crash" in report.coverage.faults
 
 
+@pytest.mark.slow
 def test_the_first_finding_does_not_depend_on_the_number_of_workers():
     found = [search(workers=count).finding for count in (1, 2, 3)]
     assert len({finding.number for finding in found}) == 1
@@ -51,6 +52,7 @@ def test_the_first_finding_does_not_depend_on_the_number_of_workers():
     assert len({finding.trace.digest() for finding in found}) == 1
 
 
+@pytest.mark.slow
 def test_the_first_finding_does_not_depend_on_the_hash_seed():
     program = (
         "from tests.explore.test_explore import search; f = search(workers=2).finding; print(f.number, f.shrunk.plan)"
@@ -262,6 +264,7 @@ def test_classes_of_a_notebook_are_searched_by_other_processes():
     assert "\n    ('n" in done.stdout
 
 
+@pytest.mark.slow
 def test_classes_of_a_notebook_can_be_sent_elsewhere():
     send = PROGRAM + textwrap.dedent("""
         import sys
@@ -307,6 +310,7 @@ def test_ctrl_c_ends_a_search_by_several_workers_with_its_report():
     assert out.splitlines()[-1] == "True True True", errors
 
 
+@pytest.mark.slow
 def test_the_same_search_on_a_dask_cluster():
     distributed = pytest.importorskip("distributed")
     with distributed.LocalCluster(
@@ -324,6 +328,7 @@ def test_a_scheduler_that_is_not_there_is_named():
         search(scheduler="nowhere://1")
 
 
+@pytest.mark.slow
 def test_rerun_makes_the_run_of_a_finding_without_a_search():
     finding = search().finding
     run = rerun(

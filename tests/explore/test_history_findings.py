@@ -2,6 +2,8 @@
 
 import pickle
 
+import pytest
+
 from labkit import Message, Node, on
 from labkit.check import linearizable
 from labkit.explore import explore
@@ -70,6 +72,7 @@ def test_a_stale_read_is_shown_with_the_write_that_it_missed():
     assert finding.trace[finding.violation.seq].kind == "ok"
 
 
+@pytest.mark.slow
 def test_the_replay_of_a_finding_shows_in_its_history_what_the_checker_found():
     finding = explore(Store, drive, [one_copy], size=2, runs=20, workers=1).finding
     assert finding is not None
@@ -82,6 +85,7 @@ def test_the_replay_of_a_finding_shows_in_its_history_what_the_checker_found():
     assert len(replay.document["marks"]) == 1
 
 
+@pytest.mark.slow
 def test_a_violation_is_the_same_with_and_without_its_verdict_and_leaves_it_at_home():
     violation = explore(Store, drive, [one_copy], size=2, runs=20, workers=1).finding.violation
     sent = pickle.loads(pickle.dumps(violation))

@@ -55,6 +55,7 @@ def test_what_cannot_be_imported_is_left_to_the_reader(report, monkeypatch):
     assert "# Put here, or import: Forgetful" in report.finding.as_test()
 
 
+@pytest.mark.slow
 def test_a_finding_written_as_a_test_fails_until_the_bug_is_gone(program):
     test = program.with_name("test_found.py")
     done = command(

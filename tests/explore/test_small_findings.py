@@ -54,6 +54,7 @@ def test_a_finding_tells_of_the_crash_after_which_nothing_comes():
     assert len(finding.script.requests) == 1
 
 
+@pytest.mark.slow
 def test_the_same_run_is_shrunk_to_the_same_plan():
     one, other = found(*CHOSEN[0]), found(*CHOSEN[0])
     assert one.shrunk.plan == other.shrunk.plan and one.shrunk.runs == other.shrunk.runs

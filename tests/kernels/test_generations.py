@@ -16,7 +16,7 @@ from tests.harness.kernels import GENERATIONS, Kernel, kernel
 WITHOUT_SUBSHELLS, THREADED, NEWEST = "6.31.0", "7.1.0", "7.4.0"
 VERSIONS = [WITHOUT_SUBSHELLS, THREADED, NEWEST]
 
-pytestmark = pytest.mark.xdist_group("kernels")
+pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("kernels")]
 
 PROGRAM = """
 import asyncio, os, threading, time

@@ -44,6 +44,7 @@ before = digest()
 
 @pytest.mark.xdist_group("kernels")
 @pytest.mark.parametrize("version", ["6.31.0", "7.4.0"])
+@pytest.mark.slow
 def test_a_plain_function_waits_for_a_server_in_the_same_notebook(version: str, tmp_path: Path) -> None:
     if not (GENERATIONS / version).is_dir():
         pytest.skip(f"ipykernel {version} is not in {GENERATIONS}: run `make dev`")

@@ -48,12 +48,14 @@ def test_an_invalid_test_exits_with_1_and_says_why(tmp_path: Path) -> None:
     assert "INVALID: " in done.stdout and "was given out 2 times, by n" in done.stdout
 
 
+@pytest.mark.slow
 def test_a_test_that_tells_nothing_exits_with_2(tmp_path: Path) -> None:
     done = labkit("-w", "echo", "--bin", str(PROGRAMS / "echo.py"), *SHORT, "--rate", "0", cwd=tmp_path)
     assert done.returncode == 2
     assert "UNKNOWN: " in done.stdout and "raise --rate" in done.stdout
 
 
+@pytest.mark.slow
 def test_messages_are_shown_on_demand(tmp_path: Path) -> None:
     program = ["--bin", str(PROGRAMS / "echo.py")]
     both = labkit("-w", "echo", *program, *SHORT, "--log-net-send", "--log-net-recv", cwd=tmp_path)
@@ -65,6 +67,7 @@ def test_messages_are_shown_on_demand(tmp_path: Path) -> None:
     assert " receive  n1 -> c1  " in quiet.stderr and " send " not in quiet.stderr
 
 
+@pytest.mark.slow
 def test_too_little_availability_is_invalid(tmp_path: Path) -> None:
     program = ["--bin", str(PROGRAMS / "lin_kv.py")]
     done = labkit("-w", "lin-kv", *program, *SHORT, "--availability", "total", cwd=tmp_path)
@@ -103,6 +106,7 @@ def test_bad_input_exits_with_3_and_says_what_is_wrong(
     assert "Traceback" not in done.output
 
 
+@pytest.mark.slow
 def test_the_same_seed_asks_the_same(tmp_path: Path) -> None:
     asked = []
     for result in together([with_program("echo", "echo.py", tmp_path, seed=seed) for seed in (1, 1, 2)]):

@@ -58,6 +58,7 @@ def test_programs_that_do_not_come_up_are_named_with_their_last_words(tmp_path: 
             assert not any(alive(pid) for pid in logged_pids(folder)), how
 
 
+@pytest.mark.slow
 def test_programs_that_go_wrong_are_reported_with_the_line_and_their_last_words(tmp_path: Path) -> None:
     def make(how: str, more: float) -> Options:
         timeout = {"timeout": 0.3} if how in UNANSWERED else {}
@@ -80,12 +81,14 @@ def test_programs_that_go_wrong_are_reported_with_the_line_and_their_last_words(
     assert counts["crashes"]["info"] == counts["crashes"]["count"]  # an indefinite one: nobody knows
 
 
+@pytest.mark.slow
 def test_a_message_to_nobody_is_told_but_breaks_nothing(tmp_path: Path) -> None:
     result = alone(with_program("echo", "bad.py", tmp_path, "unknown-destination", **SHORT))
     assert result.valid is True
     assert "it sent a message to 'n99', which does not exist" in report(result)
 
 
+@pytest.mark.slow
 def test_a_child_that_holds_the_pipes_is_ended_too(tmp_path: Path) -> None:
     result = alone(with_program("echo", "bad.py", tmp_path, "child-holds-pipes", **SHORT))
     assert result.valid is True
@@ -95,6 +98,7 @@ def test_a_child_that_holds_the_pipes_is_ended_too(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.slow
 def test_an_interrupted_test_leaves_no_process(number: signal.Signals, tmp_path: Path) -> None:
     command = [sys.executable, "-m", "labkit.cli", "maelstrom", "test", "-w", "echo", "--bin", str(PROGRAMS / "bad.py")]
     command += ["--node-count", "2", "--store", str(tmp_path), "--rate", "50", "--", "child-holds-pipes"]

@@ -135,6 +135,7 @@ def test_an_error_in_a_handler_ends_the_program_with_its_traceback(serve: Serve)
     assert "ValueError: as you wish" in errors and "served.py" in errors
 
 
+@pytest.mark.slow
 def test_a_disk_is_kept_where_it_is_told(serve: Serve, tmp_path: Path) -> None:
     node = serve("--data", str(tmp_path)).init()
     node.read()

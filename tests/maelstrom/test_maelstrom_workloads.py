@@ -4,6 +4,8 @@ import shutil
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.runner import Result
 from tests.maelstrom.harness import lines_of, patiently, together, with_program, with_sample
@@ -48,6 +50,7 @@ SAMPLES = [
 ]
 
 
+@pytest.mark.slow
 def test_right_programs_are_valid(tmp_path: Path) -> None:
     interpreters = {"js": "node", "pl": "perl"}
     cases = [case for case in RIGHT if shutil.which(interpreters.get(case[1].rpartition(".")[2], "python3"))]
@@ -65,6 +68,7 @@ def test_right_programs_are_valid(tmp_path: Path) -> None:
         assert result.figures["operations"]["ok"] > 5, case
 
 
+@pytest.mark.slow
 def test_wrong_programs_are_found_out(tmp_path: Path) -> None:
     def make(case: tuple[str, str, str, str], more: float) -> Options:
         workload, program, bug, _ = case
@@ -83,6 +87,7 @@ def test_wrong_programs_are_found_out(tmp_path: Path) -> None:
         assert case[-1] in verdict.summary, (case, verdict.summary)
 
 
+@pytest.mark.slow
 def test_labkits_own_samples_are_valid(tmp_path: Path) -> None:
     network = {"rate": 60.0, "latency": 0.003, "latency_dist": "exponential"}
     results = together([with_sample(workload, sample, tmp_path, **network) for workload, sample in SAMPLES])  # type: ignore[arg-type]
@@ -92,6 +97,7 @@ def test_labkits_own_samples_are_valid(tmp_path: Path) -> None:
         assert not result.troubles, case
 
 
+@pytest.mark.slow
 def test_a_partition_loses_what_is_told_only_once(tmp_path: Path) -> None:
     chaos: dict[str, Any] = {"nemesis": ("partition",), "nemesis_interval": 0.3, "topology": "line"}
     results = patiently(

@@ -87,6 +87,7 @@ def first_violation(program, n, depth):
 
 
 @pytest.mark.parametrize("program", [Careless, SelfishPeterson, Peterson, Polite])
+@pytest.mark.slow
 def test_the_shortest_schedule_is_the_shortest_there_is(program):
     found = search(program, 2).findings.get("Mutual exclusion")
     length = len(found.run.schedule) if found else None

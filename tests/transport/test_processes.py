@@ -147,6 +147,7 @@ def test_two_processes_and_a_client(program, start, tmp_path):
     assert kinds[0] == "start" and kinds[-1] == "crash" and "deliver" in kinds and trace.now == trace[-1].time > 0
 
 
+@pytest.mark.slow
 def test_all_addresses_may_stand_in_one_file(program, start, tmp_path):
     one = start("n1", "--listen", "127.0.0.1:0")
     (tmp_path / "cluster.toml").write_text(f'[nodes]\nn1 = "{one.address}"\nn2 = "127.0.0.1:0"\n')
@@ -156,6 +157,7 @@ def test_all_addresses_may_stand_in_one_file(program, start, tmp_path):
     assert "connected to n1" in two.end()[0]
 
 
+@pytest.mark.slow
 def test_kill_9_keeps_what_was_answered(program, start, tmp_path):
     draw, total = random.Random(3), 0
     for round in range(4):
@@ -191,6 +193,7 @@ def test_an_error_of_the_node_ends_its_process(program, start, tmp_path):
     assert "ValueError: as you wish" in err and "counting.py" in err and "engine/process.py" not in err
 
 
+@pytest.mark.slow
 def test_a_disk_is_one_process_s_own(program, start, tmp_path):
     node = start("n1", "--listen", "127.0.0.1:0", "--data", "disk")
     status, _, err = labkit(

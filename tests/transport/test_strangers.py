@@ -44,6 +44,7 @@ HELLO = greeting(Hello(VERSION, "c1", "n1"))
         (HELLO + framed(msgspec.msgpack.encode([1, None, None, 5])), "a packet came without a message"),
     ],
 )
+@pytest.mark.slow
 def test_what_is_not_the_protocol_ends_the_connection_with_a_reason(data, why, caplog):
     async def scenario():
         node = make(Sink, "n1")
@@ -57,6 +58,7 @@ def test_what_is_not_the_protocol_ends_the_connection_with_a_reason(data, why, c
     run(scenario)
 
 
+@pytest.mark.slow
 def test_who_says_nothing_is_not_waited_for(caplog, monkeypatch):
     monkeypatch.setattr("labkit.transport.tcp.PATIENCE", 0.05)
 

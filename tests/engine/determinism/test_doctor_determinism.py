@@ -41,6 +41,7 @@ def examine(tmp_path, text, name="program.py", options=()):
     return result.exit_code, result.output
 
 
+@pytest.mark.slow
 def test_a_program_that_is_always_the_same(tmp_path):
     code, said = examine(tmp_path, PROGRAM.replace("SOURCE", "sorted(self.known)"))
     assert code == 0
@@ -57,6 +58,7 @@ def test_a_program_that_is_always_the_same(tmp_path):
         ("[repr(Thing())]", "same hash seed too", "the text of an object with its address"),
     ],
 )
+@pytest.mark.slow
 def test_a_program_that_differs_and_why(tmp_path, source, kind, cause):
     code, said = examine(tmp_path, PROGRAM.replace("SOURCE", source))
     assert code == 1
@@ -79,6 +81,7 @@ def test_a_notebook_names_its_cell(tmp_path):
     assert "book.ipynb, cell 1:18, in tick: random.random()" in said
 
 
+@pytest.mark.slow
 def test_seed_and_seconds_are_those_asked_for(tmp_path):
     text = PROGRAM.replace("SOURCE", "[str(random.random())]").replace("cluster.run(0.5)", "")
     code, said = examine(tmp_path, text, options=("--seed", "7", "--seconds", "0.05"))
@@ -97,6 +100,7 @@ def test_seed_and_seconds_are_those_asked_for(tmp_path):
         ("program.py", "def", "SyntaxError"),
     ],
 )
+@pytest.mark.slow
 def test_what_cannot_be_examined(tmp_path, name, text, words):
     code, said = examine(tmp_path, text, name)
     assert code == 3

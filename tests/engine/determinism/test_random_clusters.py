@@ -10,7 +10,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from labkit.determinism import first_difference
+from labkit.engine.difference import first_difference
 
 KINDS = ["send", "broadcast", "call", "race", "stream", "disk", "fail"]
 FAULTS = ["crash", "restart", "partition", "heal", "clock"]
@@ -53,6 +53,7 @@ def workers(tmp_path_factory):
 
 @settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(programs)
+@pytest.mark.slow
 def test_a_random_program_is_the_same_in_every_process(workers, program):
     for worker in workers:
         worker.stdin.write(json.dumps(program) + "\n")

@@ -137,7 +137,8 @@ DATA = st.recursive(
 
 
 @given(value=DATA, draw=st.randoms(use_true_random=False))
-def test_damage_changes_a_value_within_its_type(value, draw):
+@pytest.mark.slow
+def test_corruption_changes_a_value_within_its_type(value, draw):
     def shape(value):
         if isinstance(value, list | tuple):
             return type(value), [shape(item) for item in value]

@@ -93,6 +93,7 @@ def run(cluster, seconds=1.5):
 
 @settings(deadline=None, max_examples=40)
 @given(script=st.lists(faults, max_size=12), seed=st.integers(0, 10**6))
+@pytest.mark.slow
 def test_a_script_of_any_faults_replays_also_from_what_was_recorded_printed_and_saved(script, seed):
     def build(faults):
         return Cluster(Keeper, size=3, seed=seed, faults=faults)
