@@ -37,10 +37,10 @@ UNKNOWN = _Unknown()
 class Op:
     """One operation of a history, from its invocation to its completion.
 
-    `value` is what was asked, `result` what came back (`UNKNOWN` if nobody knows); lists in them are tuples. `type` is
-    "ok", "fail" or "info". `invoked` and `completed` count the events of the history; `completed` is None while the
-    outcome is unknown: the operation may take effect at any later time, or never. `time` and `end` are the times of
-    the two events, None where the history has none.
+    `value` is the argument and `result` the response (`UNKNOWN` if there was none); lists in them become tuples. `type`
+    is "ok", "fail" or "info". `invoked` and `completed` are positions in the history. `completed` is None if the
+    outcome is unknown: the operation may take effect at any later time, or never. `time` and `end` are the times of the
+    two events, or None if the history has no times.
     """
 
     process: Any

@@ -85,7 +85,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.trace.drawn = drawings(programs)
         self.faults = Faults()
         self.schedule: Timetable | Priorities | None = None
-        self.scripted = False  # whether what is done to it by code has no effect, and only given faults strike
+        self.scripted = False  # if True, fault methods do nothing and only scheduled faults take effect
         self.nodes: Mapping[str, Node] = Nodes(self)
         self.programs = programs
         self.launch = launch or _launch

@@ -138,7 +138,7 @@ class Links:
     def send(self, envelope: Envelope, due: float) -> None:
         """A send from or to a node that a fault touched. `due` is when it would arrive if its link were like the rest.
 
-        Loss, duplication and reordering each draw once for each message, whether they strike or not.
+        Loss, duplication and reordering each draw once for each message, whether or not they occur.
         """
         network, src, to, message = self._network, envelope.sender, envelope.receiver, envelope.message
         now = network.loop.now

@@ -27,7 +27,7 @@ def student_traceback(error: BaseException) -> str:
 
 
 def drop_frames_without_a_line(trace: TracebackType | None) -> None:
-    """Take the frames out whose line Python does not know, since IPython cannot print them: an interrupt may strike
+    """Take the frames out whose line Python does not know, since IPython cannot print them: an interrupt may occur
     at an instruction that belongs to no line."""
     while trace is not None:
         while trace.tb_next is not None and trace.tb_next.tb_lineno is None:  # typeshed: int

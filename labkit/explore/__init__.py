@@ -60,25 +60,23 @@ def explore(
 ) -> Report:
     """Search for a run in which a property does not hold.
 
-    make: a class of nodes, with the `size` of the cluster (or `nodes=`, `topology=`, `latency=`, as for `Cluster`); or
-    a function `make(seed=..., faults=...)` that returns a cluster.
-    scenario: a function that drives a cluster, or a `Script` of what clients ask. Without one, the cluster runs for 5
+    make: a node class, with `size` or other arguments of `Cluster`; or a function `make(seed=..., faults=...)` that
+    returns a cluster.
+    scenario: a function that drives a cluster, or a `Script` of client requests. By default the cluster runs for 5
     virtual seconds. A client's TimeoutError or RemoteError ends the run early; an AssertionError is a violation.
-    properties: functions `property(trace)` or `property(history)` that return a Violation, or None. A node that raises
-    an error is always a violation.
-    strategy: "random" (random walks, each with a random subset of the faults), "pct" (priorities for messages, with
-    `depth` - 1 changes), "exhaustive" (every order, up to `depth` steps; see `labkit.explore.exhaustive` for its
-    options), or "auto": what fits, and the report says why.
+    properties: functions `property(trace)` or `property(history)` that return a Violation or None. An exception in a
+    node is always a violation.
+    strategy: "random" (random walks, each with a random subset of the faults), "pct" (message priorities, with `depth`
+    - 1 changes), "exhaustive" (every order, up to `depth` steps; see `labkit.explore.exhaustive` for its options), or
+    "auto", which chooses from a fault-free run.
     faults: True for every kind that a correct protocol survives, False for none, a list of kinds (as for
     `labkit.nemesis`), or a function from a seed to `Faults`.
-    runs, seconds: when to stop; after 20 s if neither is given. seed: of the first run; the others follow it.
-    workers: how many processes to use; by default one for each processor. scheduler: the address of a Dask scheduler,
-    whose workers are used instead.
-    shrink_seconds: how long to spend on making a counterexample smaller.
+    runs, seconds: the budget; 20 s of real time if neither is given. seed: of the first run; later runs count up.
+    workers: the number of processes; by default one per CPU. scheduler: the address of a Dask scheduler to use instead.
+    shrink_seconds: the real time to spend on shrinking a counterexample.
 
-    The same arguments find the same run first, whatever the number of workers, unless time runs out. If you interrupt
-    the search, you get the report so far. Raises LabkitError if the arguments make no sense, or the scenario or a
-    property fails.
+    The same arguments find the same run first, whatever the number of workers, unless time runs out. An interrupted
+    search returns its report so far. Raises LabkitError for invalid arguments, or if the scenario or a property raises.
     """
     if strategy == "exhaustive":
         own = {name: options.pop(name) for name in OPTIONS if name in options}

@@ -17,7 +17,7 @@ from typing import Any
 from labkit.check.invariants import Violation
 from labkit.engine.trace import Event, Trace
 
-NAMES = r"\b(?:ann|bob|eve|joe)\b|\b[a-z]*\d[\w.]*"  # of customers, nodes and clients, and numbers
+NAMES = r"\b(?:ann|bob|eve|joe)\b|\b[a-z]*\d[\w.]*"  # of people, nodes and clients, and numbers
 FAULTS = frozenset(
     {"crash", "pause", "resume", "slow", "faulty", "partition", "heal", "link", "clock", "retime", "add", "remove"}
 )

@@ -57,7 +57,7 @@ class Coverage:
 
 
 def _kinds(fault: Fault) -> list[str]:
-    """What strikes, in a word; nothing, where a fault only undoes another."""
+    """The kinds of fault that this injects; none if it only undoes another fault."""
     if fault.action in ("heal", "resume"):
         return []
     if fault.action in ("link", "disk", "slow"):

@@ -63,17 +63,16 @@ def exhaustive(
     progress: bool = False,
     **limits: Any,
 ) -> Report:
-    """Search all states of the nodes of a cluster, with clients that ask what those of the scenario do.
+    """Search all reachable states of a cluster whose clients send the scenario's requests.
 
-    invariants: `invariant(moment)` is None or True where it holds, and False or what is wrong where not. A moment's
-    `state` maps each running node to its public attributes.
-    goals: search until the first of these predicates is true, then from that state until the next is, and then
-    everywhere from there. `(predicate, {"crashes": 1})` gives this part of the search limits of its own.
-    within: go on only from states where this is true.
-    depth, states, seconds: where to stop.
-    timers, losses, duplicates, crashes, restarts: how many there may be on the way to any state; None: any number.
+    invariants: functions of a `ClusterState` that return None or True if they hold, else False or an explanation.
+    goals: predicates to reach one after the other; the full search starts from the state that reaches the last one.
+    `(predicate, {"crashes": 1})` gives one stage its own limits.
+    within: expand only the states that satisfy this predicate.
+    depth, states, seconds: the bounds of the search.
+    timers, losses, duplicates, crashes, restarts: the maximum number of each on any path, or None for no limit.
 
-    Raises LabkitError where the arguments are wrong, or the nodes do not do the same when the same happens to them.
+    Raises LabkitError if the arguments are invalid or the nodes are not deterministic.
     """
     invariants = [invariants] if callable(invariants) else list(invariants)
     script = Experiment(make, scenario, properties).script

@@ -47,7 +47,7 @@ class Run:
 
     plan: Plan
     trace: Trace
-    faults: Faults  # all that struck, the scenario's own among them
+    faults: Faults  # all that were injected, the scenario's own among them
     seconds: float
     violation: Violation | None
     ended: str = ""

@@ -31,13 +31,12 @@ ACTIONS = ("start", "invoke", "deliver", "duplicate", "lose", "timer", "crash", 
 class Choice:
     """One step of a schedule.
 
-    do: "deliver" (a message arrives at `node` from `peer`), "duplicate" (it arrives, and a copy stays on its way),
-    "lose" (it never arrives), "timer" (one of the node's timers fires), "crash" or "restart"; "invoke" (the client
-    `node` sends its next request to `peer`); "start", before all others, says what the node drew when it first booted.
-    what: the message as plain data, or the name of the timer's method. which: its index among equal ones, from 0; of a
-    crash, how many of the writes that were not synced reach the disk. draws: what the node's random choices came to.
-    until: the node crashes in the middle of the step, just after ("send", 2), its second message, or ("disk", 1), its
-    first durable write.
+    do: "deliver" (a message from `peer` arrives at `node`), "duplicate" (it arrives, and a copy stays in flight),
+    "lose", "timer", "crash", "restart", "invoke" (the client `node` sends its next request to `peer`), or "start",
+    which precedes all others and fixes the node's random draws at its first boot.
+    what: the message as plain data, or the name of the timer's method. draws: the node's random draws in this step.
+    which: the index among equal messages or timers, from 0; for a crash, how many unsynced writes survive.
+    until: crash the node within the step, after ("send", 2), its second send, or ("disk", 1), its first durable write.
     """
 
     do: str

@@ -226,7 +226,7 @@ class _Shrinker(Candidates):
         minimal(list(plan.faults), lambda fewer: self.fails(plan._replace(faults=Faults(fewer))))
 
     def _settle_crashes(self) -> None:
-        """Let a crash that waited for an event strike at its time, or wait for the one event just before it: so that
+        """Let a crash that waited for an event occur at its time, or wait for the one event just before it: so that
         other events may go."""
         for fault in self.plan.faults:
             if fault.when is None:
@@ -337,7 +337,7 @@ class _Shrinker(Candidates):
         minimal(stretches, lambda kept: self.fails(cut(plan, trace, [s for s in stretches if s not in kept])))
 
     def _pull_together(self) -> None:
-        """Let messages take the same time where that is possible, and faults strike sooner and weaker."""
+        """Let messages take the same time where that is possible, and make faults earlier and weaker."""
         plan, schedule = self.plan, self.plan.schedule
         if isinstance(schedule, Timetable):
             unusual = [d for d in schedule.deliveries if d.seconds != STEADY]

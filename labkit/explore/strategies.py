@@ -19,7 +19,7 @@ from labkit.explore.experiment import Plan, Run
 Choice = bool | Collection[str] | Callable[[int], Any]  # True: any; kinds; or faults(seed) -> Faults
 
 ALONE = ("crash", "pause", "slow", "clock", "slow-disk")  # faults that a single node can have
-POINTS = ("send", "deliver", "write", "timer")  # events at which a crash may strike
+POINTS = ("send", "deliver", "write", "timer")  # events that may trigger a crash
 
 
 class FirstRun(NamedTuple):
@@ -50,7 +50,7 @@ class Strategy(NamedTuple):
     why: str  # in words, for the report
     base: FirstRun
     seed: int
-    kinds: tuple[str, ...]  # of faults that may strike
+    kinds: tuple[str, ...]  # of faults that may be injected
     own: Callable[[int], Any] | None  # where faults come from instead
     depth: int
 

@@ -39,7 +39,7 @@ def partitions(options: Options, network: Network, recorder: Recorder) -> Iterat
         network.heal()
         recorder.add("nemesis", "info", "stop-partition")
 
-    async def strike() -> None:
+    async def inject() -> None:
         while True:
             await asyncio.sleep(options.nemesis_interval * rng.uniform(0.5, 1.5))
             kind, parts = groups(options.nodes, rng)
@@ -51,10 +51,10 @@ def partitions(options: Options, network: Network, recorder: Recorder) -> Iterat
     if "partition" not in options.nemesis or len(options.nodes) == 1:
         yield
         return
-    striking = asyncio.create_task(strike())
+    injecting = asyncio.create_task(inject())
     try:
         yield
     finally:
-        striking.cancel()
+        injecting.cancel()
         if network.blocked:
             heal()
