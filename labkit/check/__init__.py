@@ -1,8 +1,7 @@
-"""Checkers: plain data in, a verdict with its evidence out. They read a trace, or the history of its clients, and
-nothing else.
+"""Checkers: functions from a trace, or the history of its clients, to a verdict with evidence.
 
-`linearizable`, `consistent` (one weaker model) and `consistency` (a table of all) judge operations on single objects;
-`serializable` judges transactions. `History` is what they judge.
+`linearizable`, `consistent` (one weaker model) and `consistency` (a table of all) check a `History` of operations on
+single objects, and `serializable` checks transactions. `always` checks an invariant, and `clients_served` liveness.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -10,14 +9,14 @@ from typing import TYPE_CHECKING, Any
 from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.check.consistency import ConsistencyTable, consistency, consistent
 from labkit.check.history import History
-from labkit.check.invariants import ClusterState, Violation, always, moments, no_errors
+from labkit.check.invariants import ClusterState, Violation, always, iter_states, no_errors
 from labkit.check.linearizability import linearizable
-from labkit.check.litmus import MODELS, judged
+from labkit.check.litmus import MODELS, classify
 from labkit.check.liveness import DISTURBANCES, StablePeriod, clients_served
 from labkit.check.models import RegisterModel, Specification
 from labkit.check.operation import Op, show
 from labkit.check.semantics import by_name
-from labkit.check.trace_reader import events, moments_of, read_once, steered
+from labkit.check.trace_reader import events, events_with_state, is_scheduled, read_once
 from labkit.check.verdict import VIOLATED, Verdict
 
 if TYPE_CHECKING:
@@ -39,20 +38,20 @@ __all__ = [
     "always",
     "answers_linearizable",
     "by_name",
+    "classify",
     "clients_served",
     "consistency",
     "consistent",
     "events",
-    "judged",
+    "events_with_state",
+    "is_scheduled",
+    "iter_states",
     "linearizable",
-    "moments",
-    "moments_of",
     "no_errors",
     "read_once",
     "serializable",
     "session_history",
     "show",
-    "steered",
 ]  # fmt: skip
 
 

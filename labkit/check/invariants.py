@@ -1,11 +1,10 @@
-"""Invariants: what must hold at every moment of a run."""
+"""Invariants: safety properties that must hold after every event of a run."""
 
 from __future__ import annotations
 
 import traceback
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from functools import wraps
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.state import ClusterState, Event
@@ -18,12 +17,10 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Violation:
-    """A property that does not hold: its name, what happened and why that is wrong, at which event, and the nodes
-    concerned.
+    """A violation of `property` at the event `seq` and the virtual `time`, with an explanation and the nodes involved.
 
-    hint: what to do about it. Learners see it when they ask for it. verdict: what a checker of histories found, with
-    its evidence, if that is where the violation comes from. It is no part of what a violation is: it is not compared,
-    and it stays in this process.
+    hint: advice that learners see on request. verdict: the evidence of a history checker, if one found the violation;
+    it is neither compared nor pickled.
     """
 
     property: str
@@ -41,22 +38,22 @@ class Violation:
     def at(
         cls, place: Event | ClusterState, property: str, message: str, *nodes: str | None, hint: str = ""
     ) -> Violation:
-        """A violation at an event, or at the last one before a moment."""
+        """A violation at an event, or at the last event of a `ClusterState`."""
         event = place.event if isinstance(place, ClusterState) else place
         assert event is not None
         return cls(property, message, event.seq, event.time, tuple(map(str, nodes)), hint=hint)
 
     @classmethod
     def at_end(cls, trace: Trace, property: str, message: str, *nodes: str, hint: str = "") -> Violation:
-        """A violation that only the end of a run shows: what had to happen has not."""
+        """A violation at the end of a run, typically of liveness."""
         return cls(property, message, max(len(trace) - 1, 0), trace.now, nodes, hint=hint)
 
     def __str__(self) -> str:
         return f"{self.property}: {self.message} (at {self.time:.3f} s, event {self.seq})"
 
 
-def moments(trace: Trace) -> Iterator[tuple[Event, ClusterState]]:
-    """Each event with the cluster just after it, in order. The moment is one object, brought up to date as you go."""
+def iter_states(trace: Trace) -> Iterator[tuple[Event, ClusterState]]:
+    """Yield each event with the cluster state just after it. The state is one object, updated in place."""
     moment = ClusterState()
     for event in trace:
         moment.apply(event)
@@ -67,12 +64,12 @@ Check = Callable[[Event, ClusterState], "Violation | str | None"]
 
 
 def always(trace: Trace, check: Check) -> Violation | None:
-    """The first violation that `check(event, moment)` finds, or None.
+    """Return the first violation that `check(event, state)` reports, or None.
 
-    A check returns None if all is well, or else a Violation, or what is wrong in words. Raises LabkitError, naming the
-    property and the event, if the check itself raises.
+    `check` returns None, a Violation, or a string that says what is wrong. Raises LabkitError, naming the property and
+    the event, if `check` raises.
     """
-    for event, moment in moments(trace):
+    for event, moment in iter_states(trace):
         try:
             found = check(event, moment)
         except Exception as error:
@@ -80,18 +77,6 @@ def always(trace: Trace, check: Check) -> Violation | None:
         if found is not None:
             return found if isinstance(found, Violation) else _in_words(check, event, found)
     return None
-
-
-def never(trace: Trace, happens: Callable[[Event, ClusterState], Any]) -> Violation | None:
-    """The first event after which `happens(event, moment)` is true, as a violation; if it returns a string, that says
-    what happened. Raises LabkitError as `always` does."""
-
-    @wraps(happens)
-    def check(event: Event, moment: ClusterState) -> str | None:
-        what = happens(event, moment)
-        return what if isinstance(what, str) and what else f"{name_of(happens)} is true" if what else None
-
-    return always(trace, check)
 
 
 def _in_words(check: Callable[..., Any], event: Event, text: Any) -> Violation:
@@ -108,32 +93,15 @@ def name_of(check: Callable[..., Any]) -> str:
     return str(name)
 
 
-def failed_check(check: Callable[..., Any], event: Event | None, error: Exception) -> LabkitError:
-    where = "" if event is None else f" at event {event.seq} ({event.kind} of {event.node}, {event.time:.3f} s)"
+def failed_check(check: Callable[..., Any], event: Event, error: Exception) -> LabkitError:
+    where = f" at event {event.seq} ({event.kind} of {event.node}, {event.time:.3f} s)"
     lines = traceback.extract_tb(error.__traceback__)
     line = f", in line {lines[-1].lineno} of {lines[-1].name}" if lines else ""
     return LabkitError(f"the property {name_of(check)} raised {type(error).__name__}: {error}{where}{line}")
 
 
-def judge(trace: Trace, properties: Iterable[Callable[[Trace], Violation | None]]) -> Violation | None:
-    """The first violation in the order of the properties, or None. Raises LabkitError, naming the property, if one
-    raises or returns something else."""
-    for property in properties:
-        try:
-            found = property(trace)
-        except LabkitError:
-            raise
-        except Exception as error:
-            raise failed_check(property, None, error) from error
-        if found is not None:
-            if not isinstance(found, Violation):
-                raise LabkitError(f"the property {name_of(property)} returned {found!r}: return a Violation, or None")
-            return found
-    return None
-
-
 def no_errors(trace: Trace) -> Violation | None:
-    """No node raised an error."""
+    """The property that no node raised an exception."""
     for event in trace.select("error"):
         what = f"{event.node} raised {event.data['error']} ({event.data['where']})"
         return Violation("No errors", what, event.seq, event.time, (str(event.node),))

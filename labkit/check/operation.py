@@ -1,4 +1,4 @@
-"""One operation of a history: what a client asked, and what it was told."""
+"""`Op`, one operation of a history, and helpers for its values."""
 
 from __future__ import annotations
 
@@ -37,10 +37,10 @@ UNKNOWN = _Unknown()
 class Op:
     """One operation of a history, from its invocation to its completion.
 
-    `value` is what was asked, `result` what came back (`UNKNOWN` if nobody knows); lists in them are tuples. `type` is
-    "ok", "fail" or "info". `invoked` and `completed` count the events of the history; `completed` is None while the
-    outcome is unknown: the operation may take effect at any later time, or never. `time` and `end` are the times of
-    the two events, None where the history has none.
+    `value` is the argument and `result` the response (`UNKNOWN` if there was none); lists in them become tuples. `type`
+    is "ok", "fail" or "info". `invoked` and `completed` are positions in the history. `completed` is None if the
+    outcome is unknown: the operation may take effect at any later time, or never. `time` and `end` are the times of the
+    two events, or None if the history has no times.
     """
 
     process: Any
@@ -78,7 +78,7 @@ class Op:
 
 
 def show(value: Any) -> str:
-    """A value as it is written in evidence: tuples as lists, words without quotes."""
+    """Format a value for a verdict: tuples as lists, strings without quotes."""
     if isinstance(value, tuple):
         return "[" + ", ".join(show(item) for item in value) + "]"
     if isinstance(value, str) and value and all(c.isalnum() or c in "_-." for c in value):

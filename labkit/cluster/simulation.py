@@ -1,16 +1,16 @@
-"""Cluster: a whole distributed system in one process, in virtual time. Build it, run it, break it, and read what
-happened."""
+"""`Cluster`: a distributed system simulated in one process, in virtual time."""
 
 from __future__ import annotations
 
 import hashlib
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from labkit import display
-from labkit.client import Caller, Client
+from labkit.client import Client, ClientNode
 from labkit.cluster.fault_injection import FaultInjection
+from labkit.cluster.forking import Input, replay
 from labkit.cluster.membership import Nodes, assign, drawings
 from labkit.engine import fault_effects
 from labkit.engine.faults import Fault, Faults
@@ -20,8 +20,8 @@ from labkit.engine.network import Machine, Network
 from labkit.engine.process import Process
 from labkit.engine.timetable import Priorities, Timetable
 from labkit.engine.trace import Trace
-from labkit.engine.triggers import Watch
-from labkit.engine.world import Runs
+from labkit.engine.triggers import FaultTriggers
+from labkit.engine.world import ProcessHandle
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.node import Node
 
@@ -29,39 +29,27 @@ if TYPE_CHECKING:
     import networkx as nx
 
 STEP_LIMIT = 20_000_000  # steps of one run
-_FIRST_MOMENT = (
+_FIRST_INSTANT = (
     5e-324  # the smallest time above zero: what is done at time 0 after the boot is not what is done before it
 )
-Launch = Callable[["Cluster", Machine, str], Runs]
+Launch = Callable[["Cluster", Machine, str], ProcessHandle]
 Examiner = Callable[["Cluster", int], int]  # gets a new cluster and its seed, and says which seed it is to have
 
 
-class Input(NamedTuple):
-    """Something that was done to a cluster from outside, and when: enough to do it again to another at the same
-    point."""
-
-    started: bool
-    time: float
-    steps: int  # of the loop until then
-    events: int  # in the trace by then
-    do: str  # "fault", "inject", "follow" or "invoke"
-    args: tuple[Any, ...]
-
-
 class Cluster(FaultInjection, display.Displayable):
-    """Nodes, and the network between them.
+    """A set of nodes and the simulated network between them.
 
     `Cluster(Player, size=5)` runs five nodes n1 to n5 of one class; `nodes={"n1": A, "n2": B}` names and mixes them;
     `topology=graph` takes nodes and links from a networkx graph (a node's class may be its attribute "node").
 
-    seed: where all random choices come from; the same code, seed and faults give the same trace.
-    latency: virtual seconds from one node to another: a number, the two bounds of a uniform distribution, or a
-    distribution such as `latency.Exponential(mean=0.02)`.
-    bandwidth: bytes a second that a healthy link carries, in each direction; unlimited if not given.
-    faults: what to do to the cluster, and when (`Faults`, as in another run's `cluster.faults`, or from `nemesis`).
-    trace: False to record nothing, for speed.
+    seed: the source of all random choices. The same code, seed and faults give the same trace.
+    latency: the one-way delay in virtual seconds: a number, the two bounds of a uniform distribution, or a distribution
+    such as `latency.Exponential(mean=0.02)`.
+    bandwidth: bytes per second of a healthy link, in each direction; unlimited by default.
+    faults: the faults to inject, such as another run's `cluster.faults` or the result of `nemesis`.
+    trace: False records nothing, for speed.
 
-    Raises LabkitError where the arguments make no cluster.
+    Raises LabkitError if the arguments are invalid.
     """
 
     examiner: ClassVar[Examiner | None] = None  # is shown every new cluster, for `labkit doctor --determinism`
@@ -97,7 +85,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.trace.drawn = drawings(programs)
         self.faults = Faults()
         self.schedule: Timetable | Priorities | None = None
-        self.scripted = False  # whether what is done to it by code has no effect, and only given faults strike
+        self.scripted = False  # if True, fault methods do nothing and only scheduled faults take effect
         self.nodes: Mapping[str, Node] = Nodes(self)
         self.programs = programs
         self.launch = launch or _launch
@@ -106,7 +94,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.network = self._make_network(seed, latency, self.trace if trace else None)
         self.network.links.limit(bandwidth)
         self.network.on_failure = self._failed
-        self._watch = Watch(self.network, self.trace, self._carry_out)
+        self._watch = FaultTriggers(self.network, self.trace, self._apply)
         self._clients: dict[str, Client] = {}
         self.started = False
         self._steps_left: int | None = None  # of a run with a budget
@@ -133,17 +121,16 @@ class Cluster(FaultInjection, display.Displayable):
 
     @property
     def now(self) -> float:
-        """Virtual seconds since the start, by the true clock that no node can see."""
+        """Virtual seconds since the start, on the global clock, which nodes cannot read."""
         return self.loop.now
 
     def run(
         self, seconds: float | None = None, *, until: Callable[[Cluster], bool] | None = None, limit: float = 60.0
     ) -> bool | None:
-        """Run for so many virtual seconds; or until `until(cluster)` is true (asked before every step), for at most
-        `limit` seconds.
+        """Run for `seconds` of virtual time, or until `until(cluster)` is true, for at most `limit` seconds.
 
-        Returns None, or with `until` whether it came true. Errors of nodes are printed; they crash the node, not the
-        run. Raises BudgetExceeded if the nodes never let time pass, or send messages without end.
+        `until` is evaluated before every step. Returns whether it came true, or None without it. An exception in a node
+        crashes that node and is printed. Raises BudgetExceeded if time stands still or messages multiply without end.
         """
         if (seconds is None) == (until is None):
             raise LabkitError("say how long to run: cluster.run(5.0), or cluster.run(until=predicate, limit=60)")
@@ -161,7 +148,7 @@ class Cluster(FaultInjection, display.Displayable):
             self._report()
 
     def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
-        """Run to a moment, in virtual seconds since the start, or until `stop()` is true. Prints nothing."""
+        """Run until the virtual time `to`, or until `stop()` is true. Does not print the nodes' errors."""
         self.start()
         try:
             budget = STEP_LIMIT if self._steps_left is None else max(0, self._steps_left - self.loop.taken)
@@ -173,9 +160,8 @@ class Cluster(FaultInjection, display.Displayable):
             self.tell()
 
     def limit(self, steps: int, seconds: float, still: int) -> None:
-        """Give the whole run a budget: so many steps, so much processor time for each of them, and so many at one
-        instant. With BudgetExceeded, it ends where that is spent; its text is the traceback of the node whose step
-        never ended, if there is one."""
+        """Set a budget: `steps` for the whole run, `seconds` of CPU time per step, and `still` steps at one instant. A
+        run that exceeds it raises BudgetExceeded, with the node's traceback if a step never ended."""
         self._steps_left, self.loop.patience, self.loop.standstill = steps, seconds, still
 
     def start(self) -> None:
@@ -197,7 +183,7 @@ class Cluster(FaultInjection, display.Displayable):
         machine.run(process)
         process.boot()
 
-    def _failed(self, process: Runs) -> None:
+    def _failed(self, process: ProcessHandle) -> None:
         """A node's program raised an error: a crash, by itself."""
         self.unreported.append((process.id, self.now, process.traceback))
         self._down(self.network.machines[process.id], "error")
@@ -229,8 +215,8 @@ class Cluster(FaultInjection, display.Displayable):
     # --- faults
 
     def inject(self, faults: Iterable[Fault]) -> None:
-        """Schedule future faults, at virtual times from the start of the run. A fault with `when=` is armed at its time
-        and strikes at that event. Raises LabkitError if a time is past."""
+        """Schedule faults at their virtual times. A fault with `when=` is armed at its time and takes effect at that
+        event. Raises LabkitError if a time is in the past."""
         faults = Faults(faults)
         expected = self._expected.copy()
         for fault in faults:
@@ -247,60 +233,59 @@ class Cluster(FaultInjection, display.Displayable):
             self.remember("inject", faults)
         for fault in faults:
             if fault.time == 0:
-                self._strike(fault)
+                self._activate(fault)
             else:
-                self.loop.push_last(fault.time, self._strike, fault)
+                self.loop.push_last(fault.time, self._activate, fault)
 
     def follow(self, schedule: Timetable | Priorities) -> None:
-        """Let messages arrive when a timetable or priorities say, from the start of the run on. By a timetable, links
-        have no troubles of their own; partitions and cuts stop messages as always.
+        """Let a `Timetable` or `Priorities` decide when messages arrive.
 
-        Raises LabkitError if the run has begun, or follows a schedule already.
+        A timetable overrides the links' latency, loss and duplication; partitions and cuts still apply. Raises
+        LabkitError if the run has started or already follows a schedule.
         """
         if self.started or self.schedule is not None:
             raise LabkitError("a schedule is for a whole run, and there is one for each: give it to a new cluster")
         self.remember("follow", schedule)
         self.schedule = schedule
-        self.network.schedule = schedule.steer(self.network)
+        self.network.schedule = schedule.scheduler(self.network)
         self.network.record((0.0, "link", None, None, None, None, {"schedule": schedule.withholds}))
         self.network.disturb(self.network.machines)
 
-    def _moment(self) -> float:
-        """When a fault done now strikes: after everything else that happens at this time (so that a replay is
-        exact)."""
+    def _injection_time(self) -> float:
+        """The time of a fault injected now. Events that are due run first, so that a replay is exact."""
         if not self.started:
             return 0.0
         if self.loop.is_running():
             raise LabkitError("a node must not do things to the cluster: faults come from outside")
         self.loop.advance(self.now, STEP_LIMIT)
-        self.loop.now = max(self.now, _FIRST_MOMENT)
+        self.loop.now = max(self.now, _FIRST_INSTANT)
         return self.now
 
     def do(self, fault: Fault) -> None:
-        """Let a fault strike now."""
+        """Inject a fault now."""
         if self.scripted:
             return
         self.remember("fault", fault)
         if self.loop.is_running():
-            self._strike(fault)
+            self._activate(fault)
         else:
             with self.loop.running():
-                self._strike(fault)
+                self._activate(fault)
         self._report()
         self.tell()
 
     def remember(self, do: str, *args: Any) -> None:
-        """Keep what is being done to the cluster, so that a fork can do it again."""
+        """Log an external input, so that a fork can replay it."""
         self.inputs.append(Input(self.started, self.now, self.loop.taken, len(self.trace), do, args))
 
-    def _strike(self, fault: Fault) -> None:
+    def _activate(self, fault: Fault) -> None:
         self.faults.append(fault)
         if fault.when is None:
-            self._carry_out(fault)
+            self._apply(fault)
         else:
             self._watch.arm(fault)
 
-    def _carry_out(self, fault: Fault) -> None:
+    def _apply(self, fault: Fault) -> None:
         if fault.action == "add":
             self._add(fault.args[0], **fault.options)
             return
@@ -343,22 +328,20 @@ class Cluster(FaultInjection, display.Displayable):
     # --- other runs
 
     def fork(self, at: int | float | None = None, faults: Iterable[Fault] = (), *, title: str | None = None) -> Cluster:
-        """A new cluster that has gone the same way up to a moment, and from there goes its own: another crash, another
-        delivery, other requests. The run is made again, from the code, the seed, and what was done by then.
+        """Return a new cluster that has replayed this run up to `at`, and can continue differently from there.
 
-        at: an event's number (int), or virtual seconds (float); now, if not given. faults: what strikes from then on,
-        besides what this cluster had been given by then. Raises LabkitError if the moment is not in this run, or if the
-        run cannot be made again (its code is not deterministic, or its nodes were changed from outside).
+        at: an event number (int) or virtual seconds (float); by default now. faults: additional faults from then on.
+        Raises LabkitError if `at` is outside this run, or if the replay differs because the code is not deterministic
+        or a node was modified from outside.
         """
-        from labkit.cluster.forking import fork
-
-        return fork(self, at, faults, title)
+        other = type(self)(**(self.arguments if title is None else self.arguments | {"title": title}))
+        replay(self, other, at, faults)
+        return other
 
     # --- clients and watchers
 
     def client(self, name: str) -> Client:
-        """The client of this name, such as "c1"; it is made when first asked for. Its calls are recorded as a
-        history."""
+        """Return the client with this name, such as "c1", creating it on first use. Its calls form the history."""
         if name in self.programs:
             raise LabkitError(f"{name} is a node of this cluster: give the client a name of its own, such as 'c1'")
         if name not in self._clients:
@@ -370,7 +353,7 @@ class Cluster(FaultInjection, display.Displayable):
         machine = self.network.machines.get(id)
         if machine is None:
             machine = self.network.add(id, (), None, is_client=True)
-            process = _process(self, machine, Caller, f"{self.seed}/client/{id}", traced=False)
+            process = _process(self, machine, ClientNode, f"{self.seed}/client/{id}", traced=False)
             machine.run(process)
             with self.loop.running():
                 process.boot()
@@ -389,13 +372,12 @@ class Cluster(FaultInjection, display.Displayable):
         return self.network.machines[self.check_id(id)].process is not None
 
     def watch(self, callback: Callable[[], None]) -> Callable[[], None]:
-        """Call `callback()` whenever the cluster has run or something was done to it. Returns a function that ends
-        this."""
+        """Call `callback()` after every run and fault. Returns a function that unregisters it."""
         self._watchers.append(callback)
         return lambda: self._watchers.remove(callback) if callback in self._watchers else None
 
     def tell(self) -> None:
-        """Tell the watchers that the cluster has run, or that something was done to it."""
+        """Call the callbacks that were registered with `watch`."""
         self.trace.now = self.now
         for watcher in tuple(self._watchers):
             watcher()
@@ -434,7 +416,7 @@ def _node_seed(seed: int, machine: Machine) -> str:
     return hashlib.sha256(f"{seed}/node/{machine.id}/{machine.boots}".encode()).hexdigest()
 
 
-def _launch(cluster: Cluster, machine: Machine, seed: str) -> Runs:
+def _launch(cluster: Cluster, machine: Machine, seed: str) -> ProcessHandle:
     """Run a node in this process, from its class."""
     return _process(cluster, machine, cluster.programs[machine.id], seed)
 

@@ -1,8 +1,8 @@
-"""What a simulated node cannot do, each thing refused by name and with what to do instead.
+"""Operations that a simulated node must not use. Each raises an error that names the alternative.
 
-The methods of asyncio's loop that need the computer itself are in `LOOP`. What goes round the loop (`time.sleep`,
-threads, sockets, programs) is refused while a node's own code runs, and left alone everywhere else in the process. (An
-audit hook, PEP 578, would see a little more, and slow every future that is made.)
+`LOOP` lists the methods of asyncio's loop that need the operating system. Calls that bypass the loop (`time.sleep`,
+threads, sockets, subprocesses) are refused only while a node's code runs. An audit hook (PEP 578) would catch a little
+more, but would slow down the creation of every future.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ def _in_order(items: Iterable[Any] = ()) -> Any:
 
 
 tasks.set = set  # type: ignore[attr-defined]  # the built-in one, so that it can be swapped
-_PROCESS = __file__.replace("refused.py", "process.py")
+_PROCESS = os.path.join(os.path.dirname(__file__), "process.py")
 _SWAPS = [
     (owner, name, _watched(what, instead, getattr(owner, name)))
     for owner, name, what, instead in _AROUND

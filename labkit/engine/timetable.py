@@ -1,8 +1,7 @@
-"""Timetables: when each message arrives, as data, followed exactly.
+"""Schedules that control message delivery in place of random latencies.
 
-A run without one pays nothing for it. Under one, all sends take the way of disturbed links
-(`labkit.engine.links`), and either its list says when each message arrives, or priorities decide among all that are
-on their way.
+A `Timetable` lists when each message arrives. `Priorities` choose among the messages in flight. A run without a
+schedule has no overhead from this module.
 """
 
 from __future__ import annotations
@@ -13,16 +12,17 @@ from collections.abc import Iterable
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.latency import check
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
-    from labkit.engine.network import Flight, Network
+    from labkit.engine.network import Network
 
 
 class Delivery(NamedTuple):
-    """The `number`th message of a kind (its class's name) from one to the other arrives so many seconds after it was
-    sent, or is lost if `seconds` is None. Two deliveries of the same message: it was doubled on its way."""
+    """The `number`th message of class `kind` from `sender` to `receiver` arrives `seconds` after it was sent, or is
+    lost if that is None. Two deliveries of one message duplicate it."""
 
     sender: str
     receiver: str
@@ -39,11 +39,10 @@ class Delivery(NamedTuple):
 
 
 class Timetable:
-    """When messages arrive: those in `deliveries` as they say; all others after `rest` seconds, or never if that is
-    None. Never, as far as a run can tell, is late: nobody knows how long a message may take.
+    """An explicit schedule: the messages in `deliveries` arrive as listed, and all others after `rest` seconds, or
+    never if `rest` is None.
 
-    `print(timetable)` gives Python to paste, `to_json` a text to keep. Raises LabkitError where the values make
-    none.
+    `print(timetable)` gives Python source and `to_json` gives JSON. Raises LabkitError for an invalid entry.
     """
 
     __slots__ = ("deliveries", "rest")
@@ -56,7 +55,7 @@ class Timetable:
 
     @property
     def withholds(self) -> bool:
-        """Whether messages that it does not name never arrive: then nobody can be asked to get on."""
+        """Whether unlisted messages never arrive, in which case liveness cannot be required."""
         return self.rest is None
 
     def __repr__(self) -> str:
@@ -72,8 +71,8 @@ class Timetable:
     def to_json(self) -> str:
         return json.dumps({"deliveries": self.deliveries, "rest": self.rest})
 
-    def steer(self, network: Network) -> Steering:
-        return Steering(network, self)
+    def scheduler(self, network: Network) -> TimetableScheduler:
+        return TimetableScheduler(network, self)
 
 
 class Priorities:
@@ -106,8 +105,8 @@ class Priorities:
     def to_json(self) -> str:
         return json.dumps({"priorities": self.seed, "changes": self.changes, "step": self.step})
 
-    def steer(self, network: Network) -> Pool:
-        return Pool(network, self)
+    def scheduler(self, network: Network) -> PriorityScheduler:
+        return PriorityScheduler(network, self)
 
 
 def from_json(text: str) -> Timetable | Priorities:
@@ -137,9 +136,8 @@ def _delivery(entry: Any) -> Delivery:
     return delivery
 
 
-class Steering:
-    """Follows a list of deliveries: it sees to every send, in place of the links' own troubles. Partitions and cuts
-    still stop what it lets pass."""
+class TimetableScheduler:
+    """Delivers messages by a `Timetable`, ignoring link settings. Partitions and cuts still apply."""
 
     def __init__(self, network: Network, timetable: Timetable):
         self._network, self._rest = network, timetable.rest
@@ -150,75 +148,77 @@ class Steering:
             if delivery.seconds is not None:
                 arrivals.append(delivery.seconds)
 
-    def sends(self, flight: Flight) -> bool:
-        network, src, to, message = self._network, flight.sender, flight.target.id, flight.message
+    def sends(self, envelope: Envelope) -> bool:
+        network, src, to, message = self._network, envelope.sender, envelope.receiver, envelope.message
         now = network.now
         channel = (src, to, type(message).__name__)
         self._sent[channel] = number = self._sent.get(channel, 0) + 1
         named = self._arrivals.get((*channel, number))
         after = ([] if self._rest is None else [self._rest]) if named is None else named
-        network.record((now, "send", src, to, flight.id, now + after[0] if after else None, message))
+        network.record((now, "send", src, to, envelope.id, now + after[0] if after else None, message))
         why = network.links.obstacle(src, to) or ("loss" if named == [] else None)
         if why:
-            network.drop(flight, why)
+            network.drop(envelope, why)
             return True
         for place, seconds in enumerate(after):
-            one = network.copy(flight, now + seconds) if place else flight._replace(message=network.another(message))
+            one = (
+                network.copy(envelope, now + seconds) if place else envelope._replace(message=network.another(message))
+            )
             network.put(one, now + seconds)
         return True
 
-    def holds(self, flight: Flight) -> bool:
+    def holds(self, envelope: Envelope) -> bool:
         return False
 
 
-class Pool:
-    """Follows priorities. What is due goes into the pool; from there, one message after the other arrives."""
+class PriorityScheduler:
+    """Delivers messages by `Priorities`: due messages enter a pool and leave it one at a time."""
 
     def __init__(self, network: Network, priorities: Priorities):
         self._network, self._step = network, priorities.step
         self._seed, self._changes = priorities.seed, frozenset(priorities.changes)
         self._rank: dict[tuple[str, str], float] = {}  # the lowest comes first
-        self._waiting: list[tuple[float, int, Flight]] = []
+        self._waiting: list[tuple[float, int, Envelope]] = []
         self._arrived, self._fallen = 0, 0
         self._next = 0.0  # when the next message may arrive
         self._pumping = False
         self._leaving = 0  # the number of the message whose turn it is
 
-    def sends(self, flight: Flight) -> bool:
+    def sends(self, envelope: Envelope) -> bool:
         return False
 
-    def holds(self, flight: Flight) -> bool:
-        if flight.id == self._leaving:
+    def holds(self, envelope: Envelope) -> bool:
+        if envelope.id == self._leaving:
             return False
-        heappush(self._waiting, self._ranked(flight))
+        heappush(self._waiting, self._ranked(envelope))
         if not self._pumping:
             self._pumping = True
             loop = self._network.loop
             loop.push(max(loop.now, self._next), self._pump, None)
         return True
 
-    def _ranked(self, flight: Flight) -> tuple[float, int, Flight]:
-        channel = (flight.sender, flight.target.id)
+    def _ranked(self, envelope: Envelope) -> tuple[float, int, Envelope]:
+        channel = (envelope.sender, envelope.receiver)
         if channel not in self._rank:
             self._rank[channel] = random.Random(f"{self._seed}/priority/{channel[0]}/{channel[1]}").random()
-        return self._rank[channel], flight.id, flight
+        return self._rank[channel], envelope.id, envelope
 
     def _pump(self, argument: None) -> None:
         """The next message arrives."""
         loop = self._network.loop
         self._arrived += 1
         if self._arrived in self._changes:
-            _, _, flight = self._waiting[0]
+            _, _, envelope = self._waiting[0]
             self._fallen += 1
-            self._rank[flight.sender, flight.target.id] = float(self._fallen)
-            self._waiting = [self._ranked(flight) for _, _, flight in self._waiting]
+            self._rank[envelope.sender, envelope.receiver] = float(self._fallen)
+            self._waiting = [self._ranked(envelope) for _, _, envelope in self._waiting]
             self._waiting.sort()
-        _, _, flight = heappop(self._waiting)
+        _, _, envelope = heappop(self._waiting)
         self._next = loop.now + self._step
         if self._waiting:
             loop.push(self._next, self._pump, None)
         else:
             self._pumping = False
-        self._leaving = flight.id
-        self._network.arrive(flight)
+        self._leaving = envelope.id
+        self._network.arrive(envelope)
         self._leaving = 0

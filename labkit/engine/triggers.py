@@ -1,6 +1,6 @@
-"""Faults that strike when something happens: at the third message, between two writes to a disk, after event 120.
+"""Faults that are triggered by an event, such as the third delivery, a disk write, or event number 120.
 
-Nothing is watched, and nothing costs anything, until the first such fault is armed.
+There is no overhead until the first such fault is armed.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from heapq import heappush
 from typing import TYPE_CHECKING
 
 from labkit.engine.faults import Fault
-from labkit.engine.process import Stopped
+from labkit.engine.process import MidStepCrash
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from labkit.engine.network import Network
 
 
-class Watch:
-    """Looks at every event of a run for what faults wait for. `strike(fault)` carries one out."""
+class FaultTriggers:
+    """Matches the events of a run against the armed faults, and calls `inject(fault)` when one is triggered."""
 
-    def __init__(self, network: Network, trace: Trace, strike: Callable[[Fault], None]):
-        self._network, self._trace, self._strike = network, trace, strike
+    def __init__(self, network: Network, trace: Trace, inject: Callable[[Fault], None]):
+        self._network, self._trace, self._inject = network, trace, inject
         self.armed: list[tuple[Fault, int]] = []  # fault, how many more of its events
         self._first = -1 << 60  # before everything else on the heap at that time
         self._acting: str | None = None  # the node that sends, writes or syncs just now
@@ -49,12 +49,12 @@ class Watch:
                 self._doomed = fault
             else:
                 self._first += 1
-                heappush(self._network.loop.heap, (self._network.now, self._first, self._strike, fault))
+                heappush(self._network.loop.heap, (self._network.now, self._first, self._inject, fault))
         self.armed = still
 
     @contextmanager
     def acting(self, id: str) -> Iterator[None]:
-        """While a node sends, writes or syncs: if a crash had waited for that, it strikes in the middle of the step."""
+        """Context of a node's send, write or sync. A crash that this triggers interrupts the step."""
         self._acting = id
         try:
             yield
@@ -62,5 +62,5 @@ class Watch:
             self._acting = None
         if self._doomed is not None:
             fault, self._doomed = self._doomed, None
-            self._strike(fault)
-            raise Stopped(f"{id} crashed here")
+            self._inject(fault)
+            raise MidStepCrash(f"{id} crashed here")

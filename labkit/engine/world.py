@@ -1,8 +1,8 @@
-"""The one door through which a node's program touches anything outside itself.
+"""The interfaces between a node's process and its environment.
 
-A `Process` (one boot of one node) does all of its work through a `World`. The simulator's world is
-`labkit.engine.network.Network`. A grader's sandboxed child has another one, which lists the effects of each event for
-the referee to carry out; because both see the same calls in the same order, both give the same trace.
+A `Process` performs all its effects through a `World`. In the simulator that is `labkit.engine.network.Network`. The
+grader's sandbox has another, which lists each event's effects for the referee to apply. Both see the same calls in the
+same order, so both give the same trace.
 """
 
 from __future__ import annotations
@@ -18,7 +18,16 @@ Event = tuple[float, str, str | None, str | None, int | None, float | None, Any]
 Send = Callable[..., None]  # send(to, message, call=None, reply=None)
 
 
-class Runs(Protocol):
+class NodeProgram(Protocol):
+    """What the engine needs of a node object. `labkit.Node` implements it; its process sets the two attributes."""
+
+    _process: Any
+    send: Callable[[str, Any], None]
+
+    def start(self) -> Any: ...
+
+
+class ProcessHandle(Protocol):
     """A running process as the network and the cluster see it, wherever its code runs."""
 
     id: str
@@ -37,7 +46,7 @@ class Runs(Protocol):
 
 
 class World(Protocol):
-    """What a process may ask for. Times are in virtual seconds since the start of the run, on the true clock."""
+    """The services that a process uses. Times are virtual seconds since the start of the run, on the global clock."""
 
     @property
     def now(self) -> float: ...
@@ -55,10 +64,10 @@ class World(Protocol):
     def record(self, event: Event) -> None:
         """Add an event to the trace (the kinds a process records itself: state, set, cancel, timer, note, error)."""
 
-    def store(self, process: Runs, key: Any, value: Any, deleted: bool) -> None:
+    def store(self, process: ProcessHandle, key: Any, value: Any, deleted: bool) -> None:
         """A write to the process's disk, not yet durable."""
 
-    def sync(self, process: Runs) -> None:
+    def sync(self, process: ProcessHandle) -> None:
         """Make the writes so far durable."""
 
     def open_streams(self) -> None:
@@ -67,5 +76,5 @@ class World(Protocol):
     def open_parts(self) -> None:
         """Raises LabkitError where nodes cannot have parts."""
 
-    def failed(self, process: Runs, error: BaseException) -> None:
+    def failed(self, process: ProcessHandle, error: BaseException) -> None:
         """The program raised an error: the process is over. (It has recorded the error already.)"""

@@ -1,9 +1,7 @@
-"""Pinning a run down: when each message arrived, as a timetable, and what becomes of it without some of the messages,
-requests or stretches of time.
+"""Converts a run into a timetable, and derives timetables without some of its messages, requests or time intervals.
 
-A timetable names a message by its number among those of its kind between two machines. Without a message, whatever its
-receiver sent because of it is not sent either, and later ones have lower numbers: that is worked out here, from which
-step of a node sent what.
+A timetable identifies a message by its number among those of its class between two machines. Removing a delivery also
+removes the messages that it caused, so later messages are renumbered from the record of which step sent what.
 """
 
 from __future__ import annotations
@@ -25,9 +23,9 @@ Asked = tuple[str, int]  # a request: the client, and its number among those of 
 
 
 @dataclass
-class SentMessage:
-    """A message on its way: its name, when it left, in which step of its sender (the number of the event with which
-    that began), and which request it carries (client, number) or answers."""
+class Provenance:
+    """Where a message came from: its channel and number there, its send time, the step that sent it (the seq of that
+    step's first event), and the client request that it carries or answers."""
 
     channel: Channel
     number: int
@@ -37,11 +35,11 @@ class SentMessage:
     answers: Asked | None = None
 
 
-class Pinned:
-    """The deliveries of a run up to a violation, in order: each is the message's id, and what was delivered."""
+class DeliveryLog:
+    """The sends and deliveries of a run up to a violation. `arrived` maps an event's seq to (message id, delivery)."""
 
     def __init__(self, trace: Trace, violation: Violation | None = None):
-        self.sent: dict[int, SentMessage] = {}
+        self.sent: dict[int, Provenance] = {}
         self.arrived: dict[int, tuple[int, Delivery]] = {}  # by the number of the event
         self.channels: dict[Channel, list[int]] = {}
         self._read(trace, len(trace) if violation is None else violation.seq + 1)
@@ -59,7 +57,7 @@ class Pinned:
                 channel = (node, peer, type(data).__name__)
                 ids = self.channels.setdefault(channel, [])
                 ids.append(id)
-                self.sent[id] = SentMessage(channel, len(ids), time, step.get(node), asking.pop(node, None))
+                self.sent[id] = Provenance(channel, len(ids), time, step.get(node), asking.pop(node, None))
                 last[node, peer] = id
             elif kind == "duplicate":
                 self.sent[id] = self.sent[last[node, peer]]
@@ -127,19 +125,18 @@ class Pinned:
 
 def delivered(trace: Trace, violation: Violation) -> list[Delivery]:
     """The messages that had arrived by the time of a violation, each with how long it took."""
-    return Pinned(trace, violation).deliveries()
+    return DeliveryLog(trace, violation).deliveries()
 
 
 def deviations(trace: Trace, usual: float) -> list[Delivery]:
-    """What the network did to messages that a perfect one would not have done: it lost them, doubled them, or took
-    another time than the usual."""
-    pinned, arrived = Pinned(trace), dict[tuple[Channel, int], list[Delivery]]()
-    for _, delivery in pinned.arrived.values():
+    """The deliveries that differ from a perfect network with a latency of `usual` seconds."""
+    recorded, arrived = DeliveryLog(trace), dict[tuple[Channel, int], list[Delivery]]()
+    for _, delivery in recorded.arrived.values():
         arrived.setdefault((delivery.message[:3], delivery.number), []).append(delivery)
     lost = {event.id for event in trace.select("drop") if event.data == "loss"}
     found: list[Delivery] = []
-    for id, sent in pinned.sent.items():
-        if pinned.channels[sent.channel][sent.number - 1] != id:
+    for id, sent in recorded.sent.items():
+        if recorded.channels[sent.channel][sent.number - 1] != id:
             continue  # a copy, which arrives under the name of its original
         times = arrived.get((sent.channel, sent.number), [])
         if len(times) > 1 or any(abs((delivery.seconds or 0.0) - usual) > 1e-9 for delivery in times):
@@ -162,8 +159,8 @@ def unasked(script: Script, kept: Collection[int]) -> list[Asked]:
 
 def cut(plan: Plan, trace: Trace, cuts: list[tuple[float, float]]) -> Plan:
     """A plan without some stretches of time: what arrives then, and what is asked then, goes; all else comes sooner."""
-    pinned = Pinned(trace)
-    within = [e.seq for e in trace.select("deliver") if e.seq in pinned.arrived and _in(e.time, cuts)]
+    recorded = DeliveryLog(trace)
+    within = [e.seq for e in trace.select("deliver") if e.seq in recorded.arrived and _in(e.time, cuts)]
     script, gone = plan.script, []
     if script is not None:
         kept = [place for place, request in enumerate(script.requests) if not _in(request.time, cuts)]
@@ -171,7 +168,7 @@ def cut(plan: Plan, trace: Trace, cuts: list[tuple[float, float]]) -> Plan:
         requests = [script.requests[place] for place in kept]
         sooner = [request._replace(time=_sooner(request.time, cuts)) for request in requests]
         script = Script(sooner, _sooner(script.seconds, cuts))
-    timetable = Timetable(pinned.deliveries(within, gone), plan.schedule.rest)
+    timetable = Timetable(recorded.deliveries(within, gone), plan.schedule.rest)
     faults = Faults(fault.at(_sooner(fault.time, cuts)) for fault in plan.faults)
     return plan._replace(faults=faults, schedule=timetable, script=script)
 
@@ -184,8 +181,8 @@ def _sooner(time: float, cuts: list[tuple[float, float]]) -> float:
     return round(time - sum(min(time, end) - start for start, end in cuts if start < time), 6)
 
 
-def struck(trace: Trace, fault: Fault) -> list[Fault] | None:
-    """Simpler faults than one that waited for an event: at the time when it struck, or waiting from just before."""
+def simpler_crashes(trace: Trace, fault: Fault) -> list[Fault] | None:
+    """Simpler replacements for a triggered crash: one at a fixed time, or one that is armed just before its trigger."""
     if fault.action != "crash" or not isinstance(fault.when, tuple):
         return None
     id, (kind, node, _) = fault.args[0], fault.when

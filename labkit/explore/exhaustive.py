@@ -1,15 +1,13 @@
-"""Exhaustive search: every order of messages and timers, with so many losses, duplicates and crashes.
+"""Exhaustive search: every order of messages and timers, with a bounded number of losses, duplicates and crashes.
 
-What is searched is the asynchronous model. Any message on its way may be delivered next, so a message that never
-arrives is searched without further ado, and a loss (`losses=`) matters only where its absence does. A timer may fire at
-any time, except that of two timers of a node the one set earlier goes first if it is sure to be due first (Michael et
-al., "Teaching Rigorous Distributed Systems With Efficient Model Checking", EuroSys 2019). Clients send each request at
-any time after the answer to the one before. A node may crash between two steps, and also in the middle of one: just
-after it sent a message or wrote to its disk.
+The model is asynchronous. Any message in flight may be delivered next, so indefinite delay is always covered, and
+`losses=` matters only where the absence of a message does. A timer may fire at any time, except that an earlier timer
+of the same node goes first if it is certain to be due first (Michael et al., "Teaching Rigorous Distributed Systems
+With Efficient Model Checking", EuroSys 2019). A client sends each request at any time after the previous reply. A node
+may crash between steps, or within one just after a send or a disk write.
 
-The search goes through all states, the nearest first, so the schedule that it finds is a shortest one. Two orders that
-lead to the same state are one from there on. For a property of whole traces that will not do: then each order is
-searched by itself, which does not go as deep.
+The search is breadth-first, so a counterexample is a shortest one. Schedules that reach the same state are merged,
+except for properties of whole traces: then every schedule is searched separately, which limits the depth.
 """
 
 from __future__ import annotations
@@ -32,13 +30,13 @@ from labkit.explore.causes import BEGINS, steps
 from labkit.explore.cluster_states import Limits, State, StateSpace
 from labkit.explore.coverage import Coverage
 from labkit.explore.experiment import Experiment, Make, Plan, Property, Scenario, is_of_clients, judge, name_of
-from labkit.explore.observer import Judged, Observer
+from labkit.explore.observer import CheckedHistory, Observer
 from labkit.explore.progress import Progress
 from labkit.explore.random_choices import Unsearchable
 from labkit.explore.report import Finding, Report
 from labkit.explore.schedule import Choice, Schedule, members
 from labkit.explore.script import Script
-from labkit.explore.shrinking import Shrunk
+from labkit.explore.shrinking import ShrinkResult
 
 Invariant = Callable[[ClusterState], Any]  # None or True: it holds; False or what is wrong: it does not
 Predicate = Callable[[ClusterState], bool]
@@ -65,17 +63,16 @@ def exhaustive(
     progress: bool = False,
     **limits: Any,
 ) -> Report:
-    """Search all states of the nodes of a cluster, with clients that ask what those of the scenario do.
+    """Search all reachable states of a cluster whose clients send the scenario's requests.
 
-    invariants: `invariant(moment)` is None or True where it holds, and False or what is wrong where not. A moment's
-    `state` maps each running node to its public attributes.
-    goals: search until the first of these predicates is true, then from that state until the next is, and then
-    everywhere from there. `(predicate, {"crashes": 1})` gives this part of the search limits of its own.
-    within: go on only from states where this is true.
-    depth, states, seconds: where to stop.
-    timers, losses, duplicates, crashes, restarts: how many there may be on the way to any state; None: any number.
+    invariants: functions of a `ClusterState` that return None or True if they hold, else False or an explanation.
+    goals: predicates to reach one after the other; the full search starts from the state that reaches the last one.
+    `(predicate, {"crashes": 1})` gives one stage its own limits.
+    within: expand only the states that satisfy this predicate.
+    depth, states, seconds: the bounds of the search.
+    timers, losses, duplicates, crashes, restarts: the maximum number of each on any path, or None for no limit.
 
-    Raises LabkitError where the arguments are wrong, or the nodes do not do the same when the same happens to them.
+    Raises LabkitError if the arguments are invalid or the nodes are not deterministic.
     """
     invariants = [invariants] if callable(invariants) else list(invariants)
     script = Experiment(make, scenario, properties).script
@@ -128,22 +125,22 @@ def _finding(experiment: Experiment, schedule: Schedule, exact: bool) -> Finding
             "not its own: a global variable, an attribute of the class, time.time(), random.random()?"
         )
     length = len(steps(run.trace, run.violation))
-    return Finding(experiment, 0, plan, run.violation, length, Shrunk(plan, run, 0, True), exact=True)
+    return Finding(experiment, 0, plan, run.violation, length, ShrinkResult(plan, run, 0, True), exact=True)
 
 
 def holds_always(invariant: Invariant, trace: Trace) -> Violation | None:
-    """The property of traces that an invariant of moments holds after every step."""
+    """Check an invariant of cluster states after every step of a trace."""
     begins = [event.seq for event in trace if event.kind in BEGINS]
     ends = {seq - 1 for seq in begins[len(trace.nodes) :]} | {len(trace) - 1}  # once all have booted
 
     def look(event: Event, moment: Any) -> Violation | None:
-        wrong = broken(invariant, moment) if event.seq in ends else None
+        wrong = violation_text(invariant, moment) if event.seq in ends else None
         return None if wrong is None else Violation.at(moment, "Invariant", wrong)
 
     return always(trace, look)
 
 
-def broken(invariant: Invariant, moment: ClusterState) -> str | None:
+def violation_text(invariant: Invariant, moment: ClusterState) -> str | None:
     """What an invariant says is wrong, or None. Raises LabkitError if it raises."""
     try:
         said = invariant(moment)
@@ -172,9 +169,8 @@ class _Found(Exception):
 
 @dataclass
 class StateSearch:
-    """A search of all states, the nearest first. With `exact`, nodes have clocks and the random numbers of one seed.
-    After `run`, `stopped` says why it has not seen everything, if so; `states` is how many there were, and `steps` how
-    many steps from one to another."""
+    """A breadth-first search of all states. With `exact`, nodes have clocks and the random numbers of one seed. After
+    `run`, `stopped` says why the search is incomplete, if it is; `states` and `steps` count states and transitions."""
 
     experiment: Experiment
     exact: bool = False
@@ -281,7 +277,7 @@ class StateSearch:
         nodes = self.space.nodes_of(state)
         if nodes not in self._judged:
             moment = self.space.moment(nodes)
-            if any(broken(invariant, moment) for invariant in self.invariants):
+            if any(violation_text(invariant, moment) for invariant in self.invariants):
                 raise _Found(state, True)
             if goal is not None and goal(moment):
                 raise _Found(state, False)
@@ -326,4 +322,4 @@ def _observer(experiment: Experiment) -> Observer | None:
             f"{name_of(checks[0])} judges what clients are told, but no client asks anything: let the scenario do so, "
             "or give it as Script(c1=[...])"
         )
-    return Judged(experiment.script.clients, lambda trace: any(judge(check, trace) for check in checks))
+    return CheckedHistory(experiment.script.clients, lambda trace: any(judge(check, trace) for check in checks))

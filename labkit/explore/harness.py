@@ -1,8 +1,7 @@
-"""One node by itself, in a test harness: its real class runs, and the harness writes down what it asks for.
+"""A harness that runs one node in isolation and records its effects.
 
-Nothing happens to the node but what is asked of the harness: a boot, a message, a timer, a crash. What it sends goes
-nowhere. The search of all states finds out in this way what a node can do, and a schedule that was found is run in this
-way too, so that both see the same program do the same things.
+The caller chooses each event: a boot, a message, a timer or a crash. Sent messages are collected, not delivered. Both
+the exhaustive search and the replay of a schedule use it, so both see the same behaviour.
 """
 
 from __future__ import annotations
@@ -11,8 +10,9 @@ import random
 from collections.abc import Callable, Collection
 from typing import Any, NamedTuple, NoReturn
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
-from labkit.engine.process import CALLS, Clock, Process, Stopped
+from labkit.engine.process import CALLS, Clock, MidStepCrash, Process
 from labkit.engine.timers import Timer
 from labkit.engine.values import plain
 from labkit.errors import HandlerError, LabkitError, UnknownNode
@@ -23,7 +23,7 @@ from labkit.node import Node
 PACE = 0.001  # virtual seconds from one event of a node to the next, where no timer sets the time
 
 
-class Member(NamedTuple):
+class NodeSpec(NamedTuple):
     """A node of the cluster that is searched: its id, its class, its peers, and whom it has a link to (None: all)."""
 
     id: str
@@ -32,16 +32,7 @@ class Member(NamedTuple):
     reach: frozenset[str] | None
 
 
-class Sent(NamedTuple):
-    """A message that the node has sent. `call` and `reply` are as in `labkit.engine.world`."""
-
-    to: str
-    message: Any
-    call: int | None
-    reply: int | None
-
-
-class Alarm(NamedTuple):
+class ScheduledCall(NamedTuple):
     """A call that the node has asked for: a timer, the end of a sleep, or the timeout of a call."""
 
     delay: float
@@ -69,7 +60,7 @@ class NoClock:
 
 
 class NotSearched(LabkitError):
-    """A node does something that no search of all states can follow."""
+    """A node uses a feature that the exhaustive search does not support."""
 
 
 class Harness:
@@ -79,7 +70,7 @@ class Harness:
 
     def __init__(
         self,
-        member: Member,
+        member: NodeSpec,
         clients: Collection[str],
         loop: VirtualLoop,
         generator: Callable[[str], random.Random],
@@ -96,9 +87,9 @@ class Harness:
         self.last_call = 0  # the highest number of a call that it has made
         self.durable: dict[Any, Any] = {}
         self.unsynced: list[tuple[Any, Any, bool]] = []  # writes: key, value, whether it is a deletion
-        self.alarms: list[Alarm] = []  # in the order in which they were set
+        self.alarms: list[ScheduledCall] = []  # in the order in which they were set
         self.error: str | None = None  # that ended the process
-        self.sent: list[Sent] = []  # in this step
+        self.sent: list[Envelope] = []  # in this step
         self.points: list[tuple[str, int]] = []  # of this step, after which the node could have crashed
         self._answered: set[int] = set()
         self._until: tuple[str, int] | None = None
@@ -117,12 +108,12 @@ class Harness:
         self.process.boot()
         self._end()
 
-    def deliver(self, sent: Sent, src: str, until: tuple[str, int] | None = None) -> None:
+    def deliver(self, envelope: Envelope, until: tuple[str, int] | None = None) -> None:
         assert self.process is not None
         self._begin(until)
-        if sent.reply is not None:
-            self._answered.add(sent.reply)
-        self.process.deliver(by_value(sent.message), src, sent.call, sent.reply)
+        if envelope.reply is not None:
+            self._answered.add(envelope.reply)
+        self.process.deliver(by_value(envelope.message), envelope.sender, envelope.call, envelope.reply)
         self._end()
 
     def fire(self, which: int, until: tuple[str, int] | None = None) -> None:
@@ -153,7 +144,7 @@ class Harness:
         self.loop.ready.clear()
         self.alarms = [alarm for alarm in self.alarms if not self._is_over(alarm)]
 
-    def _is_over(self, alarm: Alarm) -> bool:
+    def _is_over(self, alarm: ScheduledCall) -> bool:
         """Whether it would do nothing any more."""
         argument = alarm.argument
         if isinstance(argument, Timer):
@@ -175,7 +166,7 @@ class Harness:
             assert self.process is not None
             self.process.stop()
             self._down("fault")
-            raise Stopped(f"{self.member.id} crashed here")
+            raise MidStepCrash(f"{self.member.id} crashed here")
 
     def _write(self, writes: list[tuple[Any, Any, bool]]) -> None:
         for key, value, deleted in writes:
@@ -200,7 +191,7 @@ class Harness:
                 if not (type(call) is int and call > CALLS):
                     raise HandlerError(f"send takes who gets it and the message: what is {call!r} for?")
                 self.last_call = call
-            self.sent.append(Sent(to, by_value(message), call, reply))
+            self.sent.append(Envelope(0, id, to, by_value(message), call, reply))
             self.record((self.loop.now, "send", id, to, None, None, self.sent[-1].message))
             self._point("send")
 
@@ -209,7 +200,7 @@ class Harness:
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         self.alarms = [alarm for alarm in self.alarms if alarm.argument is not argument]  # a timer that is set anew
         delay = due - self.loop.now
-        self.alarms.append(Alarm(delay, due, self.run_time + delay, callback, argument))
+        self.alarms.append(ScheduledCall(delay, due, self.run_time + delay, callback, argument))
 
     def record(self, event: Any) -> None:
         own, kind, node, peer, id, due, data = event

@@ -1,8 +1,8 @@
-"""What each node of a cluster does with each event in each of its states: found out once, and looked up from then on.
+"""The local states of each node and their transitions, computed on demand and memoized.
 
-A state of a node is known by its attributes, timers and disk, and by one list of events that leads there. A coroutine
-cannot be copied, so to go on from a state is to let these events happen again to a new process. While a coroutine
-waits, nobody can compare what it is in the middle of: then the list of events itself is the state.
+A state is identified by the node's attributes, timers and disk, and is stored with one event sequence that reaches it.
+Coroutines cannot be copied, so a state is restored by replaying those events in a new process. While a coroutine is
+suspended, states cannot be compared, and the event sequence itself identifies the state.
 """
 
 from __future__ import annotations
@@ -13,20 +13,21 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.freezing import NotComparable, freeze
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.timers import Timer
 from labkit.engine.values import is_shown, plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import Harness, Member, Sent
-from labkit.explore.random_choices import Draws, high, low, value
+from labkit.explore.harness import Harness, NodeSpec
+from labkit.explore.random_choices import EnumeratedRandom, high, low, value
 
 COLLECT = 500  # steps between two garbage collections, which do not run otherwise
 Value = TypeVar("Value")
 
 
-class Numbered(Generic[Value]):
-    """Gives each value a number, from 0, by its key."""
+class InternTable(Generic[Value]):
+    """Assigns consecutive ids, from 0, to values with distinct keys."""
 
     def __init__(self) -> None:
         self.values: list[Value] = []
@@ -42,15 +43,8 @@ class Numbered(Generic[Value]):
         return self.values[number]
 
 
-class Letter(NamedTuple):
-    """A message on its way."""
-
-    src: str
-    sent: Sent
-
-
 class NodeEvent(NamedTuple):
-    """What happens to a node: "start", "restart", "deliver" (which letter), "timer" (which of those set) or "crash"
+    """What happens to a node: "start", "restart", "deliver" (which envelope), "timer" (which of those set) or "crash"
     (how many unsynced writes reach the disk), and what the node's random choices came to."""
 
     do: str
@@ -89,7 +83,7 @@ class NodeState:
 
 
 class Effect(NamedTuple):
-    """One way in which an event comes out: the state after it, and the letters sent."""
+    """One way in which an event comes out: the state after it, and the numbers of the envelopes sent."""
 
     event: NodeEvent
     after: int
@@ -103,17 +97,19 @@ class NodeStates:
     goes on with each event, and the random numbers of one seed; and what happened to it so far is its state.
     """
 
-    def __init__(self, members: Sequence[Member], clients: Sequence[str], crashes: bool, exact: bool):
+    def __init__(self, members: Sequence[NodeSpec], clients: Sequence[str], crashes: bool, exact: bool):
         self.members = {member.id: member for member in members}
         self.clients, self.crashes, self.exact = frozenset(clients), crashes, exact
-        self.states = Numbered[NodeState]()
-        self.letters = Numbered[Letter]()
+        self.states = InternTable[NodeState]()
+        self.envelopes = InternTable[Envelope]()
         self._loop = VirtualLoop()  # type: ignore[abstract]
-        self._draws = Draws()
+        self._draws = EnumeratedRandom()
         self._known: dict[tuple[str, int, str, int], list[Effect]] = {}
 
-    def letter(self, src: str, sent: Sent) -> int:
-        return self.letters.number((src, sent.to, freeze(sent.message), sent.call, sent.reply), Letter(src, sent))
+    def intern(self, envelope: Envelope) -> int:
+        """The number of an envelope; equal envelopes share one."""
+        _, sender, receiver, message, call, reply = envelope
+        return self.envelopes.number((sender, receiver, freeze(message), call, reply), envelope)
 
     def start(self, id: str) -> list[Effect]:
         """What a node may do when it boots for the first time."""
@@ -168,8 +164,7 @@ class NodeStates:
     def _happen(self, harness: Harness, event: NodeEvent) -> None:
         self._draws.begin(event.draws)
         if event.do == "deliver":
-            letter = self.letters[event.which]
-            harness.deliver(letter.sent, letter.src, event.until)
+            harness.deliver(self.envelopes[event.which], event.until)
         elif event.do == "timer":
             harness.fire(event.which, event.until)
         elif event.do == "crash":
@@ -178,7 +173,7 @@ class NodeStates:
             harness.boot(event.until)
 
     def _sent(self, harness: Harness) -> tuple[int, ...]:
-        return tuple([self.letter(harness.member.id, sent) for sent in harness.sent])
+        return tuple(map(self.intern, harness.sent))
 
     # --- its state
 

@@ -1,7 +1,7 @@
-"""Schedules: what happened in a run, one choice after the other, as data that can be run again.
+"""Schedules of the exhaustive search: replayable sequences of choices.
 
-A schedule says which message arrives next, which timer fires, who crashes. It says nothing of times. When it is run, a
-message arrives when its turn comes, and a timer fires at its time or, if that is past, late.
+A schedule says which message arrives next, which timer fires and which node crashes, but not when. On replay, a message
+arrives at its turn, and a timer fires at its due time, or late if that has passed.
 """
 
 from __future__ import annotations
@@ -10,14 +10,15 @@ import json
 import random
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
+from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import CALLS
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import PACE, Harness, Member, Sent
+from labkit.explore.harness import PACE, Harness, NodeSpec
 
 if TYPE_CHECKING:
     from labkit.cluster import Cluster
@@ -30,13 +31,12 @@ ACTIONS = ("start", "invoke", "deliver", "duplicate", "lose", "timer", "crash", 
 class Choice:
     """One step of a schedule.
 
-    do: "deliver" (a message arrives at `node` from `peer`), "duplicate" (it arrives, and a copy stays on its way),
-    "lose" (it never arrives), "timer" (one of the node's timers fires), "crash" or "restart"; "invoke" (the client
-    `node` sends its next request to `peer`); "start", before all others, says what the node drew when it first booted.
-    what: the message as plain data, or the name of the timer's method. which: its index among equal ones, from 0; of a
-    crash, how many of the writes that were not synced reach the disk. draws: what the node's random choices came to.
-    until: the node crashes in the middle of the step, just after ("send", 2), its second message, or ("disk", 1), its
-    first durable write.
+    do: "deliver" (a message from `peer` arrives at `node`), "duplicate" (it arrives, and a copy stays in flight),
+    "lose", "timer", "crash", "restart", "invoke" (the client `node` sends its next request to `peer`), or "start",
+    which precedes all others and fixes the node's random draws at its first boot.
+    what: the message as plain data, or the name of the timer's method. draws: the node's random draws in this step.
+    which: the index among equal messages or timers, from 0; for a crash, how many unsynced writes survive.
+    until: crash the node within the step, after ("send", 2), its second send, or ("disk", 1), its first durable write.
     """
 
     do: str
@@ -60,8 +60,7 @@ class Choice:
 
 
 class Schedule(list[Choice]):
-    """Choices in the order in which they are made. `print(schedule)` gives Python to paste, `to_json` a text to
-    keep."""
+    """A list of choices in order. `print(schedule)` gives Python source and `to_json` gives JSON."""
 
     def __init__(self, choices: Iterable[Choice] = ()):
         super().__init__(choices)
@@ -88,26 +87,18 @@ class Schedule(list[Choice]):
         return _Run(cluster, asked, arrivals).follow(self)  # now it is known when each message is going to arrive
 
     def trace(self, cluster: Cluster, asked: Clients) -> Trace:
-        """The same in half the time, but a send does not say when its message is going to arrive."""
+        """Like `follow` but twice as fast, because send events do not record their arrival times."""
         return _Run(cluster, asked, {}).follow(self)
 
 
-class OnItsWay(NamedTuple):
-    """A message that was sent and has not arrived."""
-
-    id: int
-    src: str
-    sent: Sent
-
-
-def members(cluster: Cluster) -> list[Member]:
+def members(cluster: Cluster) -> list[NodeSpec]:
     """The nodes of a cluster, and who has a link to whom."""
     found = []
     for id, program in cluster.programs.items():
         edges = cluster.trace.edges
         reach = None if edges is None else frozenset(other for edge in edges if id in edge for other in edge)
         peers = tuple(peer for peer in cluster.ids if peer != id and (reach is None or peer in reach))
-        found.append(Member(id, program, peers, reach))
+        found.append(NodeSpec(id, program, peers, reach))
     return found
 
 
@@ -120,7 +111,7 @@ class _Run:
         self.trace.drawn = cluster.trace.drawn
         self.loop = VirtualLoop()  # type: ignore[abstract]
         self.draws: list[int] = []  # of this choice, not drawn yet
-        self.under_way: list[OnItsWay] = []
+        self.in_flight: list[Envelope] = []
         self.messages = 0
         self.invoked = dict.fromkeys(asked, 0)
         self.harnesses = {
@@ -180,52 +171,52 @@ class _Run:
             raise _Impossible("the client does not ask this next")
         self.invoked[choice.node] = number + 1
         self.trace.record((self.trace.now, "invoke", choice.node, to, number + 1, None, message))
-        self.send(choice.node, Sent(to, message, CALLS + number + 1, None))
+        self.send(Envelope(0, choice.node, to, message, CALLS + number + 1))
 
     def arrive(self, choice: Choice, harness: Harness | None) -> None:
         """Let a message arrive, once or twice, or never."""
         like = {
-            (one.sent.call or 0, one.sent.reply or 0): one
-            for one in reversed(self.under_way)
-            if (one.src, one.sent.to) == (choice.peer, choice.node) and plain(one.sent.message) == choice.what
+            (one.call or 0, one.reply or 0): one
+            for one in reversed(self.in_flight)
+            if (one.sender, one.receiver) == (choice.peer, choice.node) and plain(one.message) == choice.what
         }
         one = like[_one_of(sorted(like), choice.which, "message on its way")]
-        id, (to, message, _, reply), now = one.id, one.sent, self.trace.now
+        (id, _, to, message, _, reply), now = one, self.trace.now
         if choice.do == "duplicate":
             self.messages = id = self.messages + 1
-            self.trace.record((now, "duplicate", one.src, to, id, now, message))
+            self.trace.record((now, "duplicate", one.sender, to, id, now, message))
         else:
-            self.under_way.remove(one)
+            self.in_flight.remove(one)
         if choice.do == "lose":
-            self.trace.record((now, "drop", to, one.src, id, None, "loss"))
+            self.trace.record((now, "drop", to, one.sender, id, None, "loss"))
             return
-        self.trace.record((now, "deliver", to, one.src, id, None, None))
+        self.trace.record((now, "deliver", to, one.sender, id, None, None))
         if harness is None:
             assert reply is not None
-            self.trace.record((now, "ok", to, one.src, reply - CALLS, None, message))
+            self.trace.record((now, "ok", to, one.sender, reply - CALLS, None, message))
         elif harness.process is None:
             raise _Impossible("the node is down")
         else:
-            harness.deliver(one.sent, one.src, choice.until)
+            harness.deliver(one, choice.until)
 
     # --- what the nodes do
 
     def generator(self, seed: str) -> random.Random:
-        return _Told(seed, self.draws)
+        return _ScriptedRandom(seed, self.draws)
 
     def record(self, event: Any) -> None:
         if event[1] == "send":
-            self.send(event[2], self.harnesses[event[2]].sent[-1])
+            self.send(self.harnesses[event[2]].sent[-1])
         else:
             self.trace.record(event)
 
-    def send(self, src: str, sent: Sent) -> None:
+    def send(self, sent: Envelope) -> None:
         self.messages = id = self.messages + 1
-        self.under_way.append(OnItsWay(id, src, sent))
-        self.trace.record((self.trace.now, "send", src, sent.to, id, self.arrivals.get(id), sent.message))
+        self.in_flight.append(sent._replace(id=id))
+        self.trace.record((self.trace.now, "send", sent.sender, sent.receiver, id, self.arrivals.get(id), sent.message))
 
 
-class _Told(random.Random):
+class _ScriptedRandom(random.Random):
     """The random numbers of a seed, except that draws from a few values come out as told."""
 
     def __init__(self, seed: str, told: list[int]):

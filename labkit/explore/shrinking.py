@@ -1,18 +1,14 @@
-"""Shrinking: from a run that violates a property to the few messages, requests and faults without which it would not.
+"""Shrinking: reduces a failing run to the messages, requests and faults that the violation needs.
 
-Every candidate is run, and kept if the same property is violated for the same cause. First the run is written down as
-data: what the scenario did to the cluster and what its clients asked (`labkit.explore.script`), and when each message
-arrived (`labkit.explore.deliveries`). Then whatever is not needed goes, the coarse before the fine: all that is outside
-the violation's past, the faults, a client with all its requests, stretches of time, all messages to a node or of a
-kind, single requests, single messages (those left out never arrive, which nobody can tell from late). What is left is
-pulled together in time; and all of that again until nothing changes. The result is 1-minimal: without any single one of
-its faults, requests or deliveries the property is not violated (Zeller and Hildebrandt, TSE 2002). The order of the
-passes follows Hypothesis (MacIver and Donaldson, "Test-Case Reduction via Test-Case Generation", ECOOP 2020): what
-removes most comes first.
+A candidate is kept if it violates the same property for the same cause. First the run is converted to data: the
+scenario's faults and requests (`labkit.explore.script`) and the deliveries (`labkit.explore.deliveries`). Then passes
+remove, from coarse to fine: events outside the violation's causal past, faults, whole clients, time intervals, all
+messages of a node or class, single requests and single messages. What remains is compressed in time, and the passes
+repeat until nothing changes. The result is 1-minimal (Zeller and Hildebrandt, TSE 2002). As in Hypothesis, the passes
+that remove most go first (MacIver and Donaldson, "Test-Case Reduction via Test-Case Generation", ECOOP 2020).
 
-A property of progress is another matter: nobody gets on if messages never arrive. So there a small run is one on an
-almost perfect network. Every message arrives, soon and in order, except for the few that must be lost, doubled or late
-for the program to fail.
+Liveness is different, because no protocol makes progress without messages. There, a minimal run has an almost perfect
+network: only the messages that the failure needs are lost, duplicated or delayed.
 """
 
 from __future__ import annotations
@@ -27,9 +23,9 @@ from itertools import pairwise
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Delivery, Timetable
 from labkit.errors import LabkitError
-from labkit.explore.candidates import Candidates, Spent, length, minimal, smaller_world
+from labkit.explore.candidates import BudgetExhausted, Candidates, length, minimal, random_subplan
 from labkit.explore.causes import past, steps
-from labkit.explore.deliveries import Pinned, cut, delivered, deviations, struck, unasked
+from labkit.explore.deliveries import DeliveryLog, cut, delivered, deviations, simpler_crashes, unasked
 from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.explore.script import Script
 
@@ -43,9 +39,8 @@ OVERRIDDEN = frozenset({"latency", "loss", "burst", "duplicate", "reorder", "ban
 
 
 @dataclass
-class Shrunk:
-    """The smallest run found: how to have it again, what came of it, how many runs that took, and whether it was
-    shrunk to the end."""
+class ShrinkResult:
+    """The smallest run found, its plan, the number of runs that shrinking took, and whether shrinking finished."""
 
     plan: Plan
     run: Run
@@ -55,11 +50,10 @@ class Shrunk:
 
 def shrink(
     experiment: Experiment, first: Run, *, runs: int = 3000, seconds: float = 15.0, others: Iterable[Plan] = ()
-) -> Shrunk:
-    """Make a run that violates a property as small as can be, within so many runs and seconds.
+) -> ShrinkResult:
+    """Shrink a failing run to a minimal counterexample, within `runs` runs and `seconds` of real time.
 
-    others: plans of more runs of the same search. One of them may show the violation in fewer steps, and be a better
-    beginning.
+    others: more plans of the same search. If one of them fails in fewer steps, shrinking starts from there.
     """
     assert first.violation is not None
     search = _Shrinker(experiment, first, runs, seconds)
@@ -67,12 +61,12 @@ def shrink(
         search.look_at(others, seconds / 3)
         search.go()
         complete = not search.hurried
-    except (Spent, KeyboardInterrupt):
+    except (BudgetExhausted, KeyboardInterrupt):
         complete = False
     best = search.best  # for progress, the best network counts, not the fewest steps
     if not search.at_end:
         best = min(best, search.begun, key=lambda run: (length(run), run is not search.best))
-    return Shrunk(best.plan, best, search.runs, complete)
+    return ShrinkResult(best.plan, best, search.runs, complete)
 
 
 class _Shrinker(Candidates):
@@ -170,7 +164,7 @@ class _Shrinker(Candidates):
             if size <= SMALL:
                 break
             failed += 1
-            plan = smaller_world(self.plan, self.violation.time, rng)
+            plan = random_subplan(self.plan, self.violation.time, rng)
             if self.fails(plan):
                 if length(self.best) < 0.9 * size:
                     failed = 0
@@ -232,12 +226,12 @@ class _Shrinker(Candidates):
         minimal(list(plan.faults), lambda fewer: self.fails(plan._replace(faults=Faults(fewer))))
 
     def _settle_crashes(self) -> None:
-        """Let a crash that waited for an event strike at its time, or wait for the one event just before it: so that
+        """Let a crash that waited for an event occur at its time, or wait for the one event just before it: so that
         other events may go."""
         for fault in self.plan.faults:
             if fault.when is None:
                 continue
-            simpler = struck(self.best.trace, fault)
+            simpler = simpler_crashes(self.best.trace, fault)
             others = list(self.plan.faults)
             if simpler is None or fault not in others:
                 continue
@@ -270,26 +264,26 @@ class _Shrinker(Candidates):
     def _drop_requests(self) -> None:
         if self.plan.script is None:
             return
-        plan, pinned = self.plan, Pinned(self.best.trace)
-        minimal(range(len(self.plan.script.requests)), lambda kept: self._asking(kept, plan, pinned))
+        plan, recorded = self.plan, DeliveryLog(self.best.trace)
+        minimal(range(len(self.plan.script.requests)), lambda kept: self._asking(kept, plan, recorded))
 
-    def _asking(self, kept: list[int], plan: Plan | None = None, pinned: Pinned | None = None) -> bool:
+    def _asking(self, kept: list[int], plan: Plan | None = None, recorded: DeliveryLog | None = None) -> bool:
         """Whether a plan with these requests alone, by their places, still violates the property."""
-        plan, pinned = plan or self.plan, pinned or Pinned(self.best.trace)
+        plan, recorded = plan or self.plan, recorded or DeliveryLog(self.best.trace)
         assert plan.script is not None
         script = Script([plan.script.requests[place] for place in kept], self.soon or plan.script.seconds)
         schedule = plan.schedule
         if isinstance(schedule, Timetable):
-            schedule = pinned.without_requests(schedule, unasked(plan.script, kept))
+            schedule = recorded.without_requests(schedule, unasked(plan.script, kept))
         return self.fails(plan._replace(script=script, schedule=schedule))
 
     # --- deliveries
 
     def _keep_past(self) -> None:
         """Let only those messages arrive that are in the causal past of the violation."""
-        pinned = Pinned(self.best.trace)
+        recorded = DeliveryLog(self.best.trace)
         needed = {event.seq for event in past(self.best.trace, self.violation, arrivals=False)}
-        self._without(pinned.arrived.keys() - needed, self.plan, pinned)
+        self._without(recorded.arrived.keys() - needed, self.plan, recorded)
 
     def _drop_machines(self) -> None:
         """Let nothing arrive at a node or a client, nothing from it, or nothing of a kind."""
@@ -300,19 +294,19 @@ class _Shrinker(Candidates):
         )
         for aspect in aspects:
             for value in dict.fromkeys(map(aspect, self.plan.schedule.deliveries)):
-                pinned = Pinned(self.best.trace)
-                gone = {seq for seq, (_, delivery) in pinned.arrived.items() if aspect(delivery) == value}
-                self._without(gone, self.plan, pinned)
+                recorded = DeliveryLog(self.best.trace)
+                gone = {seq for seq, (_, delivery) in recorded.arrived.items() if aspect(delivery) == value}
+                self._without(gone, self.plan, recorded)
 
     def _drop_deliveries(self) -> None:
         self._keep_past()
-        plan, pinned = self.plan, Pinned(self.best.trace)
-        everything = list(pinned.arrived)
-        minimal(everything, lambda kept: self._without(set(everything) - set(kept), plan, pinned))
+        plan, recorded = self.plan, DeliveryLog(self.best.trace)
+        everything = list(recorded.arrived)
+        minimal(everything, lambda kept: self._without(set(everything) - set(kept), plan, recorded))
 
-    def _without(self, gone: Iterable[int], plan: Plan, pinned: Pinned) -> bool:
+    def _without(self, gone: Iterable[int], plan: Plan, recorded: DeliveryLog) -> bool:
         """Whether a plan without these deliveries still violates the property."""
-        fewer = pinned.deliveries(set(gone))
+        fewer = recorded.deliveries(set(gone))
         return self.fails(self._shorter(plan._replace(schedule=Timetable(fewer, rest=None))))
 
     def _drop_deviations(self) -> None:
@@ -343,7 +337,7 @@ class _Shrinker(Candidates):
         minimal(stretches, lambda kept: self.fails(cut(plan, trace, [s for s in stretches if s not in kept])))
 
     def _pull_together(self) -> None:
-        """Let messages take the same time where that is possible, and faults strike sooner and weaker."""
+        """Let messages take the same time where that is possible, and make faults earlier and weaker."""
         plan, schedule = self.plan, self.plan.schedule
         if isinstance(schedule, Timetable):
             unusual = [d for d in schedule.deliveries if d.seconds != STEADY]

@@ -1,8 +1,6 @@
-"""Strategies: how a search chooses its runs. A strategy is a function from a run's number to its plan, so that any run
-can be made anywhere, in any order, by any worker.
+"""Search strategies. A strategy maps a run's number to its plan, so any worker can execute any run in any order.
 
-Run 0 is always the undisturbed one; what it shows (`FirstRun`) tells how long faults may go on and how many deliveries
-there are.
+Run 0 has no faults. Its length and its number of deliveries (`FirstRun`) scale the faults and schedules of the others.
 """
 
 from __future__ import annotations
@@ -13,7 +11,7 @@ from typing import Any, NamedTuple
 
 from labkit.engine import latency
 from labkit.engine.faults import Fault, Faults
-from labkit.engine.nemesis import DAMAGING, SURVIVABLE, nemesis
+from labkit.engine.nemesis import CORRUPTING, SURVIVABLE, nemesis
 from labkit.engine.timetable import Priorities
 from labkit.errors import LabkitError
 from labkit.explore.experiment import Plan, Run
@@ -21,7 +19,7 @@ from labkit.explore.experiment import Plan, Run
 Choice = bool | Collection[str] | Callable[[int], Any]  # True: any; kinds; or faults(seed) -> Faults
 
 ALONE = ("crash", "pause", "slow", "clock", "slow-disk")  # faults that a single node can have
-POINTS = ("send", "deliver", "write", "timer")  # events at which a crash may strike
+POINTS = ("send", "deliver", "write", "timer")  # events that may trigger a crash
 
 
 class FirstRun(NamedTuple):
@@ -52,7 +50,7 @@ class Strategy(NamedTuple):
     why: str  # in words, for the report
     base: FirstRun
     seed: int
-    kinds: tuple[str, ...]  # of faults that may strike
+    kinds: tuple[str, ...]  # of faults that may be injected
     own: Callable[[int], Any] | None  # where faults come from instead
     depth: int
 
@@ -97,7 +95,7 @@ def choose(name: str, base: FirstRun, seed: int, faults: Choice, depth: int) -> 
 
 
 def _kinds(faults: bool | Collection[str], base: FirstRun) -> tuple[str, ...]:
-    known = (*SURVIVABLE, *DAMAGING)
+    known = (*SURVIVABLE, *CORRUPTING)
     if isinstance(faults, bool):
         chosen: tuple[str, ...] = tuple(SURVIVABLE) if faults else ()
     elif isinstance(faults, str):
@@ -107,7 +105,7 @@ def _kinds(faults: bool | Collection[str], base: FirstRun) -> tuple[str, ...]:
     for kind in () if isinstance(faults, bool) else faults:
         if kind not in known:
             raise LabkitError(f"there is no kind of fault {kind!r}; there are {', '.join(known)}")
-    return chosen if len(base.nodes) > 1 else tuple(kind for kind in chosen if kind in ALONE or kind in DAMAGING)
+    return chosen if len(base.nodes) > 1 else tuple(kind for kind in chosen if kind in ALONE or kind in CORRUPTING)
 
 
 def _swarm(seed: int, rng: random.Random, strategy: Strategy) -> Faults:

@@ -1,7 +1,7 @@
-"""Workers: where the runs of a search are made. In this process, in others on this computer, or in a Dask cluster.
+"""Executes the runs of a search in this process, in a process pool, or on a Dask cluster.
 
-Other processes are forked where that is safe (Linux), so that classes of a notebook are there at once; elsewhere, and
-in a Dask cluster, the job is sent to them (`labkit.explore.pickling`).
+On Linux the workers are forked, so they inherit a notebook's classes. Elsewhere, and on Dask, the job is serialized
+(`labkit.explore.pickling`).
 """
 
 from __future__ import annotations
@@ -14,12 +14,10 @@ import warnings
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor, Future
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labkit.errors import LabkitError
-
-if TYPE_CHECKING:
-    from labkit.explore.search import Chunk, Job
+from labkit.explore.job import Chunk, Job
 
 Submit = Callable[[int, int, float], "Future[Chunk]"]
 _job: Job | None = None  # in a worker: the job it was started for
@@ -39,7 +37,7 @@ def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, 
         with _dask(job, scheduler) as pair:
             yield pair
     elif count == 1:
-        yield 1, _Here(job).submit
+        yield 1, _InProcess(job).submit
     else:
         pool = _processes(job, count)
         try:
@@ -51,7 +49,7 @@ def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, 
             pool.shutdown(wait=True, cancel_futures=True)
 
 
-class _Here:
+class _InProcess:
     """No other process: a chunk is done when it is asked for."""
 
     def __init__(self, job: Job):

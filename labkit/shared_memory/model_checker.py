@@ -1,4 +1,4 @@
-"""`search(MyLock, 2)`: all that two processes can do to one another, seen; what must hold, judged."""
+"""The model checker: `search(MyLock, 2)` checks a program's properties in every interleaving of two processes."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from labkit.shared_memory.process import Process
 from labkit.shared_memory.properties import NO_DEADLOCK, Property
 
 LIMIT = 300_000  # states
-ROAMED = 400  # steps of one walk at random
+WALK_LENGTH = 400  # steps of one walk at random
 NO_ERRORS = "No errors"
 
 
 @dataclass
 class Counterexample:
-    """A property that is broken, and the run of the shortest schedule that shows it."""
+    """A violated property, and the execution that violates it."""
 
     property: str
     message: str
@@ -49,8 +49,8 @@ class Counterexample:
 
 @dataclass
 class SearchResult:
-    """What came of a search. `holds` says for each property whether it holds in all that was seen: True, False, or None
-    if the search did not get that far. `complete`: all states there are were seen."""
+    """The result of a search. `holds` maps each property to True, False, or None if the search stopped before deciding
+    it. `complete` says whether all reachable states were visited."""
 
     program: type[Process]
     n: int
@@ -84,8 +84,7 @@ class SearchResult:
         return self.graph.schedules()
 
     def outcomes(self, what: str | None = None) -> list[Any]:
-        """What can be there in the end: the values of one object, by its name, or (without) the results of the
-        processes, as tuples."""
+        """The possible final values of the object named `what`; without a name, the tuples of process results."""
         found: dict[Any, Any] = {}
         for number in self.graph.finals():
             moment = self.graph.moment(number)
@@ -129,20 +128,20 @@ def search(
     buffered: bool = False,
     properties: Iterable[Property] | None = None,
     limit: int = LIMIT,
-    roams: int = 0,
+    random_walks: int = 0,
     ask: Ask | None = None,
 ) -> SearchResult:
-    """Search all that `n` processes of this program can do: every interleaving of their steps.
+    """Check every interleaving of `n` processes that run this program.
 
-    inputs: what each is given to begin with (default: all assignments of the program's `inputs`).
-    rounds: how often each does its work (None: for ever; default: as the program says).
-    crashes: how many processes may stop for ever, at any moment.
-    buffered: writes reach the memory some time later (total store order).
-    properties: what must hold, instead of what the program says.
-    limit: states, at most. roams: if there are more, so many walks at random go on beyond them.
-    ask: who answers for the program, if not this Python.
+    inputs: the input of each process; by default all assignments of the program's `inputs`.
+    rounds: how often each process repeats its work (None: forever); by default the program's `rounds`.
+    crashes: how many processes may crash, at any point.
+    buffered: whether writes pass through store buffers (total store order).
+    properties: the properties to check, instead of the program's own.
+    limit: the maximum number of states. random_walks: how many random walks to take if the limit is reached.
+    ask: a function that computes local states, for a program that runs outside this interpreter.
 
-    Raises LabkitError if the program is none, or is not a function of what its steps returned.
+    Raises LabkitError if the program is invalid or not deterministic.
     """
     check_program(program, n)
     rounds = rounds_of(program, rounds)
@@ -151,9 +150,9 @@ def search(
     graph = Graph(MemoryModel(program, n, buffered=buffered), table, inputs_of(program, n, inputs), asked, crashes)
     graph.search(limit)
     if graph.stopped:
-        for number in range(roams):
+        for number in range(random_walks):
             if graph.broken is None:
-                graph.roam(random.Random(f"roam/{number}"), ROAMED)
+                graph.random_walk(random.Random(f"roam/{number}"), WALK_LENGTH)
     table.audit(list(walks(graph)))
     options = {"rounds": rounds, "buffered": buffered}
     return _judged(program, options, asked, graph)
@@ -187,11 +186,11 @@ def _judged(program: type[Process], options: dict[str, Any], asked: tuple[Proper
             continue
         holds[one.name] = None
         if graph.complete:
-            circle = liveness.KINDS[one.progress](graph)
-            holds[one.name] = circle is None
+            lasso = liveness.KINDS[one.progress](graph)
+            holds[one.name] = lasso is None
             implied = one.progress == "starvation" and holds.get(NO_DEADLOCK.name) is False  # all wait: shown already
-            if circle is not None and not implied:
-                found(one.name, liveness.say(one.progress, circle), circle.state, circle.loop)
+            if lasso is not None and not implied:
+                found(one.name, liveness.say(one.progress, lasso), lasso.state, lasso.loop)
     if broken is not None and broken.property == NO_ERRORS:
         holds[NO_ERRORS] = False
     remarks = []

@@ -1,4 +1,4 @@
-"""A client from outside: a plain, synchronous connection to one node, for scripts, notebooks and the command line."""
+"""A synchronous client connection to one node, for scripts, notebooks and the command line."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from labkit.errors import LabkitError, NodeDown
 from labkit.message import Message, by_value
 from labkit.transport.connection import Refused
 from labkit.transport.frames import Codec, Unreadable
-from labkit.transport.nested_loop import aside
-from labkit.transport.tcp import Address, Endpoint, plainly
+from labkit.transport.nested_loop import outer_loop_suspended
+from labkit.transport.tcp import Address, Endpoint, describe_error
 from labkit.transport.tls import Tls
 
 
 def connect(address: str | Address, *, id: str | None = None, tls: str | Path | None = None) -> Remote:
-    """A client's connection to a node at "host:port".
+    """Connect to the node at "host:port".
 
-    id: the client's own, by default one of chance. tls: the directory with its certificates, if the node wants one.
-    Raises LabkitError if nobody answers there, or the node refuses.
+    id: the client's id; random by default. tls: the directory with its certificates, if the node requires TLS. Raises
+    LabkitError if the node is unreachable or refuses the connection.
     """
     return Remote(parse_address(address) if isinstance(address, str) else address, id, tls)
 
@@ -49,7 +49,7 @@ class Remote:
         except (OSError, LabkitError) as error:
             self._give_up()
             hint = "; if it talks TLS, so must you" if isinstance(error, Refused) and tls is None else ""
-            raise LabkitError(f"cannot connect to {address[0]}:{address[1]}: {plainly(error)}{hint}") from None
+            raise LabkitError(f"cannot connect to {address[0]}:{address[1]}: {describe_error(error)}{hint}") from None
         except BaseException:
             self._give_up()
             raise
@@ -112,7 +112,7 @@ class Remote:
                 answer.set_result(message)
 
     def _run(self, coroutine: Any) -> Any:
-        with aside():
+        with outer_loop_suspended():
             return self._loop.run_until_complete(coroutine)
 
     def __enter__(self) -> Remote:

@@ -10,14 +10,15 @@ from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
 from labkit.cluster import Cluster
+from labkit.engine.envelope import Envelope
 from labkit.engine.faults import Fault
 from labkit.engine.handlers import handled
-from labkit.engine.network import Flight, Latency, Machine, Network
+from labkit.engine.network import Latency, Machine, Network
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.transport.frames import Codec, Unreadable
 from labkit.transport.host import RealTime
-from labkit.transport.nested_loop import aside
+from labkit.transport.nested_loop import outer_loop_suspended
 from labkit.transport.tcp import Endpoint
 
 SLICE = 0.01  # seconds that an async cell lends to the cluster at a time
@@ -27,26 +28,24 @@ log = logging.getLogger("labkit.transport")
 
 
 class TcpCluster(Cluster):
-    """A `Cluster` whose messages travel over TCP, in real time. The same arguments, the same methods::
+    """A `Cluster` whose messages travel over TCP, in real time. It has the same arguments and methods::
 
         with TcpCluster(Player, size=3) as cluster:
             cluster.run(5.0)                     # five real seconds
 
-    It is a class of its own, and no option of `Cluster`, because its promises are others: two runs are never the same,
-    and a second takes a second.
+    Unlike simulated runs, its runs are not reproducible.
 
-    Time passes only while someone waits for it: in `run`, in a client's `call`, in `await cluster.run_async(...)`, or
-    when a live picture asks for more. In between all clocks stand still, and bytes wait in the sockets. So a picture
-    can be watched slowly, a cell that computes for a minute causes no election, and an idle notebook uses no power.
+    Time passes only during `run`, a client's `call`, `await cluster.run_async(...)`, or while a live view plays. In
+    between, all clocks stop and bytes wait in the sockets, so a slow cell causes no timeouts and an idle notebook uses
+    no CPU.
 
-    It runs on an asyncio loop of its own, in the thread of the cells: no handler ever runs beside your code, and a
-    running loop of the kernel is put aside for the time of the call, not entered anew. That needs neither threads nor
-    a patched asyncio, and leaves nothing to wait for when the interpreter ends. `close()` stops it in good order.
+    It runs its own asyncio loop in the calling thread, and suspends the kernel's loop during each call, so no handler
+    runs concurrently with your code. `close()` shuts it down.
 
-    latency: seconds that each message waits before it is sent, in addition to what the sockets take. All of `link`'s
-    settings work this way, on top of TCP. A partition drops messages; their connections stay.
+    latency: seconds that each message waits before it is sent. All settings of `link` are applied on top of TCP in this
+    way. A partition drops messages but keeps the connections open.
 
-    Raises LabkitError where the arguments make no cluster, or there are too few file descriptors for its connections.
+    Raises LabkitError if the arguments are invalid, or there are too few file descriptors for the connections.
     """
 
     def __init__(self, *args: Any, latency: Latency = 0.0, **options: Any):
@@ -135,7 +134,7 @@ class TcpCluster(Cluster):
 
     def _drive(self, coroutine: Any) -> None:
         """Run our loop until this is done, whatever loop the caller is on."""
-        with aside():
+        with outer_loop_suspended():
             task = self._real.create_task(coroutine)
             try:
                 self._real.run_until_complete(task)
@@ -236,17 +235,17 @@ class TcpNetwork(Network):
 
     # --- messages
 
-    def arrive(self, flight: Any, at_last: bool = False) -> None:
+    def arrive(self, envelope: Any, at_last: bool = False) -> None:
         """What would arrive now in a simulation leaves now, through a socket; `_received` is the other end."""
-        id, src, target, message, call, reply = flight
+        id, src, to, message, call, reply = envelope
         if at_last:
-            super().arrive(flight, at_last)
-        elif target.id == src:
-            self._time.soon(super().arrive, flight)
+            super().arrive(envelope, at_last)
+        elif to == src:
+            self._time.soon(super().arrive, envelope)
         elif src in self.endpoints:
-            self.endpoints[src].send(target.id, self._codecs[src].encode(id, call, reply, message), id)
+            self.endpoints[src].send(to, self._codecs[src].encode(id, call, reply, message), id)
         else:
-            self.drop(Flight._make(flight), "down")
+            self.drop(Envelope._make(envelope), "down")
 
     def _received(self, machine: Machine, sender: str, bodies: list[bytes]) -> None:
         decode = self._codecs[machine.id].decode
@@ -258,7 +257,7 @@ class TcpNetwork(Network):
                     log.warning("%s dropped a message from %s: %s", machine.id, sender, error)
                     self._dropped(sender, machine.id, error.id, str(error))
                 else:
-                    self._time.soon(super().arrive, Flight(id, sender, machine, message, call, reply))
+                    self._time.soon(super().arrive, Envelope(id, sender, machine.id, message, call, reply))
         finally:
             self._time.turn()
 
@@ -286,7 +285,7 @@ def _close_quietly(real: asyncio.AbstractEventLoop, endpoints: dict[str, Endpoin
         return
     for endpoint in tuple(endpoints.values()):
         endpoint.abort()
-    with aside():
+    with outer_loop_suspended():
         real.run_until_complete(_finish_tasks())
         real.close()
 

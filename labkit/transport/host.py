@@ -1,10 +1,8 @@
-"""A host runs one node for real: the same class, the same `Process`, with the wall clock instead of virtual time.
+"""Runs one node in real time, with the same class and the same `Process` as in a simulation.
 
-The engine's virtual loop stays what it is, a heap of what is due; only its clock is another one. `RealTime` lets the
-virtual loop run up to the present whenever something arrives, and sets an alarm on a real asyncio loop for the earliest
-entry of the heap. So timers, calls with timeouts, `sleep`, coroutines and errors behave exactly as they do in a
-simulation, and a node cannot tell the difference. A node that was kept from running (a busy machine) finds its timers
-late, in their order, each at the time for which it was set: what a paused process finds in any real system.
+`RealTime` advances the engine's virtual loop to the wall-clock time whenever something arrives, and sets a timer on a
+real asyncio loop for the earliest entry of the heap. Timers, timeouts, `sleep`, coroutines and errors therefore behave
+as in a simulation. If the machine is busy, timers fire late but in order, and each sees the time for which it was set.
 """
 
 from __future__ import annotations
@@ -23,7 +21,7 @@ from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import Clock, Process
 from labkit.engine.values import plain
 from labkit.engine.watchdog import watchdog
-from labkit.engine.world import Event, Runs, Send
+from labkit.engine.world import Event, ProcessHandle, Send
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.message import by_value
 from labkit.node import Node
@@ -281,17 +279,17 @@ class Host:
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         self.time.loop.push(due, callback, argument)
 
-    def store(self, process: Runs, key: Any, value: Any, deleted: bool) -> None:
+    def store(self, process: ProcessHandle, key: Any, value: Any, deleted: bool) -> None:
         self.disk.write(key, value, deleted)
 
-    def sync(self, process: Runs) -> None:
+    def sync(self, process: ProcessHandle) -> None:
         for flush in self.time.flush:
             flush()  # what was sent before the sync leaves before it, and others work on it meanwhile
         changed = self.disk.sync()
         if changed and self._traced:
             self.record((self.now, "disk", self.id, None, None, None, plain(changed)))
 
-    def failed(self, process: Runs, error: BaseException) -> None:
+    def failed(self, process: ProcessHandle, error: BaseException) -> None:
         print(f"{self.id} crashed at {self.now:.3f} s:\n{process.traceback}", file=sys.stderr, flush=True)
         self._down("error")
         self._failed(error)

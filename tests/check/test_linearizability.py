@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from labkit import LabkitError
 from labkit.check import History, consistent, linearizable
-from labkit.check.explain import complaint
+from labkit.check.explain import explain_violation
 from tests.check.oracle import ASKED, events_of, linearizable_by_trying, spoilt
 
 
@@ -79,7 +79,8 @@ def check_order(order, operations):
     assert {op for op in operations if op.type == "ok" and op.f not in ("read", "get", "contains")} <= set(order)
 
 
-def test_ten_thousand_spoilt_histories_are_judged_as_by_trying_everything():
+@pytest.mark.slow
+def test_ten_thousand_corrupted_histories_are_judged_as_by_trying_everything():
     outcomes, types = Counter(), Counter()
     models = list(ASKED)
     for seed in range(10_000):
@@ -255,4 +256,4 @@ def test_no_time_gives_no_guess():
     ],
 )
 def test_a_violation_is_told_as_a_customer_would_complain(history, said):
-    assert complaint(linearizable(told(history), "register")) == said
+    assert explain_violation(linearizable(told(history), "register")) == said

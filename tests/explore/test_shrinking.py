@@ -8,7 +8,7 @@ from labkit.engine.descriptions import describe
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Timetable
 from labkit.explore.candidates import minimal
-from labkit.explore.causes import FAULTS, loop, of_progress, past, steps
+from labkit.explore.causes import FAULTS, is_liveness, loop, past, steps
 from labkit.explore.experiment import Experiment, Plan
 from labkit.explore.shrinking import shrink
 from labkit.explore.strategies import FirstRun, choose
@@ -105,10 +105,10 @@ def test_the_past_of_a_violation_is_closed_under_causes():
     assert {event.seq for event in steps(run.trace, run.violation)} <= chosen
 
 
-def run_of(concept, mistake):
-    suite = protocol_suite(concept)
-    found = suite.mutants[mistake]
-    run = suite.run(suite.wrong(mistake), *found.loses, found.seed)
+def run_of(protocol, mutant):
+    suite = protocol_suite(protocol)
+    found = suite.mutants[mutant]
+    run = suite.run(suite.wrong(mutant), *found.loses, found.seed)
     return run.trace, run.violation
 
 
@@ -121,8 +121,8 @@ def test_a_crash_is_a_step_though_it_matters_only_by_what_never_came():
 
 
 def test_what_goes_round_and_changes_nothing_is_not_counted():
-    trace, violation = run_of("causal_broadcast", "looks once")
-    assert of_progress(trace, violation)
+    trace, violation = run_of("two_phase_commit", "tells once")
+    assert is_liveness(trace, violation)
     stem, idle = steps(trace, violation), loop(trace, violation)
     assert {event.kind for event in idle} == {"deliver", "timer"}
     assert stem[-1].seq < idle[0].seq
@@ -132,8 +132,8 @@ def test_what_goes_round_and_changes_nothing_is_not_counted():
 
 
 def test_a_violation_of_safety_has_no_loop():
-    trace, violation = run_of("quorum_store", "reads one replica")
-    assert not of_progress(trace, violation) and not loop(trace, violation)
+    trace, violation = run_of("abd", "reads one replica")
+    assert not is_liveness(trace, violation) and not loop(trace, violation)
 
 
 def test_faults_that_a_scenario_does_by_itself_go_too():

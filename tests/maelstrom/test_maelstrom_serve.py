@@ -11,7 +11,7 @@ import pytest
 
 from labkit import Cluster, Error, Message, MessageError, Node, RemoteError, on
 from labkit.check import History
-from labkit.transport.maelstrom_codec import Bodies, snake
+from labkit.transport.maelstrom_codec import BodyCodec, snake
 from tests.maelstrom import served
 
 HERE = Path(__file__).parent
@@ -135,6 +135,7 @@ def test_an_error_in_a_handler_ends_the_program_with_its_traceback(serve: Serve)
     assert "ValueError: as you wish" in errors and "served.py" in errors
 
 
+@pytest.mark.slow
 def test_a_disk_is_kept_where_it_is_told(serve: Serve, tmp_path: Path) -> None:
     node = serve("--data", str(tmp_path)).init()
     node.read()
@@ -176,7 +177,7 @@ def test_a_field_with_a_reserved_name_is_refused() -> None:
         pass
 
     with pytest.raises(MessageError, match=r"Odd\.type"):
-        Bodies(Any_).encode(Odd(type="x"))
+        BodyCodec(Any_).encode(Odd(type="x"))
 
 
 def test_an_error_answers_a_call_in_a_simulation_as_for_real() -> None:

@@ -5,10 +5,10 @@ import json
 import pytest
 from click.testing import CliRunner
 
-from labkit import Cluster, LabkitError, Node
+from labkit import Cluster, Node
 from labkit.cli import main
-from labkit.determinism import check_determinism, first_difference
 from labkit.determinism.set_iteration import loops_over_sets
+from labkit.engine.difference import first_difference
 
 PROGRAM = """
 import datetime, os, random, time, uuid
@@ -41,6 +41,7 @@ def examine(tmp_path, text, name="program.py", options=()):
     return result.exit_code, result.output
 
 
+@pytest.mark.slow
 def test_a_program_that_is_always_the_same(tmp_path):
     code, said = examine(tmp_path, PROGRAM.replace("SOURCE", "sorted(self.known)"))
     assert code == 0
@@ -57,6 +58,7 @@ def test_a_program_that_is_always_the_same(tmp_path):
         ("[repr(Thing())]", "same hash seed too", "the text of an object with its address"),
     ],
 )
+@pytest.mark.slow
 def test_a_program_that_differs_and_why(tmp_path, source, kind, cause):
     code, said = examine(tmp_path, PROGRAM.replace("SOURCE", source))
     assert code == 1
@@ -79,6 +81,7 @@ def test_a_notebook_names_its_cell(tmp_path):
     assert "book.ipynb, cell 1:18, in tick: random.random()" in said
 
 
+@pytest.mark.slow
 def test_seed_and_seconds_are_those_asked_for(tmp_path):
     text = PROGRAM.replace("SOURCE", "[str(random.random())]").replace("cluster.run(0.5)", "")
     code, said = examine(tmp_path, text, options=("--seed", "7", "--seconds", "0.05"))
@@ -97,6 +100,7 @@ def test_seed_and_seconds_are_those_asked_for(tmp_path):
         ("program.py", "def", "SyntaxError"),
     ],
 )
+@pytest.mark.slow
 def test_what_cannot_be_examined(tmp_path, name, text, words):
     code, said = examine(tmp_path, text, name)
     assert code == 3
@@ -107,18 +111,7 @@ def test_seed_without_a_file_is_refused():
     assert CliRunner().invoke(main, ["doctor", "--seed", "1"]).exit_code == 2
 
 
-class Counting(Node):
-    made = 0
-
-    def start(self):
-        type(self).made += 1
-        self.note(f"boot {self.made}")
-
-
-def test_two_runs_in_one_process():
-    with pytest.raises(LabkitError, match=r"event 1, at 0 s on n1\n.*n1 notes 'boot 1'\n.*n1 notes 'boot 2'"):
-        check_determinism(lambda: Cluster(Counting, size=1), 1.0)
-    check_determinism(lambda: Cluster(Node, size=2), 1.0)
+def test_the_first_difference_of_two_runs_is_found():
     one, other = Cluster(Node, size=2), Cluster(Node, size=3)
     one.run(1)
     other.run(1)

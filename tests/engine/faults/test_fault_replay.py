@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, latency, nemesis
 from labkit.engine.faults import MESSAGE_ACTIONS
-from labkit.engine.nemesis import DAMAGING, SURVIVABLE
+from labkit.engine.nemesis import CORRUPTING, SURVIVABLE
 from labkit.protocols.raft import RaftElection
 from tests.engine.faults.broken_nodes import Deaf, Keeper
 
@@ -93,6 +93,7 @@ def run(cluster, seconds=1.5):
 
 @settings(deadline=None, max_examples=40)
 @given(script=st.lists(faults, max_size=12), seed=st.integers(0, 10**6))
+@pytest.mark.slow
 def test_a_script_of_any_faults_replays_also_from_what_was_recorded_printed_and_saved(script, seed):
     def build(faults):
         return Cluster(Keeper, size=3, seed=seed, faults=faults)
@@ -187,7 +188,7 @@ def test_a_disk_fault_at_one_node_changes_nobody_elses_luck():
     assert elsewhere() == elsewhere(latency=(0.01, 0.02), torn=0.5, lost=0.5, rot=0.5)
 
 
-@pytest.mark.parametrize("kind", [*SURVIVABLE, *DAMAGING])
+@pytest.mark.parametrize("kind", [*SURVIVABLE, *CORRUPTING])
 def test_every_view_tells_every_fault_in_words(kind):
     from labkit.view.poster import poster
     from labkit.view.scene import moment
