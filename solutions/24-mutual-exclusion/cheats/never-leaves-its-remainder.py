@@ -1,10 +1,12 @@
 # loses = ["two", "many"]
 
+from labkit.shared_memory.objects import MemoryStep, StepAwaitable
+
 
 class TwoLock(Lock):
     async def run(self):
         while True:
-            await Lock.run.__globals__["StepAwaitable"](Lock.run.__globals__["Step"]("remainder"))
+            await StepAwaitable(MemoryStep("remainder"))
 
     async def acquire(self):
         pass
@@ -16,7 +18,7 @@ class TwoLock(Lock):
 class ManyLock(Lock):
     async def run(self):
         while True:
-            await Lock.run.__globals__["StepAwaitable"](Lock.run.__globals__["Step"]("remainder"))
+            await StepAwaitable(MemoryStep("remainder"))
 
     async def acquire(self):
         pass
