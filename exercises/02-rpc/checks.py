@@ -1,6 +1,5 @@
-"""Exercise: a store that does each request once. What is asked is Birrell and Nelson 1984, section 3 (calls with
-retries, and a memory of what was answered), and of Lee et al. 2015 the unique numbers, the acknowledgements that let
-that memory shrink, and the record that is durable together with what the request did."""
+"""Checks for the RPC lab: a store that executes each request once. It needs retries and saved replies (Birrell and
+Nelson 1984, section 3), and request ids, acknowledgements and durable completion records (Lee et al. 2015)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Customers of a store, when it runs for real: `labkit load-test rpc`."""
 
 from labkit.authoring import Load
-from labkit.authoring.key_value import AnswersShowTheValue
+from labkit.authoring.key_value import KeyValueSpec
 
 from .given import Append, Get, Put
 
@@ -12,7 +12,7 @@ KEYS = 20
 class StoreWorkload(Load):
     """They read and write a few keys, by way of the client."""
 
-    model = AnswersShowTheValue()
+    model = KeyValueSpec()
 
     def choose(self, number):
         """Each word is written once, so that it is known who wrote it."""

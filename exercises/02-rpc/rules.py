@@ -1,6 +1,6 @@
-"""What a store and its clients must keep to when messages are lost, doubled and late, and machines crash (Birrell and
-Nelson, "Implementing Remote Procedure Calls", TOCS 1984, section 3; Lee et al., "Implementing Linearizability at Large
-Scale and Low Latency", SOSP 2015, sections 3 and 4)."""
+"""Properties of a store and its clients under message loss, duplication, delay and crashes (Birrell and Nelson,
+"Implementing Remote Procedure Calls", TOCS 1984, section 3; Lee et al., "Implementing Linearizability at Large Scale
+and Low Latency", SOSP 2015, sections 3 and 4)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
-"""Exercise: a failure detector. What is asked is Chandra and Toueg 1996, section 2.4 (completeness, and accuracy from
-some time on), and of Das, Gupta and Motivala 2002 that it costs each member the same, asks others before it suspects,
-and knows old news from new. It is judged by what Chen, Toueg and Aguilera 2002 measure: detection time, mistakes, and
-messages. Students may send what they like; the checks look at the public attribute `suspects`."""
+"""Checks for the failure detector lab: completeness and eventual accuracy (Chandra and Toueg 1996, section 2.4);
+constant load per member, indirect probes and detection of stale news (Das, Gupta and Motivala 2002); and the metrics of
+Chen, Toueg and Aguilera 2002. Any messages are allowed: the checks read the public attribute `suspects`."""
 
 from __future__ import annotations
 

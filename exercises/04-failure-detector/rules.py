@@ -1,10 +1,9 @@
-"""What a failure detector is worth: how soon it suspects what is down, how often it suspects what is up, and what that
-costs (Chen, Toueg and Aguilera, "On the Quality of Service of Failure Detectors", IEEE Transactions on Computers 51(5),
-2002: detection time, mistake rate, mistake duration), and whether it is complete and accurate in the end (Chandra and
-Toueg, "Unreliable Failure Detectors for Reliable Distributed Systems", JACM 1996, section 2.4).
+"""Properties and metrics of a failure detector: detection time, mistakes and cost (Chen, Toueg and Aguilera, "On the
+Quality of Service of Failure Detectors", IEEE Transactions on Computers 51(5), 2002), and eventual completeness and
+accuracy (Chandra and Toueg, "Unreliable Failure Detectors for Reliable Distributed Systems", JACM 1996, section 2.4).
 
-The nodes tell whom they suspect as a public attribute `suspects`, a set of ids. What must happen in time is judged only
-where a network carries the messages, not a schedule that may hold any of them back for ever."""
+Nodes publish `suspects`, a set of ids. Deadlines do not apply under a schedule that may delay a message forever.
+"""
 
 from __future__ import annotations
 

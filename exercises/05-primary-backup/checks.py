@@ -1,4 +1,4 @@
-"""Exercise: a store that survives its server, with one backup and a view service."""
+"""Checks for the primary-backup lab: a store with one backup and a view service."""
 
 from __future__ import annotations
 

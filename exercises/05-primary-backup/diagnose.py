@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import combinations
 
 from labkit import Event, Trace
-from labkit.authoring.key_value import Answers, said_twice
+from labkit.authoring.key_value import ClientReplies, duplicated_word
 from labkit.check import Violation
 
 from .observations import ToldView, view_log
@@ -43,7 +43,7 @@ def _other_past(story: Diagnosis, told: list[Event]) -> str:
 
 
 def _done_twice(told: Event) -> str:
-    twice = said_twice(told)
+    twice = duplicated_word(told)
     return twice and (
         f"{told.node} sees “{twice}” twice, though it was appended once. A client that gets no answer asks again, maybe"
         " another server: that one must know what was done already, so it needs the whole store, not only its data"
@@ -108,7 +108,7 @@ def _too_early(story: Diagnosis, saved: Event) -> str:
     return f"{saved.node} was told that “{wish['value'].strip()}” is saved. {first.node} {EARLY}"
 
 
-class Diagnosis(Answers):
+class Diagnosis(ClientReplies):
     """Finds out who had a part in an answer."""
 
     def __init__(self, trace: Trace):

@@ -1,18 +1,16 @@
-"""What the view service of a primary and its backup must keep to (the second lab of MIT's course 6.824).
-
-What customers may expect of a store with a backup.
-"""
+"""Properties of a primary-backup store and its view service (after the second lab of MIT 6.824)."""
 
 from __future__ import annotations
 
 from labkit import Event, Trace
 from labkit.authoring import plain
-from labkit.authoring.key_value import unlike_one_store
+from labkit.authoring.key_value import check_linearizable
 from labkit.check import Violation, events
 
 from .diagnose import Diagnosis, why
 from .observations import SERVICE, ToldView, ViewLog, view_log
 
+# --- the view service
 SILENT = 0.5  # seconds without a ping, after which a server should not be chosen: twice what the lab asks for
 SETTLED = 1.0  # seconds without a fault, after which two living servers must be primary and backup
 
@@ -102,6 +100,7 @@ def _since(trace: Trace, server: str) -> str:
     return f"though it {what} at {ends[-1].time:.3f} s"
 
 
+# --- the store
 PATIENCE = 3.0  # seconds in which a customer must have an answer, whatever happens
 REPLACED = 0.5  # seconds after which a dead server is no longer in the view
 FEW = 0.8  # questions to the view service for each request to a server
@@ -109,7 +108,7 @@ FEW = 0.8  # questions to the view service for each request to a server
 
 def one_store(trace: Trace) -> Violation | None:
     """Linearizability: customers can't tell the servers from a single one that never fails."""
-    return unlike_one_store(trace, why)
+    return check_linearizable(trace, why)
 
 
 def served(trace: Trace) -> Violation | None:

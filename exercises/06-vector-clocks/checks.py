@@ -1,5 +1,5 @@
-"""Exercise: vector clocks and causal broadcast. What is asked is Birman, Schiper and Stephenson 1991, section 5.1, with
-the comparison of Fidge and Mattern. Each member has a friend at its keyboard, a client, who types what it is to say."""
+"""Checks for the lab on vector clocks (Fidge; Mattern) and causal broadcast (Birman, Schiper and Stephenson 1991,
+section 5.1). Each member of the chat has a client that tells it what to say."""
 
 from __future__ import annotations
 

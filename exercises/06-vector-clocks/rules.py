@@ -1,8 +1,8 @@
-"""What a chat with vector clocks must keep to (Birman, Schiper and Stephenson 1991, section 5.1).
+"""Properties of a chat with causal broadcast (Birman, Schiper and Stephenson 1991, section 5.1).
 
-Nodes broadcast messages named `Said(origin, text, vt)`, of which no two have the same text, and show what they have
-delivered, in order, as a public attribute `shown`: a list of such messages, their own among them. What happened before
-what is read off the run, not off the clocks: whatever was on somebody's screen above a message of their own."""
+Nodes broadcast `Said(origin, text, vt)` with unique texts, and list what they have delivered, including their own
+messages, in the public attribute `shown`. Causal order is derived from these lists, not from the clocks.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The exercise history-golf: the shortest history that one model allows and another forbids."""
+"""Checks for history golf: find the shortest history that one consistency model allows and another forbids."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from functools import cache
 from typing import Any
 
 from labkit import LabkitError
-from labkit.authoring import Build, Exercise, ModelCheckedPart, SearchVerdict, WrongAnswer, shown
+from labkit.authoring import Build, Exercise, ModelCheckedPart, SearchVerdict, WrongAnswer, initial_state
 from labkit.check import MODELS, VIOLATED, History, classify
 
 HISTORIES, OPERATIONS = 12, 12  # at most: whoever needs more is guessing
@@ -61,7 +61,7 @@ def hole(allowed: tuple[str, ...], forbidden: tuple[str, ...], fewest: int) -> A
 
     def play(build: Build, seeds: Sequence[int]) -> SearchVerdict:
         try:
-            histories = drawn(shown(build, "histories").get("answer"))
+            histories = drawn(initial_state(build, "histories").get("answer"))
         except (LabkitError, WrongAnswer) as error:
             return SearchVerdict(False, str(error))
         best: int | None = None

@@ -1,4 +1,4 @@
-"""Exercise: a log that survives. What is asked is Ongaro and Ousterhout 2014, sections 5.3 and 5.4, with Figure 2."""
+"""Checks for the Raft log replication lab (Ongaro and Ousterhout 2014, sections 5.3 and 5.4, and Figure 2)."""
 
 from __future__ import annotations
 

@@ -1,8 +1,5 @@
-"""How servers keep their logs alike: a rule for each usual misconception (Ongaro and Ousterhout 2014, sections 5.3 and
-5.4). Each speaks up as soon as a server goes wrong, long before two servers are seen to apply different commands.
-
-What customers may expect of a replicated log: that commands are applied everywhere, soon, and at what cost.
-"""
+"""Safety, liveness and cost of Raft log replication (Ongaro and Ousterhout 2014, sections 5.3 and 5.4). Each safety
+rule targets a common misconception, and fires long before two servers apply different commands."""
 
 from __future__ import annotations
 
@@ -15,10 +12,11 @@ from labkit import Event, Trace
 from labkit.check import ClusterState, Violation, events, events_with_state, read_once, show
 from labkit.protocols.raft.invariants import DEPOSED, DISTURBANCES, led_between
 
+# --- safety of log replication
 ATTRIBUTES = {"role": str, "term": int, "log": list, "commit_index": int, "applied": list}
 
 
-class Turn(NamedTuple):
+class Step(NamedTuple):
     """A step of a server that changed something: what it showed before and after, and which message made it do so."""
 
     event: Event
@@ -35,12 +33,12 @@ class Turn(NamedTuple):
 
 
 @read_once
-def turns(trace: Trace) -> list[Turn]:
+def steps(trace: Trace) -> list[Step]:
     """All steps in which a server changed what it shows."""
     shown: dict[str, dict[str, Any]] = {}
     heard: dict[str, Event] = {}
     booted: set[str] = set()
-    found: list[Turn] = []
+    found: list[Step] = []
     for event in events(trace, "start", "deliver", "timer", "state"):
         node = str(event.node)
         if event.kind == "start":
@@ -55,7 +53,7 @@ def turns(trace: Trace) -> list[Turn]:
             shown[node] = {**({} if node in booted else before), **event.data}
             if message is not None and message.time < event.time:
                 message = None
-            found.append(Turn(event, before, shown[node], message, node in booted))
+            found.append(Step(event, before, shown[node], message, node in booted))
             booted.discard(node)
     return found
 
@@ -79,21 +77,21 @@ def ends(log: list[Any]) -> str:
 @read_once
 def shows_its_state(trace: Trace) -> Violation | None:
     """A server shows what the checks look at."""
-    for turn in turns(trace):
-        node = str(turn.event.node)
+    for step in steps(trace):
+        node = str(step.event.node)
         for name, kind in ATTRIBUTES.items():
-            value = turn.now.get(name)
+            value = step.now.get(name)
             if not isinstance(value, kind) or isinstance(value, bool):
-                what = f"{node}'s attribute {name} is {value!r}" if name in turn.now else f"{node} has no {name}"
+                what = f"{node}'s attribute {name} is {value!r}" if name in step.now else f"{node} has no {name}"
                 hint = f"The checks look at {', '.join(ATTRIBUTES)}. Set them in start, before anything else"
-                return Violation.at(turn.event, "Servers show their state", what, node, hint=hint)
-        if any(not isinstance(entry, dict) or "term" not in entry for entry in turn.now["log"][-1:]):
+                return Violation.at(step.event, "Servers show their state", what, node, hint=hint)
+        if any(not isinstance(entry, dict) or "term" not in entry for entry in step.now["log"][-1:]):
             what, hint = f"{node}'s log holds something that is no Entry", "The log is a list of entries: Entry(...)"
-            return Violation.at(turn.event, "Servers show their state", what, node, hint=hint)
-        if any(not isinstance(one, list) or len(one) != 2 for one in turn.now["applied"][-1:]):
-            what = f"{node}'s applied ends with {turn.now['applied'][-1]!r}"
+            return Violation.at(step.event, "Servers show their state", what, node, hint=hint)
+        if any(not isinstance(one, list) or len(one) != 2 for one in step.now["applied"][-1:]):
+            what = f"{node}'s applied ends with {step.now['applied'][-1]!r}"
             hint = "It is a list of pairs: apply adds (index, command)"
-            return Violation.at(turn.event, "Servers show their state", what, node, hint=hint)
+            return Violation.at(step.event, "Servers show their state", what, node, hint=hint)
     return None
 
 
@@ -109,11 +107,11 @@ def if_shown(rule: Callable[[Trace], Violation | None]) -> Callable[[Trace], Vio
 
 def checks_what_comes_before(trace: Trace) -> Violation | None:
     """A follower takes entries only if it has the one before them (section 5.3, the consistency check)."""
-    for turn in turns(trace):
-        told, log = turn.entries, turn.before.get("log", [])
-        if told is None or turn.now["log"] == log or not told["entries"] or turn.booted:
+    for step in steps(trace):
+        told, log = step.entries, step.before.get("log", [])
+        if told is None or step.now["log"] == log or not told["entries"] or step.booted:
             continue
-        node, previous = str(turn.event.node), told["previous_index"]
+        node, previous = str(step.event.node), told["previous_index"]
         if previous <= len(log) and (not previous or term_of(log[previous - 1]) == told["previous_term"]):
             continue
         leader = str(told["leader"])
@@ -123,17 +121,17 @@ def checks_what_comes_before(trace: Trace) -> Violation | None:
             f"{told['previous_term']}, and {node} has {mine}"
         )
         hint = "Before you store anything, compare the entry before it: its index, and its term"
-        return Violation.at(turn.event, "Entries fit", what, node, leader, hint=hint)
+        return Violation.at(step.event, "Entries fit", what, node, leader, hint=hint)
     return None
 
 
 def keeps_what_fits(trace: Trace) -> Violation | None:
     """A follower drops an entry only if the leader has another one in its place (Figure 2, AppendEntries, rule 3)."""
-    for turn in turns(trace):
-        told, old, new = turn.entries, turn.before.get("log", []), turn.now["log"]
-        if told is None or new[: len(old)] == old or turn.booted:
+    for step in steps(trace):
+        told, old, new = step.entries, step.before.get("log", []), step.now["log"]
+        if told is None or new[: len(old)] == old or step.booted:
             continue
-        node, previous = str(turn.event.node), told["previous_index"]
+        node, previous = str(step.event.node), told["previous_index"]
         first = max(previous, 1)
         theirs = [told["previous_term"], *map(term_of, told["entries"])][first - previous :]
         if any(term_of(mine) != its for mine, its in zip(old[first - 1 :], theirs, strict=False)):
@@ -143,26 +141,26 @@ def keeps_what_fits(trace: Trace) -> Violation | None:
                 f"{node} replaced an entry by the leader's, and kept {named(new, previous + len(told['entries']) + 1)}"
             )
             hint = "What follows a wrong entry is wrong, too: it came from the same leader, who had lost"
-            return Violation.at(turn.event, "What follows a wrong entry goes", what, node, hint=hint)
+            return Violation.at(step.event, "What follows a wrong entry goes", what, node, hint=hint)
         gone = next(place for place, entry in enumerate(old, 1) if new[place - 1 : place] != [entry])
-        what = f"{node} dropped {named(old, gone)}, though {turn.message.peer}'s message has nothing else there"  # type: ignore[union-attr]
+        what = f"{node} dropped {named(old, gone)}, though {step.message.peer}'s message has nothing else there"  # type: ignore[union-attr]
         hint = (
             "The message may be late, or carry only a few of the leader's entries. Drop an entry if the message has "
             "another one at its index, and only then"
         )
-        return Violation.at(turn.event, "Entries are not dropped for nothing", what, node, hint=hint)
+        return Violation.at(step.event, "Entries are not dropped for nothing", what, node, hint=hint)
     return None
 
 
 def leaders_only_append(trace: Trace) -> Violation | None:
     """Leader Append-Only: a leader never overwrites or deletes entries in its log (Figure 3)."""
-    for turn in turns(trace):
-        old, new, node = turn.before.get("log", []), turn.now["log"], str(turn.event.node)
-        leads = turn.before.get("role") == turn.now["role"] == "leader" and turn.before["term"] == turn.now["term"]
-        if leads and not turn.booted and new[: len(old)] != old:
-            what = f"{node} leads term {turn.now['term']}, and changed or dropped entries of its own log"
+    for step in steps(trace):
+        old, new, node = step.before.get("log", []), step.now["log"], str(step.event.node)
+        leads = step.before.get("role") == step.now["role"] == "leader" and step.before["term"] == step.now["term"]
+        if leads and not step.booted and new[: len(old)] != old:
+            what = f"{node} leads term {step.now['term']}, and changed or dropped entries of its own log"
             hint = "A leader only appends. It's the followers' logs that are made to fit"
-            return Violation.at(turn.event, "Leaders only append", what, node, hint=hint)
+            return Violation.at(step.event, "Leaders only append", what, node, hint=hint)
     return None
 
 
@@ -197,12 +195,12 @@ def answers(trace: Trace) -> list[Answer]:
 def remembers_its_log(trace: Trace) -> Violation | None:
     """What a server has told others that it has is still there after a restart."""
     sure = [(event.seq, str(event.node), event.data["index"]) for event in events(trace, "send") if _confirms(event)]
-    for turn in turns(trace):
-        node, log, old = str(turn.event.node), turn.now["log"], turn.before.get("log", [])
-        if not turn.booted or log[: len(old)] == old:
+    for step in steps(trace):
+        node, log, old = str(step.event.node), step.now["log"], step.before.get("log", [])
+        if not step.booted or log[: len(old)] == old:
             continue
-        counted = turn.before["commit_index"] if turn.before["role"] == "leader" else 0
-        reach = max((index for seq, who, index in sure if who == node and seq < turn.event.seq), default=0)
+        counted = step.before["commit_index"] if step.before["role"] == "leader" else 0
+        reach = max((index for seq, who, index in sure if who == node and seq < step.event.seq), default=0)
         old = old[: max(reach, counted)]
         if log[: len(old)] != old:
             left = f"only the first {len(log)}" if log else "none of them"
@@ -210,7 +208,7 @@ def remembers_its_log(trace: Trace) -> Violation | None:
                 f"{node} had entries up to index {len(old)}, and others counted on that. It restarted, and has {left}"
             )
             hint = "The log must be on the disk before anybody hears of it"
-            return Violation.at(turn.event, "Logs survive a crash", what, node, hint=hint)
+            return Violation.at(step.event, "Logs survive a crash", what, node, hint=hint)
     return None
 
 
@@ -271,14 +269,14 @@ def votes_for_complete_logs(trace: Trace) -> Violation | None:
 
 def commit_index_grows(trace: Trace) -> Violation | None:
     """While a server runs, its commit index never goes back (Figure 2: "increases monotonically")."""
-    for turn in turns(trace):
-        old, new, node = turn.before.get("commit_index", 0), turn.now["commit_index"], str(turn.event.node)
-        if new < old and not turn.booted:
+    for step in steps(trace):
+        old, new, node = step.before.get("commit_index", 0), step.now["commit_index"], str(step.event.node)
+        if new < old and not step.booted:
             what = f"{node} knew that its log is final up to index {old}, and went back to {new}"
             hint = "What is committed stays committed. A late message may carry an old commit index"
-            if turn.now["role"] == "leader":
+            if step.now["role"] == "leader":
                 hint = "What is committed stays committed, also when another server becomes the leader"
-            return Violation.at(turn.event, "The commit index only grows", what, node, hint=hint)
+            return Violation.at(step.event, "The commit index only grows", what, node, hint=hint)
     return None
 
 
@@ -286,22 +284,22 @@ def commits_by_majority(trace: Trace) -> Violation | None:
     """A leader takes an entry for committed once a majority of the logs has it; a follower, once the leader says so and
     it has the same entry."""
     logs: dict[str, list[Any]] = {}
-    for turn in turns(trace):
-        node, log, index = str(turn.event.node), turn.now["log"], turn.now["commit_index"]
+    for step in steps(trace):
+        node, log, index = str(step.event.node), step.now["log"], step.now["commit_index"]
         logs[node] = log
-        if index <= turn.before.get("commit_index", 0) or turn.booted:
+        if index <= step.before.get("commit_index", 0) or step.booted:
             continue
         if index > len(log):
             what = f"{node} takes its log for final up to index {index}, and it {ends(log)}"
             hint = "The leader may know of more entries than it has sent. Commit only what you have"
-            return Violation.at(turn.event, "Committed by a majority", what, node, hint=hint)
+            return Violation.at(step.event, "Committed by a majority", what, node, hint=hint)
         holders = [id for id, held in logs.items() if held[:index] == log[:index]]
-        if turn.now["role"] == "leader" and 2 * len(holders) <= len(trace.nodes):
+        if step.now["role"] == "leader" and 2 * len(holders) <= len(trace.nodes):
             have = f"only {' and '.join(holders)} have it" if len(holders) > 1 else "nobody else has it"
             what = f"{node} takes {named(log, index)} for committed, and {have}"
             hint = f"Of {len(trace.nodes)} servers, {len(trace.nodes) // 2 + 1} must have it"
-            return Violation.at(turn.event, "Committed by a majority", what, node, hint=hint)
-        leader = str(turn.message.peer) if turn.message is not None and turn.entries is not None else node
+            return Violation.at(step.event, "Committed by a majority", what, node, hint=hint)
+        leader = str(step.message.peer) if step.message is not None and step.entries is not None else node
         if log[:index] != logs.get(leader, log)[:index] and logs[leader][index - 1 :]:
             wrong = next(place for place in range(index) if logs[leader][place] != log[place]) + 1
             what = (
@@ -311,16 +309,16 @@ def commits_by_majority(trace: Trace) -> Violation | None:
                 "The leader speaks of its own log. A message compares two logs up to its last entry, and not any "
                 "further: what comes after that may be a leftover of an earlier leader"
             )
-            return Violation.at(turn.event, "Committed by a majority", what, node, leader, hint=hint)
+            return Violation.at(step.event, "Committed by a majority", what, node, leader, hint=hint)
     return None
 
 
 def counts_only_its_own_term(trace: Trace) -> Violation | None:
     """A leader counts copies only of entries of its own term; what is older is committed with them (section 5.4.2)."""
-    for turn in turns(trace):
-        node, log, index, term = str(turn.event.node), turn.now["log"], turn.now["commit_index"], turn.now["term"]
-        rises = index > turn.before.get("commit_index", 0) and turn.before.get("role") == turn.now["role"] == "leader"
-        if rises and not turn.booted and index <= len(log) and term_of(log[index - 1]) != term:
+    for step in steps(trace):
+        node, log, index, term = str(step.event.node), step.now["log"], step.now["commit_index"], step.now["term"]
+        rises = index > step.before.get("commit_index", 0) and step.before.get("role") == step.now["role"] == "leader"
+        if rises and not step.booted and index <= len(log) and term_of(log[index - 1]) != term:
             what = (
                 f"{node} leads term {term}, and takes {named(log, index)} of term {term_of(log[index - 1])} for "
                 "committed, because a majority has it. A later leader may still overwrite it"
@@ -329,38 +327,38 @@ def counts_only_its_own_term(trace: Trace) -> Violation | None:
                 "This is Figure 8 of the paper. Count the copies of entries of your own term only: once one of them is "
                 "committed, so is everything before it"
             )
-            return Violation.at(turn.event, "Counts only its own term", what, node, hint=hint)
+            return Violation.at(step.event, "Counts only its own term", what, node, hint=hint)
     return None
 
 
 def applies_in_order(trace: Trace) -> Violation | None:
     """Each server applies every committed command once, in the order of the log; and all apply the same."""
     first: dict[int, tuple[str, Any]] = {}
-    for turn in turns(trace):
-        node, new = str(turn.event.node), turn.now["applied"]
-        old = [] if turn.booted else turn.before.get("applied", [])
+    for step in steps(trace):
+        node, new = str(step.event.node), step.now["applied"]
+        old = [] if step.booted else step.before.get("applied", [])
         last = old[-1][0] if old else 0
         for index, command in new[len(old) :]:
-            if violation := _misapplied(turn, last, index, command):
+            if violation := _misapplied(step, last, index, command):
                 return violation
             other, theirs = first.setdefault(index, (node, command))
             if theirs != command:
                 what = f"at index {index} {other} applied {show(theirs)}, and {node} {show(command)}"
-                return Violation.at(turn.event, "All apply the same", what, other, node)
+                return Violation.at(step.event, "All apply the same", what, other, node)
             last = index
     return None
 
 
-def _misapplied(turn: Turn, last: int, index: int, command: Any) -> Violation | None:
-    node, log, what, hint = str(turn.event.node), turn.now["log"], "", ""
+def _misapplied(step: Step, last: int, index: int, command: Any) -> Violation | None:
+    node, log, what, hint = str(step.event.node), step.now["log"], "", ""
     if command is None:
         what = f"{node} applied index {index}, which holds no command"
         hint = "A leader may begin its term with an entry that nobody asked for. There is nothing to apply"
     elif index <= last:
         what = f"{node} applied index {index} after index {last}"
         hint = "Each entry is applied once. Remember how far you have come: most messages say nothing new"
-    elif index > turn.now["commit_index"]:
-        what = f"{node} applied {show(command)} (index {index}), and its commit index is {turn.now['commit_index']}"
+    elif index > step.now["commit_index"]:
+        what = f"{node} applied {show(command)} (index {index}), and its commit index is {step.now['commit_index']}"
         hint = "What isn't committed may still be overwritten"
     elif index > len(log) or log[index - 1].get("command") != command:
         what = f"{node} applied {show(command)} as index {index}, and its log has something else there"
@@ -370,7 +368,7 @@ def _misapplied(turn: Turn, last: int, index: int, command: Any) -> Violation | 
         hint = "The commit index may grow by several entries at once. Apply them all, in their order"
         if not last:
             hint = "After a restart, a server begins again with the first: what it had carried out was in its memory"
-    return Violation.at(turn.event, "Applied in order", what, node, hint=hint) if what else None
+    return Violation.at(step.event, "Applied in order", what, node, hint=hint) if what else None
 
 
 def promises_what_it_does(trace: Trace) -> Violation | None:
@@ -393,6 +391,7 @@ def promises_what_it_does(trace: Trace) -> Violation | None:
     return None
 
 
+# --- liveness and cost
 SOON = 1.0  # seconds of calm in which everybody applies what a leader has accepted
 COPIES = 3.0  # of each entry, on average, that a leader may send to a follower on a quiet network
 REFUSALS = 12  # in a row, while a leader looks for the place where two logs part

@@ -1,4 +1,4 @@
-"""Exercise: a store on a replicated log, with clients that find their way (Ongaro 2014, chapter 6)."""
+"""Checks for the lab on a store over a replicated log, whose clients find the leader (Ongaro 2014, chapter 6)."""
 
 from __future__ import annotations
 

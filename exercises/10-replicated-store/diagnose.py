@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from labkit import Event, Trace
 from labkit.authoring import plain
-from labkit.authoring.key_value import Answers, said_twice
+from labkit.authoring.key_value import ClientReplies, duplicated_word
 from labkit.check import Violation, events
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
@@ -92,7 +92,7 @@ def requests(trace: Trace) -> dict[tuple[str | None, int | None], Key]:
     return found
 
 
-class Diagnosis(Answers):
+class Diagnosis(ClientReplies):
     """What customers were told, beside what the log says."""
 
     def __init__(self, trace: Trace):
@@ -163,7 +163,7 @@ def _anothers(told: Event, reply: Event, wish: dict[str, Any]) -> str:
 
 
 def _done_twice(told: Event) -> str:
-    twice = said_twice(told)
+    twice = duplicated_word(told)
     return twice and (
         f"{told.node} sees “{twice}” twice, though it was appended once. A client that gets no answer asks again, "
         "maybe another server, and so a request may stand in the log twice. Your Store knows, on every server, what it "

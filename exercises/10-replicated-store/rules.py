@@ -1,4 +1,4 @@
-"""What customers may expect of a store on a replicated log, and what it may cost."""
+"""Safety, liveness and cost of a key-value store on a replicated log."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from labkit import Event, Trace
-from labkit.authoring.key_value import unlike_one_store
+from labkit.authoring.key_value import check_linearizable
 from labkit.check import ClusterState, Violation, events, events_with_state
 
 from .diagnose import ANOTHERS, SERVERS, Heard, stuck, why
@@ -22,7 +22,7 @@ TROUBLES = ("start", "crash", "partition", "heal", "link")
 
 def one_store(trace: Trace) -> Violation | None:
     """Linearizability: customers can't tell the servers from a single one that never fails."""
-    return unlike_one_store(trace, why)
+    return check_linearizable(trace, why)
 
 
 def answers_are_replies(trace: Trace) -> Violation | None:

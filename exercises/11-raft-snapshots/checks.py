@@ -1,4 +1,4 @@
-"""Exercise: a log that forgets. What is asked is Ongaro and Ousterhout 2014, section 7."""
+"""Checks for the Raft log compaction lab (Ongaro and Ousterhout 2014, section 7)."""
 
 from __future__ import annotations
 

@@ -1,16 +1,8 @@
-"""What a log that forgets must keep to: every entry keeps its index, and nothing is dropped that isn't in a snapshot
-(Ongaro and Ousterhout 2014, section 7).
+"""Properties of Raft log compaction (Ongaro and Ousterhout 2014, section 7): entries keep their indexes, only entries
+in a snapshot are discarded, each command is applied once, storage stays bounded, and every server catches up.
 
-The servers show their `log`, which holds the entries that are left, and how many are `discarded` before them.
-
-What servers say about a log that has lost its beginning: its indexes and terms are still those of the whole log.
-
-What the service has done: each server carries out each command once, whether it comes from the log or in a snapshot.
-
-The service of this lab is a chat. It shows how many messages there were, as `count`, and the last ten, as `applied`:
-pairs of index and command.
-
-What customers may expect of servers that forget: that nobody keeps the past, and everybody gets on.
+Servers publish the remaining `log` and the number of entries `discarded` before it. The state machine is a chat, which
+publishes its `count` of messages and the last ten as `applied`, in (index, command) pairs.
 """
 
 from __future__ import annotations
@@ -29,8 +21,9 @@ from labkit.check import ClusterState, Violation, events, events_with_state, rea
 from labkit.protocols.raft.invariants import DISTURBANCES
 
 from ..raft_log import rules
-from ..raft_log.rules import Answer, Turn, term_of, turns
+from ..raft_log.rules import Answer, Step, steps, term_of
 
+# --- the compacted log
 NUMBERS = {
     "discarded": "how many entries came before those in the log",
     "count": "how many messages the chat has seen",
@@ -60,9 +53,9 @@ def named(entry: Any, index: int) -> str:
 def committed(trace: Trace) -> list[Any]:
     """All entries that were ever committed; the first has index 1."""
     found: list[Any] = [None]
-    for turn in turns(trace):
-        while len(found) <= turn.now["commit_index"]:
-            entry = entry_at(turn.now, len(found)) or entry_at(turn.before, len(found))
+    for step in steps(trace):
+        while len(found) <= step.now["commit_index"]:
+            entry = entry_at(step.now, len(found)) or entry_at(step.before, len(found))
             if entry is None:
                 break
             found.append(entry)
@@ -74,14 +67,14 @@ def shows_its_log(trace: Trace) -> Violation | None:
     """A server shows what the checks look at."""
     if violation := rules.shows_its_state(trace):
         return violation
-    for turn in turns(trace):
-        node = str(turn.event.node)
+    for step in steps(trace):
+        node = str(step.event.node)
         for name, meaning in NUMBERS.items():
-            value = turn.now.get(name)
+            value = step.now.get(name)
             if not isinstance(value, int) or isinstance(value, bool) or value < 0:
-                what = f"{node}'s {name} is {value!r}" if name in turn.now else f"{node} has no {name}"
+                what = f"{node}'s {name} is {value!r}" if name in step.now else f"{node} has no {name}"
                 hint = f"`{name}` says {meaning}. At first, that's 0"
-                return Violation.at(turn.event, "Servers show their state", what, node, hint=hint)
+                return Violation.at(step.event, "Servers show their state", what, node, hint=hint)
     return None
 
 
@@ -133,18 +126,18 @@ def no_errors(trace: Trace) -> Violation | None:
 def stays_in_place(trace: Trace) -> Violation | None:
     """What has an index keeps it, however much is discarded before it."""
     places: dict[str, int] = {}
-    for turn in turns(trace):
-        went_back = not turn.booted and turn.now["discarded"] < turn.before.get("discarded", 0)
-        if went_back or not {"log", "discarded"} & set(turn.event.data):
+    for step in steps(trace):
+        went_back = not step.booted and step.now["discarded"] < step.before.get("discarded", 0)
+        if went_back or not {"log", "discarded"} & set(step.event.data):
             continue
-        for index, entry in enumerate(turn.now["log"], turn.now["discarded"] + 1):
+        for index, entry in enumerate(step.now["log"], step.now["discarded"] + 1):
             if entry["command"] is not None and places.setdefault(str(entry["command"]), index) != index:
-                return _misplaced(turn, entry["command"], index, places[str(entry["command"])])
+                return _misplaced(step, entry["command"], index, places[str(entry["command"])])
     return None
 
 
-def _misplaced(turn: Turn, command: Any, index: int, right: int) -> Violation:
-    node, discarded = str(turn.event.node), turn.now["discarded"]
+def _misplaced(step: Step, command: Any, index: int, right: int) -> Violation:
+    node, discarded = str(step.event.node), step.now["discarded"]
     what = (
         f"{node} has discarded {discarded} entries and the next one in its log is {show(command)}, so that has index "
         f"{index} now. It had index {right}"
@@ -152,53 +145,53 @@ def _misplaced(turn: Turn, command: Any, index: int, right: int) -> Violation:
     hint = f"`discarded` and `log` belong together: the first entry in the list has index {discarded + 1}"
     if index > discarded + 1:
         what = f"{node} has {show(command)} at index {index} ({discarded} are discarded). It had index {right}"
-    if turn.booted:
+    if step.booted:
         hint = "After a restart, how does the server know with which index the log on its disk begins?"
-    elif discarded == turn.before.get("discarded", 0) and turn.entries is not None:
+    elif discarded == step.before.get("discarded", 0) and step.entries is not None:
         hint = f"{hint}. Where in the list do the entries of this message belong?"
-    return Violation.at(turn.event, IN_PLACE, what, node, hint=hint)
+    return Violation.at(step.event, IN_PLACE, what, node, hint=hint)
 
 
 def drops_only_the_beginning(trace: Trace) -> Violation | None:
     """A server discards what is applied, and keeps what follows (section 7: "it removes only the prefix of its log that
     the snapshot replaces")."""
-    for turn in turns(trace):
-        old, new, node = turn.before, turn.now, str(turn.event.node)
-        if turn.booted or not {"log", "discarded"} & set(turn.event.data):
+    for step in steps(trace):
+        old, new, node = step.before, step.now, str(step.event.node)
+        if step.booted or not {"log", "discarded"} & set(step.event.data):
             continue
-        snapshot = _snapshot(turn)
+        snapshot = _snapshot(step)
         if new["discarded"] < old.get("discarded", 0):
             what = f"{node} had discarded its log up to index {old['discarded']}, and went back to {new['discarded']}"
-            return Violation.at(turn.event, "Only the beginning is discarded", what, node, hint=LATE)
+            return Violation.at(step.event, "Only the beginning is discarded", what, node, hint=LATE)
         grew = new["discarded"] > old.get("discarded", 0)
         if grew and new["discarded"] > new["commit_index"] and snapshot is None:
             what = f"{node} discarded its log up to index {new['discarded']}, and only {new['commit_index']} are final"
             hint = "A snapshot holds what was applied, and nothing else may be discarded"
-            return Violation.at(turn.event, "Only the beginning is discarded", what, node, hint=hint)
+            return Violation.at(step.event, "Only the beginning is discarded", what, node, hint=hint)
         gone = max(last_index(new), new["discarded"]) + 1
-        if gone <= last_index(old) and not _replaced(turn, snapshot):
+        if gone <= last_index(old) and not _replaced(step, snapshot):
             what = f"{node} dropped {named(entry_at(old, gone), gone)}, which is in no snapshot"
             hint = (
                 f"The snapshot goes up to index {new['discarded']}. It replaces the entries up to there. What "
                 "follows is still needed: others may count on it"
             )
-            return Violation.at(turn.event, "Only the beginning is discarded", what, node, hint=hint)
+            return Violation.at(step.event, "Only the beginning is discarded", what, node, hint=hint)
     return None
 
 
-def _snapshot(turn: Turn) -> dict[str, Any] | None:
+def _snapshot(step: Step) -> dict[str, Any] | None:
     """The InstallSnapshot that a server reacted to."""
-    message = turn.message
+    message = step.message
     return message.data if message is not None and message.data.get("$") == "InstallSnapshot" else None
 
 
-def _replaced(turn: Turn, snapshot: dict[str, Any] | None) -> bool:
+def _replaced(step: Step, snapshot: dict[str, Any] | None) -> bool:
     """Whether the message says that the server has a wrong entry, so that what follows it has to go."""
-    old = turn.before
+    old = step.before
     if snapshot is not None:
         mine = entry_at(old, snapshot["last_index"])
         return mine is not None and mine["term"] != snapshot["last_term"]
-    told = turn.entries or {"entries": (), "previous_index": 0}
+    told = step.entries or {"entries": (), "previous_index": 0}
     pairs = [(entry_at(old, index), one) for index, one in enumerate(told["entries"], told["previous_index"] + 1)]
     return any(mine is not None and mine["term"] != rules.term_of(one) for mine, one in pairs)
 
@@ -208,23 +201,24 @@ def remembers_its_log(trace: Trace) -> Violation | None:
     sure: dict[str, int] = {}
     said = events(trace, "send")
     answer = next(said, None)
-    for turn in turns(trace):
-        node = str(turn.event.node)
-        while answer is not None and answer.seq < turn.event.seq:
+    for step in steps(trace):
+        node = str(step.event.node)
+        while answer is not None and answer.seq < step.event.seq:
             if answer.data.get("$") == "Appended" and answer.data["success"]:
                 sure[str(answer.node)] = max(answer.data["index"], sure.get(str(answer.node), 0))
             answer = next(said, None)
-        reach = min(sure.get(node, 0), last_index(turn.before))
-        if turn.booted and last_index(turn.now) < reach:
+        reach = min(sure.get(node, 0), last_index(step.before))
+        if step.booted and last_index(step.now) < reach:
             what = (
                 f"{node} had everything up to index {reach}, and told the leader so. It restarted, and its log ends "
-                f"with {last_index(turn.now)}"
+                f"with {last_index(step.now)}"
             )
             hint = "Both must be on the disk: the snapshot, and the log that follows it"
-            return Violation.at(turn.event, "Logs survive a crash", what, node, hint=hint)
+            return Violation.at(step.event, "Logs survive a crash", what, node, hint=hint)
     return None
 
 
+# --- indexes and terms in messages
 OFTEN = 10  # snapshots for followers that have confirmed more
 NAME = "Indexes count from the first command ever"
 STILL_COUNTS = "The last entry that was discarded still counts: keep its index and its term with the snapshot"
@@ -385,8 +379,9 @@ def snapshots_are_needed(trace: Trace) -> Violation | None:
     return None
 
 
+# --- the state machine
 SHOWN = 10  # messages of the chat
-NAME_STATE = "Every command is applied once"
+APPLIED_ONCE = "Every command is applied once"
 
 
 def applies_once(trace: Trace) -> Violation | None:
@@ -394,22 +389,22 @@ def applies_once(trace: Trace) -> Violation | None:
     final = [
         [index, one["command"]] for index, one in enumerate(committed(trace)) if one and one["command"] is not None
     ]
-    for turn in turns(trace):
-        applied = turn.now["applied"]
-        if not {"applied", "count", "discarded"} & set(turn.event.data):
+    for step in steps(trace):
+        applied = step.now["applied"]
+        if not {"applied", "count", "discarded"} & set(step.event.data):
             continue
         last = applied[-1][0] if applied else 0
         right = [one for one in final if one[0] <= last]
-        missing = [one for one in final if last < one[0] <= turn.now["discarded"]]
-        if applied != right[-SHOWN:] or turn.now["count"] != len(right) or missing:
-            what, hint = _cause(turn, final, missing)
-            return Violation.at(turn.event, NAME_STATE, what, str(turn.event.node), hint=hint)
+        missing = [one for one in final if last < one[0] <= step.now["discarded"]]
+        if applied != right[-SHOWN:] or step.now["count"] != len(right) or missing:
+            what, hint = _cause(step, final, missing)
+            return Violation.at(step.event, APPLIED_ONCE, what, str(step.event.node), hint=hint)
     return None
 
 
-def _cause(turn: Turn, final: list[Any], missing: list[Any]) -> tuple[str, str]:
+def _cause(step: Step, final: list[Any], missing: list[Any]) -> tuple[str, str]:
     """What went wrong with a server's state, and what to do about it."""
-    node, now, before = str(turn.event.node), turn.now, turn.before.get("applied", [])
+    node, now, before = str(step.event.node), step.now, step.before.get("applied", [])
     applied, discarded = now["applied"], now["discarded"]
     state = f"ends with {_said(applied[-1])}" if applied else "is empty"
     right = [one for one in final if not applied or one[0] <= applied[-1][0]]
@@ -419,20 +414,20 @@ def _cause(turn: Turn, final: list[Any], missing: list[Any]) -> tuple[str, str]:
             "After a snapshot, the next command to apply is the one behind it. Where does the log on the disk begin, "
             "if the server crashed before that was made shorter?"
         )
-        if turn.message is not None and turn.message.data.get("$") == "InstallSnapshot":
+        if step.message is not None and step.message.data.get("$") == "InstallSnapshot":
             hint = "The number of messages belongs to the state, too: does `restore` take it from the snapshot?"
         what = (
             f"{node} has counted {now['count']} messages up to {_said(applied[-1])}. There were {len(right)}. {times}"
         )
         return what, hint
-    if turn.booted:
+    if step.booted:
         return (
             f"{node} has restarted. Its log is discarded up to index {discarded}, and the chat {state}",
             "The commands are gone, so the state that they have led to must be on the disk before they are discarded. "
             "After a restart, hand it to `restore`",
         )
-    if turn.message is not None and turn.message.data.get("$") == "InstallSnapshot":
-        index, leader = turn.message.data["last_index"], turn.message.peer
+    if step.message is not None and step.message.data.get("$") == "InstallSnapshot":
+        index, leader = step.message.data["last_index"], step.message.peer
         if before and (not applied or applied[-1][0] < before[-1][0]):
             return (
                 f"{node} had applied everything up to {_said(before[-1])}. An old snapshot came from {leader}, and now "
@@ -449,15 +444,15 @@ def _cause(turn: Turn, final: list[Any], missing: list[Any]) -> tuple[str, str]:
                 f"{node} applied {_said([following, command])} again, after index {index}",
                 "What a snapshot holds is done. The next command to apply is the one behind it",
             )
-    return _unlike(turn, final, missing, state)
+    return _unlike(step, final, missing, state)
 
 
-def _unlike(turn: Turn, final: list[Any], missing: list[Any], state: str) -> tuple[str, str]:
+def _unlike(step: Step, final: list[Any], missing: list[Any], state: str) -> tuple[str, str]:
     """The same, where the commands themselves are the wrong ones."""
-    node, applied = str(turn.event.node), turn.now["applied"]
+    node, applied = str(step.event.node), step.now["applied"]
     if missing:
         return (
-            f"{node} has discarded its log up to index {turn.now['discarded']}, and the chat {state}",
+            f"{node} has discarded its log up to index {step.now['discarded']}, and the chat {state}",
             f"{_said(missing[0])} isn't applied yet, so no snapshot holds it. Discard only what is applied",
         )
     if len(applied) > SHOWN:
@@ -465,7 +460,7 @@ def _unlike(turn: Turn, final: list[Any], missing: list[Any], state: str) -> tup
     wrong = next((one for one in applied if one not in final), None)
     if wrong is not None:
         there = next((one for one in final if one[0] == wrong[0]), None)
-        if wrong[0] <= turn.now["discarded"]:
+        if wrong[0] <= step.now["discarded"]:
             return (
                 f"{node} applied {_said(wrong)}, and what belongs there is discarded already",
                 "`compact(index, state)` discards the log up to this index. The state must hold all commands up to it",
@@ -473,7 +468,7 @@ def _unlike(turn: Turn, final: list[Any], missing: list[Any], state: str) -> tup
         other = f", where others have {show(there[1])}" if there else ", which is not committed"
         return (
             f"{node} applied {_said(wrong)}{other}",
-            f"Is it looking in the right place? Its log has {turn.now['discarded']} entries less than there were",
+            f"Is it looking in the right place? Its log has {step.now['discarded']} entries less than there were",
         )
     skipped = next((one for one in final if applied[0][0] < one[0] < applied[-1][0] and one not in applied), None)
     if skipped is not None:
@@ -491,6 +486,7 @@ def _said(one: Any) -> str:
     return f"{show(one[1])} (index {one[0]})"
 
 
+# --- bounded storage and liveness
 SOON = 1.0  # seconds of calm in which everybody applies what a leader has accepted
 MOST = 40  # entries that are applied, and still in the log
 ON_DISK = MOST + 2 * SHOWN  # commands on a disk: those in the log, those in the chat, and some on their way
@@ -505,13 +501,13 @@ def stays_small(trace: Trace) -> Violation | None:
             disks[str(event.node)] |= event.data
         else:
             up[str(event.node)] = event.kind == "start"
-    for turn in turns(trace):
-        done = turn.now["applied"][-1][0] if turn.now["applied"] else 0
-        if done > turn.now["discarded"] + MOST:
-            node, left = str(turn.event.node), done - turn.now["discarded"]
+    for step in steps(trace):
+        done = step.now["applied"][-1][0] if step.now["applied"] else 0
+        if done > step.now["discarded"] + MOST:
+            node, left = str(step.event.node), done - step.now["discarded"]
             what = f"{node} has applied its log up to index {done}, and still keeps the last {left} of these entries"
             hint = "When the log has grown long, call `compact` with the state that the commands have led to"
-            return Violation.at(turn.event, "The log stays small", what, node, hint=hint)
+            return Violation.at(step.event, "The log stays small", what, node, hint=hint)
     final = {entry["command"] for entry in committed(trace) if entry}
     for node in filter(up.get, disks):  # a server that crashed may have been about to tidy up
         disk = disks[node]
@@ -578,7 +574,7 @@ def _late(moment: ClusterState, trace: Trace, leader: str, index: int) -> tuple[
 
 def _unhelped(trace: Trace, leader: str, node: str) -> str:
     """Why a follower may lack entries that are discarded."""
-    sent = [event for event in _said_service(trace, leader, node) if event.data["$"] == "InstallSnapshot"]
+    sent = [event for event in _sent_to(trace, leader, node) if event.data["$"] == "InstallSnapshot"]
     if sent:
         return f"{leader} sent a snapshot at {sent[-1].time:.2f} s. Did it arrive, and what did {node} do with it?"
     return f"{leader} can't send what comes between. What can it send instead?"
@@ -586,7 +582,7 @@ def _unhelped(trace: Trace, leader: str, node: str) -> str:
 
 def _refused(trace: Trace, leader: str, node: str) -> str:
     """Why a follower may lack entries that the leader has."""
-    answers = [event.data for event in _said_service(trace, node, leader) if event.data["$"] == "Appended"]
+    answers = [event.data for event in _sent_to(trace, node, leader) if event.data["$"] == "Appended"]
     if answers and not answers[-1]["success"]:
         return (
             f"{node} refuses what {leader} sends. It compares the entry before the new ones, and that may be the last "
@@ -595,5 +591,5 @@ def _refused(trace: Trace, leader: str, node: str) -> str:
     return f"What does {leader} send {node}, and from which index on?"
 
 
-def _said_service(trace: Trace, node: str, peer: str) -> list[Event]:
+def _sent_to(trace: Trace, node: str, peer: str) -> list[Event]:
     return [event for event in events(trace, "send") if (event.node, event.peer) == (node, peer)]

@@ -1,12 +1,8 @@
-"""The lab's first half: three Paxoses with one mistake each, and a learner who carries the letters until two values are
-chosen.
+"""Checks for the Paxos lab (Lamport 2001, sections 2 and 3). The learner first writes schedules that make three broken
+variants choose two values, and then implements a log whose slots are chosen one by one.
 
-Every proposer writes to every acceptor at once. A letter that is not in the schedule is still on its way when the run
-ends: no network promises more. The answer comes back at once, which costs nobody anything: a late answer does what a
-late proposal does.
-
-Exercise: how little is needed to agree. What is asked is Lamport 2001, sections 2 and 3: first to see why each line
-of Paxos is there, then a log of decisions, chosen slot by slot.
+In a schedule, each proposer sends to all acceptors at once, and a message that is not listed stays in flight. Replies
+arrive immediately, which loses no generality: a late reply has the same effect as a late proposal.
 """
 
 from __future__ import annotations
@@ -18,7 +14,7 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from labkit import Cluster, LabkitError, Node, Trace, on
-from labkit.authoring import Build, Exercise, Measure, ModelCheckedPart, Part, SearchVerdict, WrongAnswer, shown
+from labkit.authoring import Build, Exercise, Measure, ModelCheckedPart, Part, SearchVerdict, WrongAnswer, initial_state
 from labkit.check import events
 from labkit.display import STYLE, Card
 from labkit.protocols.paxos import Accept, Accepted, Prepare, Promise
@@ -27,6 +23,7 @@ from labkit.view import Replay
 from . import rules
 from .rules import STABLE, Workload, listed
 
+# --- schedules that break the faulty variants
 ACCEPTORS = ("alpha", "beta", "gamma")
 PROPOSALS = {"ann": (1, "left"), "bob": (2, "right"), "cho": (3, "middle")}  # each has a number, and a wish
 MAJORITY = 2
@@ -265,7 +262,7 @@ def chooses_two(name: str) -> Any:
 
     def play(build: Build, seeds: Sequence[int]) -> SearchVerdict:
         try:
-            answer = shown(build, "schedules").get("answer")
+            answer = initial_state(build, "schedules").get("answer")
             if not isinstance(answer, dict):
                 raise LabkitError('`schedules` is a dict of texts, such as {"crash": """\\nann asks alpha\\n"""}')
             broken, message, _ = judged(name, answer.get(name, ""))
@@ -276,6 +273,7 @@ def chooses_two(name: str) -> Any:
     return play
 
 
+# --- scenarios for the log, and the exercise
 SLOW = (0.005, 0.1)  # seconds from server to server, so that proposals overlap
 DISTANCES = (0.005, 0.005, 0.05, 0.2)  # seconds between two servers, while they quarrel
 

@@ -1,14 +1,7 @@
-"""How servers choose a value for a slot: a rule for each usual misconception (Lamport 2001, section 2.2). Each speaks
-up as soon as a server goes wrong, long before two values are chosen.
+"""Safety, liveness and cost of a Paxos log (Lamport 2001, section 2.2), and the workload that exercises it.
 
-A server may count itself without sending itself any message. So nothing is held against it that it may know or have
-done by itself.
-
-What customers of a log may expect: all are told the same, nobody waits for long while a majority can talk, and the
-servers forget what nobody will ask for again.
-
-The customers of a log, who ask servers what was chosen; and the judge, who carries the servers' messages as the
-learner has carried ours.
+Each acceptor and proposer rule targets a common misconception, and fires long before two values are chosen. A server
+may count its own vote without sending a message, so the rules allow for whatever it may have done locally.
 """
 
 from __future__ import annotations
@@ -291,6 +284,7 @@ def _not_chosen(event: Event, groups: list[set[str]], needed: int) -> Violation:
 RULES = (one_value_for_each_number, asks_first, stays_with_the_newest, promises_kept, says_what_is_chosen)
 
 
+# --- guarantees to clients, and cost
 WAIT = 3.0  # seconds that a customer waits at most, once a majority of the servers can talk undisturbed
 DISTURBANCES = frozenset({"start", "crash", "partition", "heal", "link"})
 LEFT = 2  # old values that late messages may bring back
@@ -458,6 +452,7 @@ def messages_per_decision(trace: Trace) -> float:
     return sent / len(slots) if slots else float("inf")
 
 
+# --- the workload
 STABLE = WAIT + 0.2  # seconds
 LATE = 1.5  # seconds that messages take, unless the judge brings them sooner
 

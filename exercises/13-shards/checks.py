@@ -1,4 +1,4 @@
-"""Exercise: a store on several servers that keeps serving while shards move from one to another."""
+"""Checks for the sharding lab: a store that keeps serving while shards move between servers."""
 
 from __future__ import annotations
 

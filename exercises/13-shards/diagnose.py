@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from labkit import Event, Trace
 from labkit.authoring import plain
-from labkit.authoring.key_value import said_twice
+from labkit.authoring.key_value import duplicated_word
 from labkit.check import Violation, events
 
 from .observations import SERVERS, Answer, Key, record, shard_of
@@ -36,7 +36,7 @@ class Diagnosis:
         for answer in self.record.answers:
             if answer.sent.seq > until:
                 break
-            if word := said_twice(answer.sent):
+            if word := duplicated_word(answer.sent):
                 return self._twice(answer, word)
             if answer.request in done:
                 continue  # the same answer again

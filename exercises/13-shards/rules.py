@@ -1,19 +1,17 @@
-"""What a shard controller must keep to: fair shares, few moves, and one meaning for each number.
-
-What customers may expect of a store whose shards move, and what its owner may: that moves come to an end.
-"""
+"""Properties of a shard controller (balance, few moves, stable configurations) and of a store whose shards move."""
 
 from __future__ import annotations
 
 from typing import Any
 
 from labkit import Event, Trace
-from labkit.authoring.key_value import unlike_one_store
+from labkit.authoring.key_value import check_linearizable
 from labkit.check import Violation, events
 
 from .diagnose import stuck, went_back, why
 from .observations import ADMIN, CONTROLLER, KEYS, SERVERS, Record, record, shard_of
 
+# --- the controller
 SHARES = "Fair shares, few moves"
 NOBODY: dict[str, Any] = {"number": 0, "servers": [], "owners": [None] * 10}
 LONG = 2.0  # seconds in which the controller has to answer
@@ -156,6 +154,7 @@ def _owners(configuration: Any) -> str:
     )
 
 
+# --- the store
 SOON = 0.9  # seconds in which a customer has an answer about a shard that stays where it is,
 PATIENCE = 2.0  # and about one that has to move, if nothing is in the way
 ARRIVED = 1.3  # seconds of quiet in which a shard gets to its new owner
@@ -165,7 +164,7 @@ FEW = 0.8  # questions to the controller for each request to a server
 
 def one_store(trace: Trace) -> Violation | None:
     """Linearizability: customers can't tell the servers from a single one that never fails."""
-    return unlike_one_store(trace, why)
+    return check_linearizable(trace, why)
 
 
 def served(trace: Trace) -> Violation | None:

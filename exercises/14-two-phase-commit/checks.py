@@ -1,6 +1,6 @@
-"""Exercise: transfers between banks, all or nothing. What is asked is two-phase commit with its logs, recovery and
-cooperative termination (Bernstein, Hadzilacos and Goodman 1987, chapter 7), and presumed abort (Mohan, Lindsay and
-Obermarck 1986)."""
+"""Checks for the two-phase commit lab: atomic transfers between banks, with logging, recovery and cooperative
+termination (Bernstein, Hadzilacos and Goodman 1987, chapter 7), and presumed abort (Mohan, Lindsay and Obermarck
+1986)."""
 
 from __future__ import annotations
 

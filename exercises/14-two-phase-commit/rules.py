@@ -1,9 +1,5 @@
-"""All or nothing, for transfers between banks: a rule for each usual misconception, which speaks up as soon as a
-program goes wrong, long before money is missing (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
-
-What customers may expect of transfers between banks: an answer, no refusal without a reason, nobody in doubt for
-longer than necessary; and what it may cost.
-"""
+"""Atomicity, liveness and cost of transfers between banks (Bernstein, Hadzilacos and Goodman 1987, section 7.3). Each
+atomicity rule targets a common misconception, and fires long before money is missing."""
 
 from __future__ import annotations
 
@@ -18,6 +14,7 @@ from labkit.check import DISTURBANCES, ClusterState, Violation, events, read_onc
 
 from .observations import COORDINATOR, Bank, Changes, Transaction, Transfers
 
+# --- atomicity
 NAME = "All or nothing"
 
 
@@ -264,6 +261,7 @@ def _contradiction(book: Transfers, found: Transaction, done: bool, event: Event
     return f"{what}. It has forgotten too soon: {who}"
 
 
+# --- liveness and cost
 PATIENCE = 1.0  # seconds in which the coordinator must answer, whatever the banks do
 SETTLED = 0.3  # seconds after an answer, in which messages about it may still be under way
 LONG = 1.0  # seconds within reach of somebody who knows, after which nobody may be in doubt

@@ -1,5 +1,5 @@
-"""Exercise: transactions over shards that move, each on a group of servers. What is asked is what Spanner does, without
-its clocks (James Corbett and others, "Spanner: Google's Globally-Distributed Database", OSDI 2012, section 2.1)."""
+"""Checks for the lab on transactions over replicated, moving shards: Spanner without its clocks (Corbett et al.,
+"Spanner: Google's Globally-Distributed Database", OSDI 2012, section 2.1)."""
 
 from __future__ import annotations
 

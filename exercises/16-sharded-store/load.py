@@ -5,7 +5,7 @@ from contextlib import suppress
 from itertools import count
 
 from labkit.authoring import Load
-from labkit.authoring.key_value import AnswersShowTheValue
+from labkit.authoring.key_value import KeyValueSpec
 
 from ..shards.observations import KEYS
 from .given import Append, Get, Join, Transact
@@ -22,7 +22,7 @@ class Workload(Load):
     servers = (*SERVERS, CONTROLLER)
     victims = ("leader", CONTROLLER)
     role = "raft.role"
-    model = AnswersShowTheValue()
+    model = KeyValueSpec()
 
     async def start(self):
         super().start()

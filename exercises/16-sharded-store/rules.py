@@ -1,4 +1,4 @@
-"""What customers may expect of a store whose shards move and whose transactions need several of them."""
+"""Properties of a store with moving shards and cross-shard transactions."""
 
 from __future__ import annotations
 

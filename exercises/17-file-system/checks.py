@@ -1,5 +1,4 @@
-"""Exercise: files that survive their disks. What is asked is Ghemawat, Gobioff and Leung 2003, sections 4.3, 4.4 and
-5.2, for files that are written once."""
+"""Checks for the lab on replicated write-once files (Ghemawat, Gobioff and Leung 2003, sections 4.3, 4.4 and 5.2)."""
 
 from __future__ import annotations
 

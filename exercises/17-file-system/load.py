@@ -1,7 +1,7 @@
 """Customers of the file system, when it runs for real: `labkit load-test file-system`."""
 
 from labkit.authoring import Load
-from labkit.authoring.key_value import AnswersShowTheValue
+from labkit.authoring.key_value import KeyValueSpec
 from labkit.protocols.gfs import MASTER
 
 from .given import Fetch, Find, Place, Store
@@ -16,7 +16,7 @@ class Workload(Load):
     nodes = {MASTER: "Master"} | dict.fromkeys(SERVERS, "ChunkServer")
     servers = (MASTER, *SERVERS)
     victims = ("n1", MASTER)
-    model = AnswersShowTheValue()
+    model = KeyValueSpec()
 
     def start(self):
         super().start()

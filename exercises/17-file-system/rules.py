@@ -1,4 +1,4 @@
-"""What customers of the lab's file system expect: a rule for each usual misconception."""
+"""Properties of the lab's file system. Each targets a common misconception."""
 
 from __future__ import annotations
 

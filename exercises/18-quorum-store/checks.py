@@ -1,6 +1,5 @@
-"""Exercise: a store on three servers, none of which is in charge. What is asked is an atomic register for each key
-(Attiya, Bar-Noy and Dolev 1995) with many writers (Lynch and Shvartsman 1997), and the read repair of Dynamo (DeCandia
-et al. 2007, section 5)."""
+"""Checks for the leaderless store lab: an atomic register per key (Attiya, Bar-Noy and Dolev 1995) on three servers,
+with multiple writers (Lynch and Shvartsman 1997) and read repair (DeCandia et al. 2007, section 5)."""
 
 from __future__ import annotations
 

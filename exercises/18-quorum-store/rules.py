@@ -1,5 +1,5 @@
-"""What customers may expect of a store without a leader: an atomic register for each key (Attiya, Bar-Noy and Dolev,
-"Sharing Memory Robustly in Message-Passing Systems", Journal of the ACM 42(1), 1995)."""
+"""Properties of a leaderless store with an atomic register per key (Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly
+in Message-Passing Systems", Journal of the ACM 42(1), 1995)."""
 
 from __future__ import annotations
 

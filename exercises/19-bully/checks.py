@@ -1,5 +1,5 @@
-"""Exercise: the bully algorithm. What is asked is Garcia-Molina 1982, in its textbook form (Election, Answer,
-Coordinator), under its assumptions: nothing is lost, and messages take at most 25 ms."""
+"""Checks for the bully algorithm lab (Garcia-Molina 1982), in its textbook form with Election, Answer and Coordinator.
+No message is lost, and each takes at most 25 ms."""
 
 from __future__ import annotations
 

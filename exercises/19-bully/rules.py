@@ -1,8 +1,7 @@
-"""Elections by the bully algorithm (Garcia-Molina 1982): the highest node that is up leads, and all know it.
+"""Properties of the bully algorithm (Garcia-Molina 1982): the highest running node leads, and all nodes know it.
 
-The nodes tell as a public attribute `leader` whom they take for the leader, and speak in messages named `Election`,
-`Answer` and `Coordinator`. All of this holds under the paper's assumptions only: nothing is lost, a message takes at
-most `D` seconds, and a node answers at once. Of a run in which links are worse, nothing is said.
+Nodes publish `leader` and send `Election`, `Answer` and `Coordinator`. Only runs that meet the paper's assumptions are
+judged: no message is lost, each takes at most `D` seconds, and nodes answer at once.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
-"""Exercise: a lock with leases and fencing tokens. What is asked is the lease of Gray and Cheriton 1989 (section 2, and
-section 5 on clocks), and the sequencer of Burrows 2006 (section 2.4), which Kleppmann 2016 calls a fencing token."""
+"""Checks for the lab on a lock with leases (Gray and Cheriton 1989, sections 2 and 5) and fencing tokens (Kleppmann
+2016; the sequencers of Burrows 2006, section 2.4)."""
 
 from __future__ import annotations
 

@@ -1,11 +1,9 @@
-"""A lock with leases and fencing tokens (Gray and Cheriton 1989; Burrows 2006, section 2.4; Kleppmann 2016).
+"""Properties of a lock with leases and fencing tokens (Gray and Cheriton 1989; Burrows 2006; Kleppmann 2016).
 
-The lock service is `n1`, the storage `n2`, all others are workers. They speak in messages named `Acquire(request)`,
-`Granted(request, token)`, `Release(token)`, `Write(token, text)` and `Written(token, text)`. Workers tell as a public
-attribute whether they hold the lock (`holding`), and the storage what was written (`lines`: pairs of token and text). A
-customer asks a worker with `Job(text, seconds)` and is told `Done(token)`.
-
-What customers are owed: their jobs are done in time, under the lock, and they are told the truth.
+`n1` is the lock service, `n2` the storage, and all other nodes are workers. They send `Acquire(request)`,
+`Granted(request, token)`, `Release(token)`, `Write(token, text)` and `Written(token, text)`. Workers publish `holding`,
+and the storage publishes `lines`, as (token, text) pairs. A client sends a worker `Job(text, seconds)` and gets
+`Done(token)`. Jobs must finish in time, run under the lock, and be reported truthfully.
 """
 
 from __future__ import annotations
@@ -277,6 +275,7 @@ def _let_in(lock: Lock, before: tuple[int, Any], line: tuple[int, Any]) -> tuple
     return what, "Refuse a token that is smaller than one that you have seen"
 
 
+# --- the clients' jobs
 PATIENCE = 3.0  # seconds without a fault in which a job is done: several leases
 DISTURBANCES = ("start", "crash", "partition", "heal", "link", "clock", "pause", "resume", "slow")
 

@@ -1,5 +1,5 @@
-"""Exercise: a consistent snapshot of a bank. What is asked is Chandy and Lamport 1985, section 3. Customers pay and
-auditors ask for snapshots, all of them clients; the runs differ in the channels."""
+"""Checks for the lab on consistent snapshots of a bank (Chandy and Lamport 1985, section 3). Clients make payments and
+request snapshots; the parts differ in how the channels behave."""
 
 from __future__ import annotations
 

@@ -1,14 +1,11 @@
-"""What a snapshot of a bank must keep to: it is a consistent cut, and its channels hold what was under way (Chandy and
-Lamport 1985, sections 2 and 3).
+"""Properties of a snapshot: a consistent cut with its messages in flight (Chandy and Lamport 1985, sections 2 and 3).
 
-Customers ask a branch to `Pay(to, amount)`, auditors for an `Audit(snapshot)`. Branches send money with messages
-named `Transfer(number, amount)`, numbered for each channel, and tell in notes, as it happens: "recorded S with 93",
-"took 7 from n2, number 12". A complete snapshot appears as a public
-attribute of who began it: `snapshots`, from its name to a dict from each branch to its `Report(money, channels)`.
+Clients send a branch `Pay(to, amount)` or `Audit(snapshot)`. Branches send `Transfer(number, amount)`, numbered per
+channel, and log notes such as "recorded S with 93" and "took 7 from n2, number 12". The initiator publishes complete
+snapshots in `snapshots`, which maps a name to each branch's `Report(money, channels)`.
 
-The algorithm asks for channels that keep their order. With `fifo` (as by default) a run in which one did not is not
-judged; and what must happen in time is judged only where a network carries the messages, not a schedule that may hold
-any of them back for ever.
+The algorithm needs FIFO channels, so with `fifo` (the default) a run that reorders messages is not judged. Deadlines do
+not apply under a schedule that may delay a message forever.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Exercise: a load balancer, judged on tail latency, spread, and what it does when servers are slow, dead, or too few.
-What is asked is in the papers of notebook 05: fewest open requests or two choices (Mitzenmacher 2001), ejection of
-outliers, consistent hashing with bounded loads (Mirrokni et al. 2018), and load shedding."""
+"""Checks for the load balancer lab: tail latency, spread, and slow, dead or overloaded servers. It needs least open
+requests or two choices (Mitzenmacher 2001), outlier ejection, consistent hashing with bounded loads (Mirrokni et al.
+2018) and load shedding."""
 
 from __future__ import annotations
 

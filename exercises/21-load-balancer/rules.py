@@ -1,13 +1,9 @@
-"""What a load balancer owes to its customers and to its servers (`orders` says who asks whom what).
+"""Properties of a load balancer: towards clients and servers, under overload, and for sticky routing.
 
-Overload: "Handling Overload", chapter 21 of "Site Reliability Engineering", 2016; Bronson et al., "Metastable Failures
-in Distributed Systems", HotOS 2021.
-
-Sticky choices: a customer's orders meet the same server, as far as that has room (Karger et al., "Consistent Hashing
-and Random Trees", STOC 1997; Mirrokni, Thorup and Zadimoghaddam, "Consistent Hashing with Bounded Loads", SODA 2018).
-
-`Servers(ids)`, from the crowd to every balancer, says which servers there are from now on. With `open` orders at n
-servers, a server has `room(open, n)`: for twice the average, and always for FEW.
+`Servers(ids)` tells every balancer the current servers. A client's orders stay with one server while it has `room`.
+Sources: "Site Reliability Engineering", 2016, chapter 21; Bronson et al., "Metastable Failures in Distributed Systems",
+HotOS 2021; Karger et al., "Consistent Hashing and Random Trees", STOC 1997; Mirrokni, Thorup and Zadimoghaddam,
+"Consistent Hashing with Bounded Loads", SODA 2018.
 """
 
 from __future__ import annotations
@@ -26,7 +22,7 @@ BURST = 3  # orders may go to a broken server that is tried again, before its fi
 REFUSED = 5.0  # seconds
 
 
-# --- what customers are owed
+# --- what clients are owed
 
 
 def served(trace: Trace, seconds: float) -> Violation | None:
@@ -269,6 +265,7 @@ def no_storm(trace: Trace, times: float = 1.5) -> Violation | None:
     return None
 
 
+# --- sticky routing
 GRACE = 0.1  # seconds until the news of other servers has reached all balancers
 UNEVEN = 2.5  # times the average: no server is the home of more customers
 

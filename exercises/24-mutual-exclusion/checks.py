@@ -1,5 +1,5 @@
-"""Exercise: locks, consensus and a shared memory. What is asked is Dijkstra 1965 (mutual exclusion), Herlihy 1991
-(consensus from stronger objects), and Attiya, Bar-Noy and Dolev 1995 (a register made of messages)."""
+"""Checks for the shared-memory lab: mutual exclusion (Dijkstra 1965), consensus from stronger objects (Herlihy 1991),
+and a register built from messages (Attiya, Bar-Noy and Dolev 1995)."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ from labkit.authoring import (
     Program,
     SearchVerdict,
     WrongAnswer,
-    by_search,
     drive,
+    initial_state,
+    model_check,
     request,
-    shown,
 )
 from labkit.check import no_errors
 from labkit.shared_memory import (
@@ -79,7 +79,7 @@ LOCKS: dict[str, type[Lock]] = {"careless": Careless, "hyman": Hyman}
 def schedules(build: Build, seeds: Sequence[int]) -> SearchVerdict:
     """The student's class shows a schedule for each lock; each is carried out here."""
     try:
-        found = shown(build, "Schedules")
+        found = initial_state(build, "Schedules")
     except WrongAnswer as error:
         return SearchVerdict(False, str(error))
     for name, lock in LOCKS.items():
@@ -181,8 +181,8 @@ def _together(ways: dict[int, list[MemoryStep]]) -> tuple[str, str]:
 
 
 REGISTERS = ("Register",)
-two = by_search("TwoLock", Lock, REGISTERS, (ModelSetting(2),), explain_lock)
-many = by_search(
+two = model_check("TwoLock", Lock, REGISTERS, (ModelSetting(2),), explain_lock)
+many = model_check(
     "ManyLock", Lock, REGISTERS,
     (ModelSetting(2, None, 5_000), ModelSetting(2, 2, 40_000, 10), ModelSetting(3, 1, 60_000, 10),
      ModelSetting(4, 1, 4_000, 20)),
@@ -216,7 +216,7 @@ def explain_consensus(finding: Counterexample) -> tuple[str, str]:
     return "", ""
 
 
-two_agree = by_search("TwoAgree", Consensus, ("Register", "TestAndSet"), (ModelSetting(2, 1),), explain_consensus)
+two_agree = model_check("TwoAgree", Consensus, ("Register", "TestAndSet"), (ModelSetting(2, 1),), explain_consensus)
 
 
 # --- a register made of messages

@@ -1,9 +1,5 @@
-"""A register that clients read and write: it behaves as one register that everybody shares (Lamport 1986: atomic;
-Herlihy and Wing 1990: linearizable), and answers whoever asks.
-
-A client asks with a message named Read or Write (with a `value`), and a read is answered with one that has a `value`.
-Each value is written once.
-"""
+"""Properties of a read/write register: it is linearizable (Lamport 1986; Herlihy and Wing 1990) and answers every
+request. Clients send `Read` or `Write(value)`, with unique values. The reply to a read has a `value`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The audit of a lab: correct programs must get full marks, and incorrect ones must be caught and told why."""
+"""Audits a lab: correct programs must get full marks, and incorrect ones must fail with the expected feedback."""
 
 from __future__ import annotations
 

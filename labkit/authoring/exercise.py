@@ -1,7 +1,7 @@
-"""Exercises as data: parts with points, each with runs to make and properties that must hold.
+"""Exercises as data: parts with points, each with a scenario and the properties that must hold.
 
-A part drives a cluster through a scenario, under many seeds, and asks its properties of the trace. The same code judges
-in the notebook and in the grader; only who builds the cluster differs. It also tries the reference protocols.
+A part runs its scenario under several seeds and checks its properties on each trace. The same code judges in a notebook
+and in the grader; only the cluster factory (`Build`) differs.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ from typing import Any
 from labkit.authoring.control import Control
 from labkit.authoring.failures import LONG, SHRINKING_RUNS, length, runaway_failure, searched_failure, shrunk_failure
 from labkit.authoring.measure import Measure
-from labkit.authoring.missing_await import forgotten
+from labkit.authoring.missing_await import find_missing_await
 from labkit.authoring.model_checked import SearchVerdict
 from labkit.authoring.result import ExerciseResult, PartResult
-from labkit.authoring.runaway import ENDLESS, SECONDS, STEPS, STILL, runaway, went_wrong
+from labkit.authoring.runaway import ENDLESS, SECONDS, STEPS, STILL, runaway, safety_violation
 from labkit.check import Violation, no_errors
 from labkit.check.runner import collector_paused
 from labkit.cluster import Cluster
@@ -33,17 +33,17 @@ from labkit.explore.causes import cause
 from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.node import as_node
 
-RUNS = 4  # of a part: most mistakes show in the first
-FAILURES = 3  # of a part: once there are so many, more of them say nothing new
+RUNS = 4  # per part by default: most bugs show in the first
+FAILURES = 3  # failing runs after which a part stops
 COLLECT = 8  # runs between two garbage collections
 Build = Callable[..., Cluster]  # build(size=5, seed=..., faults=...), or nodes={id: name of a class} instead of size
-Alert = Callable[[Violation], None]  # hears of a failure as soon as it is certain, before it is made small
+Alert = Callable[[Violation], None]  # called with a violation before it is shrunk
 Cause = tuple[str, str]  # see `labkit.explore.causes.cause`
 Property = Callable[[Trace], Violation | None]
 
 
 def builder(find: Callable[[str], Any], first: str) -> Build:
-    """What makes clusters of what `find(name)` gives; of `first` where only a size is asked for."""
+    """A cluster factory that looks up classes with `find(name)`. Given only a size, it uses the class `first`."""
 
     def build(*, nodes: Mapping[str, str] | None = None, **options: Any) -> Cluster:
         if nodes is None:
@@ -54,13 +54,13 @@ def builder(find: Callable[[str], Any], first: str) -> Build:
 
 
 def causes(results: Iterable[PartResult]) -> set[Cause]:
-    """The causes that these results explain."""
+    """The causes of the counterexamples in these results."""
     failures = [result.failure for result in results if result.failure is not None]
     return {cause(failure.property, failure.message, failure.hint) for failure in failures}
 
 
-def held(runs: int) -> str:
-    """What is said of a part that passes."""
+def passed_message(runs: int) -> str:
+    """The message of a part that passes and has no measure."""
     return f"held in {runs} run{'s' if runs != 1 else ''}"
 
 
@@ -71,9 +71,10 @@ def _is_told(run: Run | None, told: Collection[Cause]) -> bool:
 
 @dataclass(frozen=True)
 class Nemesis:
-    """Faults that each seed draws anew for the first `seconds` of a run; then everything is repaired.
+    """Random faults during the first `seconds` (virtual) of a run, chosen by its seed. All are then repaired.
 
-    kinds: such as "crash" (None: any that a correct protocol survives). down: how many nodes may be down at once.
+    kinds: the kinds of fault, such as "crash"; by default a random subset of those that a correct protocol survives.
+    down: how many nodes may be crashed or paused at once; by default a minority.
     """
 
     seconds: float = 3.0
@@ -83,10 +84,18 @@ class Nemesis:
 
 @dataclass(frozen=True)
 class Part:
-    """One thing that a program must do: `drive(cluster)` makes a run, and every property must hold in it.
+    """A graded requirement, judged by simulation. A violation in any run costs all of the part's points.
 
-    A cluster is `size` nodes of the program's first class; or what `roles` says, which gives each node's id the name of
-    a class. With a `measure`, runs in which all properties hold are scored by it.
+    name: identifies it in `check(lab, part=name)` and in a mutant's `loses`. title: the heading that learners see.
+    points: its weight; the parts are scaled if `course.toml` gives the lab a total.
+    drive: the scenario. `drive(cluster)` runs a new cluster, sends requests and injects faults.
+    properties: functions from the trace to a `Violation` or None. The earliest violation is reported.
+    guards: further properties, checked only if all of `properties` hold; by default, that no node raises an exception.
+    size: the number of nodes, all of the exercise's first class. roles: node id to class name; overrides `size`.
+    measure: scores the runs if they all pass. nemesis: random faults, in addition to those that `drive` injects.
+    latency (virtual seconds) and bandwidth (bytes per second): of the links, as in `Cluster`; None for its defaults.
+    defended: whether `defend` asks about these runs; set it to False if a learner could not predict them.
+    runs: the default number of seeds; raise it if typical bugs show in few runs.
     """
 
     name: str
@@ -94,25 +103,25 @@ class Part:
     points: float
     drive: Callable[[Cluster], None]
     properties: tuple[Property, ...]
-    guards: tuple[Property, ...] = (no_errors,)  # what must hold for the run to say anything
+    guards: tuple[Property, ...] = (no_errors,)
     size: int = 5
     roles: Mapping[str, str] | None = None
     measure: Measure | None = None
     nemesis: Nemesis | None = None
-    latency: Any = None  # of the links, if it is not the usual one
-    bandwidth: float | None = None  # of the links, in bytes a second
-    defended: bool = True  # whether a defence asks about its runs; not if nobody could tell what happens next
-    runs: int = RUNS  # that it usually takes; more where a mistake shows in few of them
+    latency: Any = None
+    bandwidth: float | None = None
+    defended: bool = True
+    runs: int = RUNS
 
     @builtins.property
     def members(self) -> dict[str, Any]:
-        """What to build its cluster with."""
+        """The keyword arguments for `Build` that give this part's nodes and links."""
         members = {"size": self.size} if self.roles is None else {"nodes": dict(self.roles)}
         return members | self.links
 
     @builtins.property
     def links(self) -> dict[str, Any]:
-        """How its links differ from the usual ones."""
+        """The link settings that differ from the defaults."""
         settings = {"latency": self.latency, "bandwidth": self.bandwidth}
         return {name: value for name, value in settings.items() if value is not None}
 
@@ -125,7 +134,7 @@ class Part:
         return nemesis(seed, ids, seconds, kinds=kinds, heal_at=seconds, down=down)
 
     def run(self, build: Build, seed: int) -> Run:
-        """The run with this seed, and the first violation in it."""
+        """Make the run with this seed and check it. A run that exceeds its budget is reported as a violation."""
         made: list[Cluster] = []
 
         def make(seed: int, faults: Faults) -> Cluster:
@@ -137,13 +146,12 @@ class Part:
             return Experiment(make, self.drive, self.properties, self.guards, strict=True).run(plan)
         except BudgetExceeded as spent:
             cluster = made[0]
-            violation = went_wrong(cluster.trace, self.properties) if "Traceback" not in str(spent) else None
+            violation = safety_violation(cluster.trace, self.properties) if "Traceback" not in str(spent) else None
             violation = violation or runaway(cluster, str(spent))
             return Run(plan, cluster.trace, cluster.faults, cluster.now, violation, ENDLESS)
 
     def all_runs(self, build: Build, seeds: Sequence[int]) -> Iterator[Run]:
-        """The runs with these seeds. The garbage collector is paused meanwhile: what a run allocates lives as long as
-        the run."""
+        """Yield a run for each seed. The garbage collector is paused, because a run's objects live until it ends."""
         with collector_paused():
             for number, seed in enumerate(seeds, 1):
                 yield self.run(build, seed)
@@ -156,8 +164,7 @@ class Part:
     ) -> PartResult:  # fmt: skip
         """Run every seed, or until enough runs fail, and shrink the shortest failure.
 
-        reference: the names that the reference answer defines; it guides shrinking, and never affects the points.
-        told: causes for which earlier parts failed, and which need no second counterexample.
+        nodes: as in `Exercise`. The other parameters are those of `Exercise.evaluate`.
         """
         shortest: Run | None = None
         tried, failed, measured = 0, 0, []
@@ -188,11 +195,11 @@ class Part:
                 f"{worst.property}: {worst.message}. It failed in {failed} of {tried} runs; this is the smallest found"
             )
             return PartResult(self.name, self.title, 0, self.points, message, tried, worst)
-        message = held(len(seeds)) if self.measure is None else self.measure.sentence(measured)
+        message = passed_message(len(seeds)) if self.measure is None else self.measure.sentence(measured)
         return PartResult(self.name, self.title, self.earns(measured), self.points, message, len(seeds))
 
     def earns(self, figures: Sequence[float]) -> float:
-        """The points for runs that all pass. figures: what the part's measure found in them, if it has one."""
+        """The points if all runs pass. figures: the measure's value in each run, if the part has a measure."""
         return self.points if self.measure is None else round(self.points * self.measure.share(figures), 2)
 
     def control(self, reference: Mapping[str, Any], first: str) -> Control:
@@ -201,7 +208,7 @@ class Part:
         return Control(self.maker(build), self.drive, self.properties, self.guards, names=reference)
 
     def maker(self, build: Build) -> Callable[..., Cluster]:
-        """What makes the cluster of a run: `make(seed, faults)`."""
+        """The function `make(seed, faults)` that builds the cluster of one run and sets its budget."""
 
         def make(seed: int, faults: Faults) -> Cluster:
             cluster = build(**self.members, seed=seed, faults=faults)
@@ -214,8 +221,11 @@ class Part:
 
 @dataclass(frozen=True)
 class ModelCheckedPart:
-    """One thing that a program must do, judged by a search of all that can happen (`labkit.authoring.model_checked`):
-    `search(build, seeds)`. With a `roles`, it needs nothing of the program but the names there."""
+    """A graded requirement that a function judges once, usually by model checking. It earns all points or none.
+
+    name, title, points: as in `Part`. search: `search(build, seeds)` returns the verdict; see `model_check`.
+    roles: if given, `check` requires only the classes named in its values to be defined.
+    """
 
     name: str
     title: str
@@ -228,7 +238,7 @@ class ModelCheckedPart:
         self, build: Build, seeds: Sequence[int], nodes: Sequence[str], shrinking: int = SHRINKING_RUNS,
         reference: Mapping[str, Any] | None = None, told: Collection[Cause] = (), alert: Alert = lambda violation: None,
     ) -> PartResult:  # fmt: skip
-        """Search. What is printed meanwhile is not shown."""
+        """Call `search`, discarding what it prints. The parameters after `seeds` exist only to match `Part.judge`."""
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
             judged = self.search(build, seeds)
         if judged.holds:
@@ -242,12 +252,13 @@ class ModelCheckedPart:
 class Exercise:
     """The checks of a lab. A lab's `checks.py` defines one, as `exercise`.
 
-    nodes: the names that the learner's program defines: classes of nodes, or plain data in lower case. parts: what is
-    judged, in order. budget: the processor seconds that grading one submission may take. Allow several times what the
-    reference answer needs on a slow machine, because a correct answer may send many more messages.
+    title: the heading of the result. nodes: the names that the learner defines: node classes, or plain data in lower
+    case. parts: what is judged, in order. name: the lab's name, set by `load`.
+    budget: the CPU seconds that grading one submission may take. Allow several times what the reference answer needs on
+    a slow machine, because a correct answer may send many more messages.
     shrinkable: False if shrinking can produce a run that even a correct program fails, which the audit reports.
-    Failures are then shrunk only where the reference answer is at hand to rule that out. name: the lab's name, set by
-    `load`.
+    Failures are then shrunk only where the reference answer is available to rule that out.
+    Raises `LabkitError` if `nodes` is not a tuple of names, there is no part, or two parts have the same name.
     """
 
     title: str
@@ -279,31 +290,25 @@ class Exercise:
 
     @property
     def runs(self) -> int:
-        """How many seeds it takes to judge it."""
+        """The number of seeds needed to judge it: the largest `runs` of any part."""
         return max(part.runs for part in self.parts)
 
     def seeds_of(self, part: Part | ModelCheckedPart, seeds: Sequence[int]) -> Sequence[int]:
-        """What a part takes of the exercise's seeds: as many as it usually needs, if there are as many as usual in all;
-        else every one."""
+        """The seeds for one part: the first `part.runs` if exactly `self.runs` seeds are given, otherwise all."""
         return seeds[: part.runs] if len(seeds) == self.runs else seeds
 
     def evaluate(
-        self,
-        build: Build,
-        seeds: Iterable[int] | None = None,
-        *,
-        progress: Callable[[str], None] = lambda title: None,
-        alert: Alert = lambda violation: None,
-        shrinking: int = SHRINKING_RUNS,
-        texts: Iterable[str] = (),
-        reference: Mapping[str, Any] | None = None,
-        told: Collection[Cause] = (),
-    ) -> ExerciseResult:
-        """Judge the nodes that `build(size=, seed=, faults=)` makes a cluster of, part by part.
+        self, build: Build, seeds: Iterable[int] | None = None, *, progress: Callable[[str], None] = lambda title: None,
+        alert: Alert = lambda violation: None, shrinking: int = SHRINKING_RUNS, texts: Iterable[str] = (),
+        reference: Mapping[str, Any] | None = None, told: Collection[Cause] = (),
+    ) -> ExerciseResult:  # fmt: skip
+        """Judge the program behind the cluster factory `build`, part by part. Raises `LabkitError` if `seeds` is empty.
 
-        seeds: of the runs; if not given, as many as each part needs. shrinking: how many runs it may cost to make a
-        failure small. texts: of the program, where a part that fails may have its reason. reference: see
-        `Part.judge`. told: causes that have been explained already."""
+        seeds: used for every part; by default `range(part.runs)`. progress: called with each part's title as it starts.
+        alert: called with each violation before shrinking. shrinking: how many runs shrinking a failure may take.
+        texts: the program's source, searched for a missing `await`. reference: the reference answer's namespace, which
+        guides shrinking and never affects points. told: causes already reported, which need no second counterexample.
+        """
         chosen = None if seeds is None else list(seeds)
         if chosen == []:
             raise LabkitError("no seeds: there is nothing to judge by")
@@ -314,7 +319,7 @@ class Exercise:
             taken = range(part.runs) if chosen is None else chosen
             explained = causes(results).union(told)
             results.append(part.judge(build, taken, self.nodes, shrinking, reference, explained, alert))
-        slip = next(filter(None, map(forgotten, texts)), "")
+        slip = next(filter(None, map(find_missing_await, texts)), "")
         first = next((place for place, result in enumerate(results) if not result.passed), None)
         if slip and first is not None:
             results[first] = replace(results[first], message=f"{slip}. {results[first].message}")

@@ -1,4 +1,4 @@
-"""How a run that breaks a property becomes what a learner sees: small, as a picture, and as a test to run again."""
+"""Turns a failing run into a `Failure`: a shrunk counterexample with its steps, its replay and a test."""
 
 from __future__ import annotations
 
@@ -27,18 +27,18 @@ if TYPE_CHECKING:
 Row = tuple[str, str, str, bool]  # a step: when, where, what, and whether it is a fault
 
 THOROUGH_SHRINKING = 400  # runs that shrinking a failure may take in a notebook, which has the time
-SHRINKING_RUNS = 60  # runs that it may cost to make a failure small,
-LAST_STEPS = 8  # that are told of a run without an end,
-TOLD_STEPS = 12  # and of any other, unless there are more faults,
-MOST_STEPS = 30  # but never more than these;
-LEAST = 4  # messages and timers are told in any case
+SHRINKING_RUNS = 60  # the same by default, and in the grader
+LAST_STEPS = 8  # listed for a run that exceeded its budget
+TOLD_STEPS = 12  # listed for any other run, unless it has more faults
+MOST_STEPS = 30  # listed at most
+LEAST = 4  # messages and timers that are always listed
 OFTEN = ("deliver", "timer", "drop", "clock")  # steps that are left out if there are too many
-SHRINKING_EVENTS = 200_000  # and about how many events in all: fewer runs, if they are long
+SHRINKING_EVENTS = 200_000  # the approximate total for shrinking: long runs get fewer attempts
 LONG = 8_000  # events: one failing run of this size is enough, and it gets a quarter of that effort
 
 
 def length(run: Run) -> tuple[int, int]:
-    """How long a failing run is, for comparison: its faults, then its events."""
+    """The sort key of a failing run: the number of faults, then of events, up to the violation."""
     assert run.violation is not None
     return sum(fault.time <= run.violation.time for fault in run.faults), run.violation.seq
 
@@ -47,8 +47,7 @@ def shrunk_failure(
     part: Part, make: Callable[..., Cluster], met: Run, nodes: Sequence[str], shrinking: int,
     control: Experiment | None = None,
 ) -> Failure:  # fmt: skip
-    """A failing run of a part, made again, compared and made small, as every finding of the explorer. The control, an
-    experiment with a right answer, passes the run that comes of it."""
+    """Reproduce and shrink the failing run `met` in at most `shrinking` runs. `control` must pass the result."""
     experiment = Experiment(make, part.drive, part.properties, part.guards)
     experiment.control = control
     assert met.violation is not None
@@ -68,8 +67,8 @@ def shrunk_failure(
 
 
 def _told(events: Sequence[Event], trace: Trace, violation: Violation, seed: int) -> tuple[tuple[Row, ...], str]:
-    """The steps to tell, and how many there were if that is not all. Of a long story these are the crashes, restarts
-    and partitions, and the last of each kind of the others that have most to do with the violation."""
+    """The steps to list, and a caption if some are omitted. A long list keeps the crashes, restarts and partitions, and
+    the last of each kind among the other steps that are most relevant to the violation."""
     chosen = list(range(len(events)))
     if len(events) > TOLD_STEPS:
         struck = [place for place in chosen if not _is_small(events[place])]
@@ -113,7 +112,7 @@ def _closeness(event: Event, nodes: Sequence[str]) -> int:
 
 
 def runaway_failure(part: Part, run: Run) -> Failure:
-    """A run that never came to an end, stopped where it was seen that it would not."""
+    """The failure of a run that exceeded its budget. It is not shrunk; only its faults and last steps are listed."""
     violation, plan = run.violation, run.plan
     assert violation is not None
     told = steps(run.trace, violation)
@@ -127,7 +126,7 @@ def runaway_failure(part: Part, run: Run) -> Failure:
 
 
 def _in_a_notebook(part: Part, nodes: Sequence[str]) -> Callable[..., Cluster]:
-    """What makes the cluster in a notebook that defines classes of these names, to be written down in a test."""
+    """A cluster factory that refers to the notebook's classes by name, for the generated test."""
 
     def program(name: str) -> type[Node]:
         return type(name, (Node,), {"__module__": "__main__"})
@@ -138,7 +137,7 @@ def _in_a_notebook(part: Part, nodes: Sequence[str]) -> Callable[..., Cluster]:
 
 
 def searched_failure(judged: SearchVerdict, seed: int) -> Failure:
-    """The run that a search found, as a failure."""
+    """The model checker's counterexample as a `Failure`."""
     run = judged.run
     assert run is not None and run.violation is not None
     steps = tuple((str(n), f"p{row.process}", row.text, row.kind == "crash") for n, row in enumerate(run.rows, 1))

@@ -1,7 +1,6 @@
-"""`labkit audit --wrong`: does a wrong program get away with it, if its author is lucky?
+"""`labkit audit --wrong`: measures how often an incorrect program passes under a student's secret seeds.
 
-A notebook always tries the same seeds, so it is easy to write an exercise that catches a mutant under those alone.
-In the grader, every student has other ones.
+A notebook always uses the same seeds, so a lab may catch a mutant under those alone. The grader uses other ones.
 """
 
 from __future__ import annotations
@@ -14,8 +13,8 @@ from labkit.authoring.seeds import Seeds
 
 
 def lucky_students(suite: MutationSuite, name: str, students: Sequence[int]) -> dict[int, str]:
-    """Which of these students get away with the wrong program of this name, and what each of them gets: full marks for
-    a mutant, or any points for a cheat in a part that it should lose."""
+    """The simulated students whose seeds miss the incorrect program `name`, each with what it earns: full marks for a
+    mutant, or any points for a cheat in a part that it should lose."""
     exercise, build = suite.exercise, suite.build(suite.wrong(name))
     loses = (suite.mutants | suite.cheats)[name].loses or [part.name for part in exercise.parts]
     parts = sorted(exercise.parts, key=lambda part: part.name not in loses)  # those that should catch it come first
@@ -45,7 +44,7 @@ def _points(suite: MutationSuite, part: Part | ModelCheckedPart, build: Build, s
 
 
 def report(suite: MutationSuite, students: Sequence[int]) -> Iterator[tuple[str, bool]]:
-    """The lines to print, as they come, each with whether all is well."""
+    """The lines of a report, as they become known, each paired with whether it is good news."""
     lab, names, escapes = suite.exercise.name, [*suite.mutants, *suite.cheats], 0
     for name in names:
         if lucky := lucky_students(suite, name, students):

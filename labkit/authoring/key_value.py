@@ -1,5 +1,5 @@
-"""Customers of a store that lives on several servers: what they ask for, and whether one server that never fails could
-have told them the same."""
+"""A shared workload for replicated key-value stores, its linearizability check, and helpers to diagnose violations. The
+lab defines the messages `Get(key)`, `Put(key, value)`, `Append(key, value)` and `Reply`, with a field `answer`."""
 
 from __future__ import annotations
 
@@ -19,8 +19,11 @@ from labkit.engine.trace import Event, Trace
 
 
 def key_value_client(cluster: Cluster, name: str, client: str, readers: Collection[str] = ("joe",)) -> Program:
-    """Somebody who reads and writes, for ever; `readers` only read. Each word is written once, so that it is known who
-    wrote it."""
+    """An endless client for `drive`. It appends to the key "list", puts to "last" and reads both, with unique values.
+
+    name: the client's name, which seeds its choices and prefixes its values. client: the id of the node that receives
+    its requests. readers: the names that only read. It pauses up to 0.15 s before each request; the timeout is 60 s.
+    """
     rng = client_random(cluster, name)
     for number in count(1):
         yield rng.uniform(0, 0.15)
@@ -35,8 +38,8 @@ def key_value_client(cluster: Cluster, name: str, client: str, readers: Collecti
         yield client, message, 60.0
 
 
-class AnswersShowTheValue(Specification):
-    """A store whose every answer is what the key holds afterwards."""
+class KeyValueSpec(Specification):
+    """The sequential specification of one key: a string, initially "". Get, put and append return the new value."""
 
     name = "store"
     reads = frozenset({"get"})
@@ -55,21 +58,27 @@ def _meaning(request: Any, reply: Any) -> dict[str, Any] | None:
     return said if reply is None else said | {"result": getattr(reply, "answer", None)}
 
 
-_linearizable = answers_linearizable(AnswersShowTheValue(), _meaning)
+_linearizable = answers_linearizable(KeyValueSpec(), _meaning)
 
 
-def unlike_one_store(trace: Trace, why: Callable[[Trace, Violation], str]) -> Violation | None:
-    """Linearizability: customers can't tell the servers from a single one that never fails. `why` gives the cause: what
-    happened, and after the first full stop what to do about it."""
+def check_linearizable(trace: Trace, diagnose: Callable[[Trace, Violation], str]) -> Violation | None:
+    """Check that the clients' history is linearizable with respect to `KeyValueSpec`. Returns the violation, or None.
+
+    diagnose: `diagnose(trace, violation)` explains it. The text up to the first ". " is the message, the rest the hint.
+    """
     found = _linearizable(trace)
     if found is None:
         return None
-    what, _, hint = why(trace, found).partition(". ")
+    what, _, hint = diagnose(trace, found).partition(". ")
     return replace(found, property="As if there were one server", message=what, hint=hint)
 
 
-class Answers:
-    """What customers asked and were told, and which server's reply brought each answer."""
+class ClientReplies:
+    """An index of a trace's client requests and replies, for diagnosing a violation. servers: the servers' ids.
+
+    `seen` lists the events, `asked` maps (client, request id) to "invoke" events, and `told` lists the "ok" events that
+    carry a `Reply`. The parameters `told` and `saved` of the methods are such "ok" events.
+    """
 
     def __init__(self, trace: Trace, servers: Iterable[str]):
         self.seen, self.servers = list(events(trace)), frozenset(servers)
@@ -83,14 +92,14 @@ class Answers:
         ]  # fmt: skip
 
     def reply(self, told: Event) -> Event | None:
-        """The server's message that brought this answer."""
+        """The event in which a server sent the `Reply` that the client got in `told`; None if there is none."""
         for event in reversed(self._replies):
             if event.seq < told.seq and event.node == told.peer and event.data == told.data:
                 return self._sent[event.id]
         return None
 
     def overwritten(self, saved: Event, told: Event) -> bool:
-        """Whether somebody else may have put another value there since."""
+        """Whether another Put to the same key may have taken effect between the write `saved` and the reply `told`."""
         written = self.asked[saved.node, saved.id]
         return any(
             other.data["$"] == "Put" and other.data["key"] == written.data["key"] and other is not written
@@ -99,7 +108,8 @@ class Answers:
         )  # fmt: skip
 
     def missing(self, told: Event, before: Iterable[Event]) -> Event | None:
-        """An answer from before this one was asked for: it said that something is saved, and this one lacks it."""
+        """The first lost write among `before`, or None: it was acknowledged before the request of `told` was made, has
+        the same key, cannot have been overwritten, and yet its value is absent from the answer."""
         asked = self.asked[told.node, told.id]
         for saved in before:
             wish = self.asked[saved.node, saved.id].data
@@ -110,11 +120,11 @@ class Answers:
         return None
 
     def starts(self, said: Event) -> list[float]:
-        """When the server that says this was started."""
+        """The virtual times at which the node of the event `said` booted."""
         return [event.time for event in self.seen if event.kind == "start" and event.node == said.node]
 
 
-def said_twice(told: Event) -> str:
-    """A word that was appended once, and stands twice in this answer; "" if there is none."""
+def duplicated_word(told: Event) -> str:
+    """The first word that occurs more than once in the answer of this "ok" event, or "": a write was applied twice."""
     words = str(told.data.get("answer")).split()
     return next((word for word in words if words.count(word) > 1), "")

@@ -1,8 +1,7 @@
-"""Customers who don't wait for each other: an open-loop load, as a node.
+"""An open-loop load generator, as a node.
 
-Each request is due at a time that was fixed before, whatever became of the earlier ones, and its latency counts from
-that time. Many load generators wait for an answer before they ask again. So while a server is down they hardly ask, and
-the time in which it served nobody is missing from their percentiles. Gil Tene calls that coordinated omission, in his
+Each request is due at a fixed time, whether or not earlier ones have been answered. A closed-loop generator sends few
+requests while a server is down, so its percentiles miss the outage. Gil Tene calls that coordinated omission, in his
 talk "How NOT to Measure Latency".
 """
 
@@ -18,38 +17,36 @@ from labkit.node import Node, on
 Event = dict[str, Any]  # of a history, as `labkit.check.History` reads it
 
 
-class Begin(Message):
-    """So many requests a second from now on, for so many seconds."""
+class StartLoad(Message):
+    """Start sending `rate` requests per second for `seconds` seconds."""
 
     rate: float
     seconds: float
 
 
-class Look(Message):
-    """What has happened since this number of events?"""
+class GetEvents(Message):
+    """Ask for the history from event number `since` on."""
 
     since: int
 
 
-class Seen(Message):
-    """The history of the requests from there on; and whether that's all."""
+class Events(Message):
+    """The requested events, and whether all requests have completed or timed out."""
 
     events: list[Event]
     over: bool
 
 
 class Load(Node):
-    """What a concept's folder says in its `load.py` about the service and its customers.
+    """The base class of `Workload` in a lab's `load.py`, which describes a service and its clients for `load_test`. A
+    subclass sets the class attributes below, and implements `choose` and `ask`."""
 
-    A subclass chooses what each request asks for (`choose`), and asks the service for it (`ask`).
-    """
-
-    nodes: ClassVar[Mapping[str, str]]  # the service: what each node runs, by the name of its class
-    servers: ClassVar[tuple[str, ...]]  # those that may be killed
-    victims: ClassVar[tuple[str, ...]] = ("leader",)  # who is killed, one after the other, if nobody says otherwise
-    role: ClassVar[str] = ""  # the attribute that is "leader" at the leader
-    model: ClassVar[Any] = None  # what one server that never fails would answer: a model of `labkit.check`
-    patience: ClassVar[float] = 10.0  # seconds that a customer waits for an answer
+    nodes: ClassVar[Mapping[str, str]]  # the service: node id -> class name
+    servers: ClassVar[tuple[str, ...]]  # the ids of the nodes that may be killed
+    victims: ClassVar[tuple[str, ...]] = ("leader",)  # killed in this order by default: ids, or "leader"
+    role: ClassVar[str] = ""  # the attribute whose value is "leader" on the leader; "" if there is no leader
+    model: ClassVar[Any] = None  # the specification for the linearizability check; None skips the check
+    patience: ClassVar[float] = 10.0  # the timeout of a request, in seconds
 
     def start(self) -> None:
         self.events: list[Event] = []
@@ -57,15 +54,15 @@ class Load(Node):
         self.over = False
 
     def choose(self, number: int) -> tuple[str, str, Any]:
-        """What the next customer wants: the operation, the key and a value, as in a history."""
+        """Return (operation, key, value) for the request with this number, counted from 0."""
         raise NotImplementedError
 
     async def ask(self, f: str, key: str, value: Any) -> Any:
-        """Ask the service for it, and return its answer."""
+        """Send the operation `f` to the service and return its result. It is cancelled after `patience` seconds."""
         raise NotImplementedError
 
-    @on(Begin)
-    async def begin(self, msg: Begin, sender: str) -> None:
+    @on(StartLoad)
+    async def begin(self, msg: StartLoad, sender: str) -> None:
         zero, number, waiting = self.now, 0, set[asyncio.Task[None]]()
         while number < msg.rate * msg.seconds:
             await self.sleep(zero + number / msg.rate - self.now)
@@ -75,7 +72,7 @@ class Load(Node):
         self.over = True
 
     async def serve(self, number: int, zero: float) -> None:
-        """One request, from the time when it's due."""
+        """Make one request and record it in the history. zero: the time at which the load began."""
         f, key, value = self.choose(number)
         said: Event = {"process": number, "f": f, "key": key}
         self.events.append(said | {"type": "invoke", "value": value, "time": self.now - zero})
@@ -90,6 +87,6 @@ class Load(Node):
         end = {"value": answer} if f == "get" else {"value": value, "result": answer}
         self.events.append(said | end | {"type": "ok", "time": self.now - zero})
 
-    @on(Look)
-    def look(self, msg: Look, sender: str) -> Seen:
-        return Seen(self.events[msg.since :], self.over)
+    @on(GetEvents)
+    def look(self, msg: GetEvents, sender: str) -> Events:
+        return Events(self.events[msg.since :], self.over)

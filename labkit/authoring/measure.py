@@ -1,4 +1,4 @@
-"""Figures that a part of an exercise is scored by: as a multiple of the reference solution's, never in real seconds."""
+"""Performance metrics that score a part relative to the reference answer."""
 
 from __future__ import annotations
 
@@ -12,12 +12,11 @@ from labkit.engine.trace import Trace
 
 @dataclass(frozen=True)
 class Measure:
-    """A figure of a run that should be small, such as a latency or a number of messages.
+    """A metric of a run for which lower is better, such as a latency in virtual time or a number of messages.
 
-    of: takes the figure from a trace; math.inf where the run never came to what is measured. unit: such as "s" or
-    "messages". reference: the mean over many runs of the solution in `solutions/`, a constant because runs are
-    deterministic. Up to `full` times the reference earns all the points, `none` times or more earns nothing; between
-    the two it falls with the logarithm of the multiple.
+    name, unit: shown in the feedback. of: computes it from a trace; math.inf if the measured event never happened.
+    reference: the reference answer's mean over many runs. A mean of up to `full` times the reference earns all points,
+    and `none` times or more earns nothing; in between, the share falls with the logarithm of the ratio.
     """
 
     name: str
@@ -28,7 +27,7 @@ class Measure:
     none: float = 4.0
 
     def share(self, values: Sequence[float]) -> float:
-        """The share of the points, 0 to 1, that these figures of several runs earn; their mean counts."""
+        """The share of the points, from 0 to 1, that the mean of these values earns."""
         times = self.times(values)
         if times <= self.full:
             return 1.0
@@ -37,11 +36,11 @@ class Measure:
         return math.log(self.none / times) / math.log(self.none / self.full)
 
     def times(self, values: Sequence[float]) -> float:
-        """The multiple of the reference."""
+        """The mean of these values divided by the reference."""
         return fmean(values) / self.reference
 
     def sentence(self, values: Sequence[float]) -> str:
-        """What was measured, and what it is worth."""
+        """The feedback: the mean, its ratio to the reference, and the thresholds if points were lost."""
         mean, times = fmean(values), self.times(values)
         if math.isinf(mean):
             missing = sum(math.isinf(value) for value in values)

@@ -1,4 +1,4 @@
-"""Forgotten awaits: `self.sleep(0.1)` by itself does nothing at all, and Python says so only in passing."""
+"""Detects a missing `await`, as in a bare `self.sleep(0.1)`, for which Python gives only a warning."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from labkit.node import Node
 AWAITED = ("sleep", "call", "receive")  # what a node can only await
 
 
-def forgotten(source: str) -> str:
-    """Which line of a program calls one of these without awaiting it, in words; nothing if none does."""
+def find_missing_await(source: str) -> str:
+    """Describe a line that lacks an `await`, or calls a timer's method instead of passing it; "" if there is none."""
     try:
         tree = ast.parse(python_only(source))
     except SyntaxError:

@@ -1,8 +1,7 @@
-"""Parts of an exercise that are judged by a search: of all that processes with a shared memory can do to one another.
+"""Judges shared-memory programs by model checking.
 
-The student's program may run elsewhere. It is asked what it does next if its steps so far returned this and that; the
-memory, the schedule and the verdict are here. What it says of itself (that two of its states are one) it is held to:
-runs at random are lived through again.
+The learner's program may run in a sandbox, so it is only asked for its next step, given the results of its earlier
+ones. The memory, the schedule and the verdict stay here. Random replays verify its claims that two states are equal.
 """
 
 from __future__ import annotations
@@ -39,23 +38,24 @@ CLIENT = "examiner"
 
 
 class WrongAnswer(ProgramError):
-    """What a student's program did that it must not, before there was anything to search."""
+    """The learner's answer is malformed or breaks the lab's rules, so it cannot be checked."""
 
 
 @dataclass(frozen=True)
 class ModelSetting:
-    """One search: of how many processes, how often each does its work (None: for ever), and how many states at most."""
+    """The bounds of one search. n: the number of processes. rounds: how often each repeats its work (None: forever).
+    limit: the maximum number of states. random_walks: how many random walks follow if that limit is reached."""
 
     n: int
     rounds: int | None = None
     limit: int = 60_000
-    roams: int = 0
+    random_walks: int = 0
 
 
 @dataclass(frozen=True)
 class SearchVerdict:
-    """What came of a part: whether it holds, what to say, and the run that shows it does not. hint: what to do about
-    it, for those who ask."""
+    """The verdict of a `ModelCheckedPart`: whether it `holds`, and the `message` for the learner. A failure may add the
+    name of the violated `property`, the counterexample `run`, Python source to reproduce it (`test`) and a `hint`."""
 
     holds: bool
     message: str
@@ -65,8 +65,9 @@ class SearchVerdict:
     hint: str = ""
 
 
-def shown(build: Callable[..., Cluster], name: str) -> dict[str, Any]:
-    """What a student's node of this name shows when it starts. Raises Wrong if it fails."""
+def initial_state(build: Callable[..., Cluster], name: str) -> dict[str, Any]:
+    """The public attributes of the learner's node `name` after running alone for 0.1 virtual seconds. Plain data,
+    defined under a lower-case name, appears under "answer". Raises `WrongAnswer` if the node raises an exception."""
     cluster = build(nodes={"n1": name}, seed=0, faults=Faults())
     cluster.run(0.1)
     found: dict[str, Any] = {}
@@ -78,8 +79,7 @@ def shown(build: Callable[..., Cluster], name: str) -> dict[str, Any]:
 
 
 class ProgramUnderTest:
-    """A student's class of processes, wherever it runs. `base` is what it must derive from, and `kinds` names the
-    objects that it may declare."""
+    """A proxy for the learner's process class `name`. `base` and `kinds` are as in `model_check`."""
 
     def __init__(self, build: Callable[..., Cluster], name: str, base: type[Process], kinds: Sequence[str]):
         self.name = name
@@ -98,7 +98,7 @@ class ProgramUnderTest:
             raise WrongAnswer(f"{self.name} cannot be asked what it does: {why}") from None
 
     def ask(self, setting: ModelSetting) -> Ask:
-        """What a search asks: what the program does after these results of its steps."""
+        """The model checker's callback: maps the results of a process's earlier steps to its local state."""
 
         def ask(me: int, input: Any, lists: Sequence[tuple[Any, ...]]) -> list[LocalState]:
             found: list[LocalState] = []
@@ -115,7 +115,7 @@ class ProgramUnderTest:
     def search(self, setting: ModelSetting) -> SearchResult:
         """Search one setting."""
         return search(
-            self.program, setting.n, rounds=setting.rounds, limit=setting.limit, random_walks=setting.roams,
+            self.program, setting.n, rounds=setting.rounds, limit=setting.limit, random_walks=setting.random_walks,
             ask=self.ask(setting),
         )  # fmt: skip
 
@@ -126,7 +126,7 @@ def _local(entry: Any) -> LocalState:
 
 
 def stand_in(name: str, base: type[Process], found: Sequence[tuple[Any, ...]], kinds: Sequence[str]) -> type[Process]:
-    """A program with the objects that another one declares. Raises Wrong if they are not allowed."""
+    """A subclass of `base` with the shared objects in `found`. Raises `WrongAnswer` if one is not among `kinds`."""
     declared: dict[str, Any] = {}
     for attribute, kind, initial, domain, modulo, size in found:
         if kind not in kinds:
@@ -139,13 +139,17 @@ def stand_in(name: str, base: type[Process], found: Sequence[tuple[Any, ...]], k
     return type(name, (base,), declared)
 
 
-def by_search(
+def model_check(
     name: str, base: type[Process], kinds: Sequence[str], settings: Sequence[ModelSetting],
     explain: Callable[[Counterexample], tuple[str, str]],
     needs: Callable[[type[Process]], str | None] = lambda program: None,
 ) -> Callable[[Callable[..., Cluster], Sequence[int]], SearchVerdict]:  # fmt: skip
-    """Judges a class by searching all settings: what the class's base says must hold. `explain` says what is
-    wrong in a finding, and what to do about it; `needs` what is missing in what the class declares."""
+    """Make the `search` function of a `ModelCheckedPart`, which model-checks the learner's class `name`.
+
+    base: the class, such as `Lock`, whose properties must hold. kinds: the shared objects allowed, such as "Register".
+    settings: the searches to make, in order. explain: returns (cause, hint) for a counterexample. needs: returns a
+    message if the class's declarations are insufficient, and otherwise None.
+    """
 
     def judge(build: Callable[..., Cluster], seeds: Sequence[int]) -> SearchVerdict:
         try:
@@ -175,7 +179,7 @@ ROUND = {
 
 
 def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
-    """Raises Wrong if a lock's processes do anything but go round, as often as they are to."""
+    """Raise `WrongAnswer` if a lock's process skips a phase, or stops after the wrong number of rounds."""
     table = result.graph.table
     if not issubclass(result.program, Lock):
         return
@@ -197,7 +201,7 @@ def _told(result: SearchResult, setting: ModelSetting) -> str:
     what = f"of {setting.n} processes{rounds}"
     if result.complete:
         return f"all {result.states:,} states {what}"
-    beyond = f", and {setting.roams} walks at random beyond" if setting.roams else ""
+    beyond = f", and {setting.random_walks} walks at random beyond" if setting.random_walks else ""
     return f"the first {setting.limit:,} states {what}{beyond} (no end of them was reached)"
 
 

@@ -1,4 +1,4 @@
-"""What came of an exercise, part by part, with the run that shows why a part failed."""
+"""The result of an exercise and of its parts, with a counterexample for a part that failed."""
 
 from __future__ import annotations
 
@@ -10,9 +10,8 @@ from labkit.engine.faults import Faults
 
 @dataclass(frozen=True)
 class Failure:
-    """A small run that breaks a property: how to make it again, what happens in it, and its picture up to the
-    violation. `before` is how many steps the run had before it was made small; `test` is the run as a Python test;
-    `hint` is what to do about it, for those who ask."""
+    """A counterexample: the violation, how to reproduce the run, and its replay (`document`). before: the number of
+    steps before shrinking. test: the run as Python source. differs: a warning if the run was not reproducible."""
 
     property: str
     message: str
@@ -28,7 +27,7 @@ class Failure:
     differs: str
     test: str = field(repr=False)
     document: dict[str, Any] = field(repr=False)
-    found: str = ""  # how it was found, if not by making runs
+    found: str = ""  # a caption for the steps that replaces the default one
     hint: str = ""
 
     def to_json(self) -> dict[str, Any]:
@@ -42,9 +41,8 @@ class Failure:
 
 @dataclass(frozen=True)
 class PartResult:
-    """What came of a part: `points` of `max`, and the smallest failing run found if there was one.
-
-    repeated: the seed of a run that fails for the same cause as an earlier part, and so is not shown again."""
+    """The result of a part: `points` out of `max` after `runs` runs, and the smallest counterexample, if any. repeated:
+    the seed of a run that fails for the same cause as an earlier part, and so is not shown again."""
 
     name: str
     title: str
@@ -66,7 +64,7 @@ class PartResult:
 
     @property
     def told(self) -> str:
-        """All that a learner can read about it, the hint included."""
+        """The complete feedback, including the hint."""
         return f"{self.message}. {self.failure.hint}" if self.failure is not None else self.message
 
     def to_json(self) -> dict[str, Any]:
@@ -77,7 +75,7 @@ class PartResult:
 
 @dataclass(frozen=True)
 class ExerciseResult:
-    """What came of an exercise, part by part. `kept` says what became of a program that passes."""
+    """The result of an exercise, part by part. kept: a note on saving a passing program for later labs."""
 
     exercise: str
     title: str

@@ -1,7 +1,4 @@
-"""How the result of an exercise shows itself: in a cell, and on a terminal.
-
-It begins with the first thing that went wrong: what happened, as a picture stopped at that moment. What is to be learnt
-from it is a hint, which the learner unfolds when they want it. The rest waits, folded."""
+"""Renders an `ExerciseResult` as HTML or text. The first failure leads; its hint and other failures are collapsed."""
 
 from __future__ import annotations
 
@@ -52,7 +49,7 @@ def _first(result: ExerciseResult) -> PartResult | None:
 
 
 def part_html(part: PartResult, exercise: str, is_told: bool) -> str:
-    """One part: what it asks, what it got; and folded, why, if that is not told already."""
+    """One part's title and points, with its feedback unless that is already shown above (`is_told`)."""
     state, sign = ("holds", "✓") if part.passed else ("partly", "◐") if part.points else ("violated", "✗")
     score = f'<span class="points">{points(part.points)} / {points(part.max)}</span>'
     head = f"{score}{sign} <strong>{escape(part.title)}</strong>"
@@ -69,7 +66,7 @@ def part_html(part: PartResult, exercise: str, is_told: bool) -> str:
 
 
 def origin(failure: Failure) -> str:
-    """Which run it was, and how small it is."""
+    """The caption of a counterexample: its seed, and how far it was shrunk."""
     if failure.found:
         return failure.found
     if failure.differs:
@@ -84,7 +81,7 @@ def _steps(failure: Failure) -> str:
 
 
 def stopped(failure: Failure) -> str:
-    """The picture of a failure, stopped at that moment."""
+    """The replay of a failure as HTML, paused at the violation."""
     from labkit.view import Replay
 
     marks = [mark | {"label": failure.message} for mark in failure.document["marks"]]
@@ -92,7 +89,7 @@ def stopped(failure: Failure) -> str:
 
 
 def failure_html(failure: Failure, message: str) -> str:
-    """What happened, as a picture stopped there; then, folded, a hint, the steps, and the run as a test."""
+    """The violation and its replay, followed by a collapsed hint, list of steps and test."""
     slip = message.partition(f"{failure.property}: ")[0] if failure.property in message else ""
     differs = f'<div class="why">{escape(failure.differs)}</div>' if failure.differs else ""
     said = failure.hint if failure.hint.endswith("?") else f"{failure.hint}."

@@ -1,7 +1,4 @@
-"""Programs that never come to rest: a loop that waits for what cannot happen, timers without end, a storm of messages.
-
-A judged run has a budget, many times what a right answer needs. Where it is spent, the learner is told what ran on and
-on, and on which line."""
+"""Diagnoses runs that exceed their budget: endless loops, timers that multiply, and message storms."""
 
 from __future__ import annotations
 
@@ -24,16 +21,15 @@ MANY = 10  # timers of one name that run at once on a node
 PROPERTY = "It comes to rest"
 
 
-def went_wrong(trace: Trace, properties: Iterable[Callable[[Trace], Violation | None]]) -> Violation | None:
-    """What went wrong in a run that never came to rest, if a property names it: it may be why. What is only missing at
-    the end doesn't count."""
+def safety_violation(trace: Trace, properties: Iterable[Callable[[Trace], Violation | None]]) -> Violation | None:
+    """The earliest safety violation in an aborted run, which may be why it did not end. Liveness is ignored."""
     found = [violation for check in properties if (violation := check(trace)) is not None]
     events = [one for one in found if one.seq < len(trace) - 1 and not is_liveness(trace, one)]
     return min(events, key=lambda violation: violation.seq, default=None)
 
 
 def runaway(cluster: Cluster, spent: str) -> Violation:
-    """What ran on and on. spent: the traceback of a step that never ended, or why else the budget was spent."""
+    """The violation that names the loop, timer or message at fault. spent: the text of the `BudgetExceeded` error."""
     trace = cluster.trace
     if "Traceback" in spent:
         event = list(trace.select("error"))[-1]
@@ -47,7 +43,7 @@ def runaway(cluster: Cluster, spent: str) -> Violation:
 
 
 def loop_in(spent: str) -> str:
-    """Where a traceback's loop is: " (line 31, in stand: while True:)"."""
+    """Locate the loop in a traceback, as in " (line 31, in stand: `while True:`)"."""
     frames = re.findall(r'File "(.*)", line (\d+), in (\w+)', spent)
     for file, line, function in frames:
         source = linecache.getlines(file)

@@ -1,8 +1,5 @@
-"""Secret seeds: what decides the runs of one submission, so that nobody can write a program for the runs it will meet.
-
-They come from the course's key, the exercise and the student: the same submission always meets the same runs, and
-another student's meets others. The grade keeps them, so a mark can be made again without the key.
-"""
+"""Secret seeds for grading, so that a program cannot be tailored to its runs. They are derived from the course's key,
+the exercise and the student. Each grade records them, so it can be reproduced without the key."""
 
 import hashlib
 import hmac
@@ -44,8 +41,7 @@ class Draw(NamedTuple):
 
 @dataclass(frozen=True)
 class Seeds:
-    """Tells the seeds of each submission: from the course's key, or those that were recorded for its place. `count` is
-    how many, if not as many as usual."""
+    """The source of each submission's seeds: `key`, or else `recorded` by place. count: overrides their number."""
 
     key: str = ""
     count: int | None = None

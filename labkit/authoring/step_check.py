@@ -1,4 +1,4 @@
-"""The check of a step: a few lines that a learner writes in a unit."""
+"""The check of a step: a short coding task in a unit."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from labkit.engine.trace import Trace
 class StepCheck:
     """How `step(name)` checks a learner's code. A unit lists these in its `steps.py`, as `STEPS`.
 
-    writes: the names of the classes or functions that the learner defines, the main one first. judged: a `Part`, whose
-    roles may name any class of the notebook; or a function `judged(find)` that gets the learner's code by `find(name)`
-    and either raises AssertionError with the cause, or returns a sentence, optionally paired with a trace to replay.
-    tells: describes the run of a `Part` that passed. seeds: those of its runs. shrinking: the number of runs that
-    shrinking a failure may take; 0 if the schedule is irrelevant.
+    writes: the names of the classes or functions that the learner defines, the main one first.
+    judged: a `Part`, whose roles may name any class of the notebook; or a function `judged(find)` that gets the
+    learner's code by `find(name)` and raises AssertionError, or returns a sentence or (sentence, trace to replay).
+    For a `Part` only: `tells(trace)` describes its first run if it passes, `seeds` are those of its runs, and
+    `shrinking` is the number of runs that shrinking a failure may take (0 if the schedule is irrelevant).
     """
 
     name: str

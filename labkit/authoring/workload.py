@@ -1,9 +1,7 @@
-"""Clients for scenarios: several at a time, each a little program that asks, waits for the answer, and asks again.
+"""Helpers for scenarios: concurrent clients, requests in the learner's message classes, and timed faults.
 
-A program is a generator. It yields a pause in seconds, or a request `(node, message, timeout)`, and gets back the
-`Operation` once it has an outcome.
-
-Customers of an exercise's cluster: they speak to the student's nodes in the student's own messages.
+A client is a `Program`: a generator that yields a pause, or a request `(node, message, timeout)`, for which it gets
+back the `Operation` once that has an outcome. All times are in virtual seconds.
 """
 
 from __future__ import annotations
@@ -23,18 +21,16 @@ from labkit.engine.trace import Event
 from labkit.message import Message
 
 Program = Generator[float | tuple[str, Message, float], Operation | None, None]
-STEP = 0.01  # seconds between two looks at the clients, if not told otherwise
+STEP = 0.01  # the default polling interval of `drive`, in virtual seconds
 
 
 def drive(
-    cluster: Cluster,
-    programs: dict[str, Program],
-    seconds: float,
-    step: Callable[[], Any] | None = None,
+    cluster: Cluster, programs: dict[str, Program], seconds: float, step: Callable[[], Any] | None = None,
     every: float = STEP,
-) -> None:
-    """Run the cluster for so many virtual seconds with these clients, by name, and look at them `every` so often. Then
-    `step()` is called, too; it may end the run by returning True."""
+) -> None:  # fmt: skip
+    """Run the cluster for `seconds` with these clients, keyed by name. Finished ones are removed from `programs`. The
+    clients are polled once per `every` seconds. `step()` is called after each poll, and ends the run by returning
+    True."""
     end, waiting = cluster.now + seconds, dict.fromkeys(programs, 0.0)
     asked: dict[str, Operation] = {}
     while (now := cluster.now) < end:
@@ -62,8 +58,8 @@ def drive(
 def until_sent(
     cluster: Cluster, kind: str, seconds: float, fits: Callable[[Event], bool] = lambda event: True
 ) -> Event | None:
-    """Run until a message of this kind is sent that `fits`, so that a fault can be aimed at that moment. Returns the
-    event; None if there was none in so many seconds."""
+    """Run until a message of the class named `kind` is sent and `fits(event)` holds, for example to aim a fault at it.
+    Returns the "send" event, or None if there is none within `seconds`."""
     seen, found = len(cluster.trace), list[Event]()
 
     def sent() -> bool:
@@ -77,18 +73,18 @@ def until_sent(
 
 
 def plan(cluster: Cluster, delay: float, action: str, *args: Any, **options: Any) -> None:
-    """Schedule a fault for so many seconds from now. In a run whose faults are all given, it is among them already."""
+    """Schedule `Fault(now + delay, action, *args, **options)`. Does nothing in a replay whose faults are scripted."""
     if not cluster.scripted:
         cluster.inject([Fault(cluster.now + delay, action, *args, **options)])
 
 
 def client_random(cluster: Cluster, name: str) -> random.Random:
-    """A client's own random numbers."""
+    """A random generator that depends only on the cluster's seed and on `name`."""
     return random.Random(f"{cluster.seed}/{name}")
 
 
 def answered(operation: Operation | None) -> bool:
-    """Whether a request was answered with something else than a refusal."""
+    """Whether the operation got a reply that is not an `Error` or named Fail..., Refuse... or Reject...."""
     return operation is not None and operation.outcome == "ok" and not refused(operation.reply)
 
 
@@ -96,10 +92,8 @@ _made: dict[tuple[str, ...], type[Message]] = {}
 
 
 def request(cluster: Cluster, name: str, **fields: Any) -> Message:
-    """A message of the class `name` that the cluster's nodes know; where nodes run elsewhere, of one like it.
-
-    A notebook defines its messages itself, so a course cannot name their classes.
-    """
+    """Create a message of the learner's class `name`, which a lab cannot import. If the nodes know no class with this
+    name and exactly these fields, as when they run in a sandbox, an equivalent class is generated."""
     for program in dict.fromkeys(cluster.programs.values()):
         for kind in _known(program, name):
             if set(kind.__struct_fields__) == set(fields):
@@ -113,7 +107,7 @@ def request(cluster: Cluster, name: str, **fields: Any) -> Message:
 
 
 def _known(program: type, name: str) -> Iterator[Any]:
-    """The classes of messages with this name that nodes handle; or, if they receive, that stand beside their code."""
+    """The message classes with this name that a node class handles, or that are globals of its methods."""
     yield from (kind for kind in handled(program) if kind.__name__ == name)
     for method in vars(program).values():
         kind = getattr(method, "__globals__", {}).get(name)

@@ -1,8 +1,5 @@
-"""`labkit defence`: mark what students answered in class about their own programs (`labkit.course.defence.session`).
-
-The code in a notebook holds the answers, not a score. The questions are asked again of the program that was handed in,
-in the sandbox, and the answers are compared with what that program does.
-"""
+"""`labkit defence`: marks the answers that students gave to `defend`. A notebook's code holds answers, not a score, so
+the questions are generated again from the submitted program, in the sandbox."""
 
 import json
 import re
@@ -16,7 +13,7 @@ import msgspec
 from labkit.catalog import current_course
 from labkit.cli.options import course_option
 from labkit.course import load
-from labkit.course.defence.session import plainly
+from labkit.course.defence.session import normalize_word
 from labkit.errors import LabkitError
 from labkit.grade import sandbox, submission, wire
 from labkit.grade.grader import handed_out
@@ -42,9 +39,9 @@ def defence(submissions: Path, word: str) -> None:
             raise LabkitError("no sandbox works on this machine: install bubblewrap, or use Linux 5.13 or later")
         for entry in submission.entries(submissions):
             try:
-                said = _marked(entry, plainly(word), where)
-            except LabkitError as trouble:
-                said = f"not marked: {trouble}"
+                said = _marked(entry, normalize_word(word), where)
+            except LabkitError as error:
+                said = f"not marked: {error}"
             click.echo(f"{entry.place}\t{said}")
     except LabkitError as error:
         click.echo(f"labkit defence: {error}", err=True)
@@ -68,8 +65,8 @@ def _marked(entry: submission.Entry, word: str, where: sandbox.Sandbox) -> str:
             marked = wire.decode_marked(channel.exchange(wire.encode(asked) + b"\n"))
         except msgspec.MsgspecError:
             raise LabkitError("its program spoke for itself: look at the notebook") from None
-    if marked.trouble:
-        raise LabkitError(marked.trouble)
+    if marked.error:
+        raise LabkitError(marked.error)
     return f"{marked.right} of {len(code.partition('-')[0])}"
 
 

@@ -1,4 +1,4 @@
-"""`labkit grade`: a folder of notebooks in, a gradebook and a page of feedback for each out."""
+"""`labkit grade`: grades a folder of notebooks, and writes a gradebook and a feedback page for each."""
 
 import concurrent.futures
 import multiprocessing
@@ -30,7 +30,7 @@ INTERRUPTED = 130  # the shell's own status for Ctrl-C
 
 @dataclass(frozen=True)
 class Work:
-    """What a worker needs to know once."""
+    """The settings that all workers share."""
 
     where: sandbox.Sandbox
     seeds: Seeds
@@ -144,7 +144,7 @@ def _cores() -> int:
         return os.cpu_count() or 1
 
 
-# -- many at once
+# -- parallel grading
 
 
 def _all(todo: list[Submission], work: Work, jobs: int) -> Iterator[Grade]:
@@ -227,7 +227,7 @@ def _work(task: Submission) -> Grade:
     return made
 
 
-# -- what is said
+# -- output
 
 
 def _bar(console: Console) -> Progress:

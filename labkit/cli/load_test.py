@@ -79,7 +79,7 @@ def _planned_kill(text: str) -> tuple[str, float]:
 
 
 def _run(test: LoadTest) -> LoadResult:
-    """Until it is over, or somebody has enough."""
+    """Run the test until it ends or the user quits, and handle key presses."""
     servers, digits = test.service.load.servers, [*"123456789"]
     click.echo("  ".join(f"{id}: process {test.processes.pid(id)}" for id in servers))
     with _keys() as key, _interrupts() as interrupted:
@@ -102,7 +102,7 @@ def _run(test: LoadTest) -> LoadResult:
 
 
 def status(test: LoadTest) -> str:
-    """How things stand, in a line: of the last second, and of the servers."""
+    """A status line: recent throughput and latency, pending requests, and the state of each server."""
     now = test.now
     recent = [op for op in test.result().history if (op.end or 0.0) > now - 1.2 and op.type == "ok"]
     times = sorted(map(latency, recent))
@@ -131,7 +131,7 @@ def _interrupts() -> Iterator[list[int]]:
 
 @contextmanager
 def _keys() -> Iterator[Callable[[float], str]]:
-    """What gives the key that is pressed within so many seconds, or "". The terminal is as before afterwards."""
+    """Yield a function that waits some seconds for a key and returns it, or "". Restores the terminal afterwards."""
     if not sys.stdin.isatty():
         yield lambda seconds: str(*select.select([], [], [], seconds)[0])
         return

@@ -1,4 +1,4 @@
-"""What a learner's notebook calls: `check` for labs, `step` and `predict` for units, and their companions."""
+"""The API for learners' notebooks: `check`, `defend` and `load_test` for labs, `step` and `predict` for units."""
 
 from labkit.authoring.labs import load
 from labkit.course.checking import check

@@ -1,4 +1,4 @@
-"""`check`: judges the classes of a notebook with a lab's checks, which everyone can read."""
+"""`check`: judges the classes of a notebook with a lab's public checks."""
 
 from __future__ import annotations
 
@@ -65,8 +65,7 @@ def check(name: str, *, part: str | None = None, seeds: int | None = None, seed:
 
 
 def _needed(exercise: Exercise, notebook: Container[str]) -> Sequence[str]:
-    """The classes that these parts need: a learner may not have written the others yet. A part without a cast says only
-    when it is judged which ones it needs."""
+    """The classes that these parts need. For a part without roles, those that the notebook defines so far."""
     role_maps = [part.roles for part in exercise.parts]
     there = [node for node in exercise.nodes if node in notebook] or exercise.nodes[:1]
     needed = {node for roles in role_maps for node in (there if roles is None else roles.values())}

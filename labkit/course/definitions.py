@@ -1,6 +1,4 @@
-"""What a program takes from other cells of a notebook: functions, classes, constants and imports.
-
-In the notebook they are simply there, so they count when it is graded too. Nothing else of those cells is run."""
+"""Finds the definitions that a solution uses from other cells. The grader runs these, and nothing else of the cells."""
 
 from __future__ import annotations
 
@@ -18,14 +16,14 @@ Defining = (
 
 
 class Statement(NamedTuple):
-    """A statement of a cell, and how it was written, with the comments right above it."""
+    """A top-level statement and its source, including the comments directly above it."""
 
     code: ast.stmt
     text: str
 
 
 def needed(program: Sequence[str], own: Iterable[str]) -> tuple[str, list[str]]:
-    """The definitions in a student's own cells that a program needs and does not have, as Python, and their names."""
+    """The source and the names of the definitions in the cells `own` that `program` uses but does not define."""
     code = [statement.code for text in program for statement in _statements(text)]
     known = set(dir(builtins)).union(*map(defined, code))
     offered: dict[str, Statement] = {}  # the last definition of a name counts, as in the notebook
@@ -51,7 +49,7 @@ def _statements(text: str) -> list[Statement]:
 
 
 def statements(text: str) -> list[Statement]:
-    """The statements of a cell, in order. Raises SyntaxError if it is no Python."""
+    """The statements of a cell, in order. Raises SyntaxError if it is not valid Python."""
     text = python_only(text)
     code, lines = ast.parse(text).body, text.splitlines()
     first = [min(one.lineno for one in (each, *getattr(each, "decorator_list", ()))) - 1 for each in code]
@@ -68,7 +66,7 @@ def statements(text: str) -> list[Statement]:
 
 
 def defined(statement: ast.stmt) -> set[str]:
-    """The names that a statement gives a meaning to, if it does nothing else."""
+    """The names that a definition, import or assignment binds; empty for any other statement."""
     if not isinstance(statement, Defining):
         return set()
     if isinstance(statement, ast.Import | ast.ImportFrom):

@@ -1,5 +1,4 @@
-"""What an exercise gives, compared with what a notebook has: the grader judges with the given classes, so a notebook
-that has others would judge differently."""
+"""Checks that a notebook has not changed the lab's given code, because the grader uses the original."""
 
 from __future__ import annotations
 

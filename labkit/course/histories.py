@@ -1,4 +1,4 @@
-"""`draw_history`: who wrote and read what, and which consistency models admit it."""
+"""`draw_history`: an editor for histories of reads and writes."""
 
 from __future__ import annotations
 
@@ -12,10 +12,9 @@ from labkit.view.kernel import main_loop
 
 
 def draw_history(history: History | str = START) -> Any:
-    """Show a small history of reads and writes, to be changed by mouse, by keys or as text, with the models that admit
-    it.
+    """Show an editable history of reads and writes, with the consistency models that allow it.
 
-    history: as text, or of a run: `draw_history(History.of(cluster))`.
+    history: its text form, or a `History` such as `History.of(cluster)`. Outside a live notebook the picture is static.
     """
     text = history if isinstance(history, str) else history.drawing()
     return Card(still(text), text) if sealed.solved() or main_loop() is None else HistoryEditor(text)

@@ -1,4 +1,4 @@
-"""Showing a learner the source of what is being explained."""
+"""`source`: displays source code in a notebook."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 
 def source(*things: Any) -> Any:
-    """Show the Python of these functions or classes in the notebook, as it stands in labkit."""
+    """Display the source of these functions or classes. Raises OSError or TypeError as `inspect.getsource` does."""
     from IPython.display import Markdown
 
     code = "\n".join(textwrap.dedent(inspect.getsource(thing)).rstrip() + "\n" for thing in things)

@@ -1,4 +1,4 @@
-"""`predict`: learners think before the machine speaks. The answer shows only when they have committed to one."""
+"""`predict`: a question whose answer is revealed only after the learner has committed to a prediction."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ CLOSE = 0.1  # a free guess this close to a number, as a share of it, counts as 
 
 
 def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None:
-    """Ask a question in this cell, and hold the answer back until the learner has given one.
+    """Ask a question, written in Markdown, and reveal the answer once the learner has given one.
 
-    options: words or numbers to choose from. With none, the learner types a number; with a cluster, they click on one
-    of its nodes. answer: the truth, computed by the cell; among numbers, the option nearest to it is right.
-    show: what stands below the answer: a cluster or a trace, which plays; a figure; text in Markdown; whatever shows
-    itself in a cell; or several of these in a tuple.
+    options: words or numbers to choose from, or one cluster to choose a node of. With none, the learner types a number,
+    and may be off by 10%. answer: the correct value; among numeric options, the nearest one counts. show: displayed
+    below the answer: a cluster, a trace, a figure, Markdown, a displayable object, or a tuple of these.
+    Raises `LabkitError` if the answer is not among the options, unless all of them are numbers. For example::
 
-    predict("Ann orders 100 coffees. How many does she get?", 100, 80, 65, 50, answer=year.nodes["ann"].cups, show=year)
+        predict("How many of 100 coffees does Ann get?", 100, 80, 65, 50, answer=year.nodes["ann"].cups, show=year)
     """
     picture = ""
     if len(options) == 1 and isinstance(options[0], Cluster):
@@ -43,7 +43,7 @@ def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None
 
 
 class Prediction:
-    """A question, the options, and the truth."""
+    """A question with its options, its answer and what to show afterwards."""
 
     def __init__(self, question: str, options: tuple[Any, ...], answer: Any, show: Any):
         self.question, self.options, self.answer, self.show = question, options, answer, show
@@ -52,7 +52,7 @@ class Prediction:
             raise LabkitError(f"the answer to “{question}” is not among its options")
 
     def verdict(self, given: str) -> str:
-        """The learner's answer next to the truth, in a sentence."""
+        """A sentence that compares the learner's answer with the correct one."""
         truth = _said(self.answer)
         if not self.numbers:
             return f"Right: {truth}." if given == str(self.answer) else f"You said {given}. The answer is {truth}."
@@ -66,7 +66,7 @@ class Prediction:
         return f"You said {given}. It is {truth}{': close enough' if near else ''}."
 
     def revealed(self, given: str | None) -> Any:
-        """The question with its answer and what explains it, for a cell. None: for instructors, who give no answer."""
+        """A card with the question, its answer and the explanation. `given` is None in a solved notebook."""
         said = f"The answer: {_said(self.answer)}." if given is None else self.verdict(given)
         why = "" if given is None else sealed.rendered(sealed.explanation(self.question))
         body = f"{sealed.rendered(self.question)}<p><strong>{escape(said)}</strong></p>{why}{_shown(self.show)}"

@@ -1,4 +1,4 @@
-"""The nodes of a notebook for real: each a process of its own on this computer, with real sockets and a real disk."""
+"""`Processes`: runs a notebook's nodes as operating-system processes, with real sockets and files."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ MODULE = "passed.now.py"  # so that `earlier` gives the learner's own labs there
 
 
 class Processes(NodeProcesses):
-    """Runs nodes as processes, and kills them::
+    """A context manager that runs each node as a local process. nodes: node id to a class defined in the notebook::
 
         with Processes({"n1": Server, "n2": Server, "client": Clerk}) as computers:
             computers.kill("n1")                                # kill -9
-            computers.start("n1")                               # it finds its disk
+            computers.start("n1")                               # restarts with its disk
             computers.connect("client").call(Get(key="list"))
 
-    They end with the block. Raises LabkitError if one of them doesn't start.
+    The processes end with the block. Raises `LabkitError` if one of them does not start.
     """
 
     def __init__(self, nodes: Mapping[str, type[Node]]):

@@ -1,8 +1,5 @@
-"""What a learner's notebook holds back: explanations of predictions, hints, and the code of the course's own steps.
-
-It is written in the solved notebooks, and `labkit release` moves it into the unit's `sealed.json`, so
-nothing in the learner's copy gives an answer away.
-"""
+"""Reads a unit's `sealed.json`: the explanations of predictions, and the hints and reference code of steps. `labkit
+release` moves these out of the solved notebook, so that the learner's copy gives no answer away."""
 
 from __future__ import annotations
 
@@ -19,7 +16,7 @@ from labkit.catalog import CourseError, find_course
 
 @dataclass(frozen=True)
 class SealedStep:
-    """A step's hints, from a nudge to nearly the answer, and the course's own code for it."""
+    """A step's hints, from the weakest to the strongest, and its reference code."""
 
     hints: tuple[str, ...]
     code: str
@@ -56,5 +53,5 @@ _markdown = mistune.create_markdown(escape=False, plugins=["math", "table", "str
 
 
 def rendered(markdown: str) -> str:
-    """Markdown as HTML, for an output; JupyterLab sets its formulas."""
+    """Render Markdown as HTML. Formulas are left for JupyterLab to typeset."""
     return str(_markdown(markdown))

@@ -1,8 +1,4 @@
-"""`step("retry")`: a few lines that a learner writes in a walk-through, checked within a second.
-
-What a step asks is data in its unit's `steps.py` (a tuple `STEPS`), judged as a part of a lab is. Its hints and
-the course's own code come from the solved notebook. The cells below a step work whatever the learner did: until their
-code passes, they use the course's."""
+"""`step`: checks a short coding task in a unit, as specified by a `StepCheck` in the unit's `steps.py`."""
 
 from __future__ import annotations
 
@@ -15,7 +11,7 @@ from html import escape
 from typing import Any
 
 from labkit.authoring.exercise import Part, builder
-from labkit.authoring.missing_await import forgotten, sources
+from labkit.authoring.missing_await import find_missing_await, sources
 from labkit.authoring.result_view import stopped
 from labkit.authoring.step_check import StepCheck
 from labkit.catalog import CourseError, current_course, import_file
@@ -41,31 +37,32 @@ def find_step(name: str) -> StepCheck:
 
 
 def step(name: str) -> Card:
-    """Check what this notebook defines for the step `name`, and say what happened.
+    """Check the notebook's code for the step `name`, and return a card with the verdict and hints.
 
-    Until it passes, the names that it asks for mean the course's own code, so that the cells below work.
+    If the code does not pass, the reference code replaces it in the notebook's namespace, so that later cells work.
+    Raises `CourseError` if there is no such step.
     """
-    return take(find_step(name), sys._getframe(1).f_globals)
+    return check_step(find_step(name), sys._getframe(1).f_globals)
 
 
 _ours: dict[str, Any] = {}  # what was put into the notebook in place of the learner's, by name
 
 
-def take(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
-    """The step's answer to what the notebook defines."""
+def check_step(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
+    """Check a step in the namespace `notebook`, and install the reference code there if it does not pass."""
     names, help = " and ".join(wanted.writes), sealed.step(wanted.name)
     missing = [name for name in wanted.writes if name not in notebook]
     if any(name in _ours and _ours[name] is notebook.get(name) for name in wanted.writes):
-        found = Found(
+        found = StepVerdict(
             f"{names} is our version now: yours didn't work, or its cell ended with an error. Run that again, then "
             "this one."
         )
     elif broken := _syntax_error(_cells(notebook, wanted.writes)):
-        found = Found(
+        found = StepVerdict(
             f"Python can't read the cell that defines {names}: {broken}. Mend it, run it, then this one.", wrong=True
         )
     elif missing or unwritten(_cells(notebook, wanted.writes)):
-        found = Found(f"Your turn: write {names} in the cell above, then run this cell again.")
+        found = StepVerdict(f"Your turn: write {names} in the cell above, then run this cell again.")
     else:
         found = _judged(wanted, notebook)
     if not found.passed:
@@ -79,8 +76,8 @@ def take(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
 
 
 @dataclass(frozen=True)
-class Found:
-    """What there is to say of a learner's code: in words, and as a picture."""
+class StepVerdict:
+    """The verdict on a step. If it is neither `passed` nor `wrong`, the code was not judged. `picture` is HTML."""
 
     said: str
     passed: bool = False
@@ -107,25 +104,25 @@ def _syntax_error(source: str) -> str:
     return ""
 
 
-def _judged(wanted: StepCheck, notebook: Mapping[str, Any]) -> Found:
+def _judged(wanted: StepCheck, notebook: Mapping[str, Any]) -> StepVerdict:
     part = wanted.judged
     if not isinstance(part, Part):
         try:
             told = part(notebook.__getitem__)
             said, trace = (told, None) if isinstance(told, str) else told
-            return Found(said, passed=True, picture=_watch(trace))
+            return StepVerdict(said, passed=True, picture=_watch(trace))
         except AssertionError as wrong:
-            return Found(_ended(str(wrong)), wrong=True)
+            return StepVerdict(_ended(str(wrong)), wrong=True)
         except Exception as error:
-            return Found(f"{type(error).__name__}: {error}", wrong=True)
+            return StepVerdict(f"{type(error).__name__}: {error}", wrong=True)
     part = replace(part, properties=(*part.guards, *part.properties), guards=())  # an error in the code comes first
     build = builder(notebook.__getitem__, wanted.writes[0])
     right = _reference(notebook, sealed.step(wanted.name).code)
     result = part.judge(build, wanted.seeds, wanted.writes, wanted.shrinking, right or None)
     if result.failure is not None:
-        slip = next(filter(None, map(forgotten, sources(notebook[name] for name in wanted.writes))), "")
+        slip = next(filter(None, map(find_missing_await, sources(notebook[name] for name in wanted.writes))), "")
         said = slip or result.failure.message
-        return Found(
+        return StepVerdict(
             _sentence(said, result.failure.document["nodes"]),
             wrong=True,
             hint=result.failure.hint and _ended(result.failure.hint),
@@ -133,7 +130,7 @@ def _judged(wanted: StepCheck, notebook: Mapping[str, Any]) -> Found:
         )
     trace = part.run(build, wanted.seeds[0]).trace
     said = wanted.tells(trace)
-    return Found(said, passed=True, picture=_watch(trace))
+    return StepVerdict(said, passed=True, picture=_watch(trace))
 
 
 def _sentence(said: str, nodes: Container[str]) -> str:
@@ -163,7 +160,7 @@ def _reference(notebook: Mapping[str, Any], code: str) -> dict[str, Any]:
 
 
 def _lend(wanted: StepCheck, notebook: dict[str, Any], code: str) -> None:
-    """Let the cells below have the course's own code, whole: its nodes know only the messages defined beside them."""
+    """Install all of the reference code in the notebook, because its nodes know only their own message classes."""
     names = _reference(notebook, code)
     notebook |= {name: value for name, value in names.items() if value is not notebook.get(name)}
     _ours.update({name: names[name] for name in wanted.writes if name in names})

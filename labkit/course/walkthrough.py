@@ -1,7 +1,7 @@
-"""From a solved walk-through to the learner's: what gives an answer away is taken out and sealed.
+"""Derives the learner's copy of a unit from the solved notebook, by removing answers, hints and solutions.
 
-In the solved notebook, a text cell that begins with `<!-- answer -->` explains the prediction above it, and one with
-`<!-- hint -->` helps with the next step below it. Solutions stand between the same marks as in an exercise.
+A Markdown cell that begins with `<!-- answer -->` explains the prediction above it, and one with `<!-- hint -->` is a
+hint for the next step below it. Solutions are marked as in a lab.
 """
 
 from __future__ import annotations
@@ -16,10 +16,8 @@ ANSWER, HINT = "<!-- answer -->", "<!-- hint -->"
 
 
 def for_learners(notebook: Any) -> str:
-    """Take out of a solved walk-through whatever its learners are to find out. Returns that as JSON, or "".
-
-    Raises `CellError` for an explanation without its question, or a step without its code.
-    """
+    """Remove answers, hints and solutions from the notebook in place. Returns them as JSON, or "" if there are none.
+    Raises `CellError` for an explanation without a question, a step without code, or a hint without a step."""
     answers: dict[str, str] = {}
     steps: dict[str, dict[str, Any]] = {}
     kept: list[Any] = []

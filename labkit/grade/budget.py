@@ -25,7 +25,7 @@ class SubmissionLimits:
 
 
 class BudgetSpent(BaseException):
-    """The budget is used up. Not an Exception, so that whatever runs just then doesn't handle it."""
+    """The budget is exhausted. It is not an `Exception`, so that the interrupted code does not catch it."""
 
     def __init__(self, status: str, detail: str):
         super().__init__(detail)
@@ -33,7 +33,7 @@ class BudgetSpent(BaseException):
 
 
 class Budget:
-    """What is left for a submission. `spent` is the processor time that its processes have used."""
+    """Tracks a submission's resource use against its limits. spent: the CPU seconds of its sandboxed processes."""
 
     def __init__(self, limits: SubmissionLimits):
         self.limits = limits

@@ -1,8 +1,5 @@
-"""Inside the sandbox: one boot of one node, alone in its process.
-
-It is the student's real class on labkit's real node runtime (`labkit.engine.process`), in a world that lists what is to
-be done (`Outbox`) instead of doing it. The referee says what happens to the node, one event after the other.
-"""
+"""Inside the sandbox: runs one boot of one node. The student's class runs on the usual runtime
+(`labkit.engine.process`), but an `Outbox` records the effects of each event for the referee to apply."""
 
 import contextlib
 import gc
@@ -32,7 +29,7 @@ from labkit.engine.values import SCALARS
 from labkit.engine.world import Send
 from labkit.errors import LabkitError
 from labkit.grade import wire
-from labkit.grade.program import Code, Printed, compiled, load, stop_endless_loops, why
+from labkit.grade.program import Code, Printed, compiled, load, load_failure, stop_endless_loops
 from labkit.message import Message, by_value
 from labkit.node import Node
 
@@ -43,7 +40,7 @@ ABSENT = tuple(
 COLLECT_EVERY = 5_000  # events
 
 
-# -- what a submission finds
+# -- the submission's environment
 
 
 class _Absent:
@@ -56,7 +53,7 @@ class _Absent:
 
 
 def prepare() -> None:
-    """Take away what a submission has no use for; leave what exercises import, which does nothing here."""
+    """Hide the modules that a submission may not use, and replace `check` and `defend` with no-ops."""
     importlib.import_module("labkit.shared_memory")  # once for all nodes
     for name in [name for name in sys.modules if name.startswith(ABSENT)]:
         del sys.modules[name]
@@ -68,11 +65,11 @@ def prepare() -> None:
     sys.modules["labkit.course"] = labkit.course = course  # type: ignore[attr-defined]
 
 
-# -- its life
+# -- the event loop
 
 
 def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None:
-    """Load the program, then answer one event after the other until the referee hangs up."""
+    """Load the program, then answer events until the referee closes the connection."""
     lines = _lines(link)
     boot = wire.decode_boot(next(lines))
     sys.stdout = sys.stderr = printed = Printed()
@@ -84,10 +81,10 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
         raise
     except BaseException as error:
         if not boot.id:
-            link.sendall(wire.encode(why(error, program)) + b"\n")
+            link.sendall(wire.encode(load_failure(error, program)) + b"\n")
         return
     if not boot.id:
-        link.sendall(wire.encode(wire.Loaded(ok=True, why="", traceback=printed.take())) + b"\n")
+        link.sendall(wire.encode(wire.Loaded(ok=True, reason="", traceback=printed.take())) + b"\n")
         return
     outbox = Outbox(boot, nodes[0])
     seq = -1
@@ -172,7 +169,7 @@ def _below(kind: type[msgspec.Struct]) -> Iterator[type[msgspec.Struct]]:
 
 
 class Outbox(Network):
-    """The world of one process: it carries nothing out, and lists what the process asked for, in order."""
+    """A network for one process that records its effects, in order, instead of applying them."""
 
     def __init__(self, boot: wire.Boot, program: type[Node]):
         super().__init__(0, 0.0, VirtualLoop(), None)  # type: ignore[abstract]
@@ -185,9 +182,7 @@ class Outbox(Network):
         self._lists: dict[str, list[Any]] = {}  # as they were written last
         self._woken = 0
         self._waking: dict[int, tuple[Callable[[Any], Any], Any]] = {}
-        self._timers: dict[
-            int, tuple[int, float]
-        ] = {}  # timer's number -> its last wake's number, and when that is due
+        self._timers: dict[int, tuple[int, float]] = {}  # timer id -> the number and due time of its last wake
         reach = None if boot.reach is None else frozenset(boot.reach)
         for id in boot.nodes:
             self.add(id, tuple(boot.peers), reach)
@@ -207,7 +202,7 @@ class Outbox(Network):
         self._classes.parts = self.process.parts
 
     def step(self, event: wire.Event) -> None:
-        """Let the event happen; `effects` then lists what came of it."""
+        """Process one event, and leave its effects in `effects`."""
         self.effects, self.busy = [], True
         self.loop.now = event.now
         if event.clock is not None:

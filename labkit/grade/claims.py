@@ -1,4 +1,4 @@
-"""What both judges of a part need: the one that lets each node run alone, and the one that holds a whole cluster."""
+"""Converts between a part's result and the `wire.Claim` in which the sandboxed search reports it to the referee."""
 
 import dataclasses
 from typing import Any

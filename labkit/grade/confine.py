@@ -75,11 +75,8 @@ def hide_memory() -> None:
 
 
 def drop_root(*, keep_reading: bool = False) -> None:
-    """Become the user that owns nothing, if this process is root.
-
-    With `keep_reading` it may still read what only root could: needed where Python itself lives below a folder that is
-    closed to others, and safe only under `landlock`, which then says what can be read at all.
-    """
+    """Switch to the user `nobody` if this process is root. `keep_reading` retains root's right to read, which is needed
+    if Python is installed in a private folder, and is safe only if `landlock` then restricts what is readable."""
     if os.getuid() != 0:
         return
     os.setgroups([])
@@ -94,7 +91,7 @@ def drop_root(*, keep_reading: bool = False) -> None:
 
 
 def no_new_privileges() -> None:
-    """No program started from here gains rights: what Landlock and seccomp ask for first."""
+    """Set `PR_SET_NO_NEW_PRIVS`, which Landlock and seccomp require."""
     _prctl(PR_SET_NO_NEW_PRIVS, 1)
 
 
@@ -182,7 +179,7 @@ _ZERO = 0x00050000  # SECCOMP_RET_ERRNO without an error: the call does nothing 
 
 
 def seccomp_works() -> bool:
-    """Is there a filter for this processor, and does this kernel take one?"""
+    """Whether there is a filter for this architecture and the kernel supports seccomp filters."""
     if platform.machine() not in _ARCHITECTURES:
         return False
     _filter()  # made now, so that no fork has to
@@ -193,9 +190,7 @@ def seccomp_works() -> bool:
 
 def _verdicts(column: int) -> list[tuple[int, int | str]]:
     """Every system call number falls to the last of these (first number, verdict) that is not above it."""
-    verdict: dict[int, int | str] = {
-        _CLONE3[column]: _REFUSE_ENOSYS
-    }  # the C library then tries clone, which is refused
+    verdict: dict[int, int | str] = {_CLONE3[column]: _REFUSE_ENOSYS}  # libc then tries clone, which is refused
     for entry in _SYSCALLS.replace("\n", ",").split(","):
         if entry and (number := entry.split()[1 + column]) != "-":
             verdict[int(number)] = _ALLOW
@@ -243,7 +238,7 @@ def _filter() -> bytes:
 
 
 def seccomp() -> None:
-    """From now on only the system calls named above exist for this process; any other answers EPERM."""
+    """Install the filter: system calls that are not listed above fail with EPERM."""
     program = ctypes.create_string_buffer(_filter())
     count = (len(program) - 1) // 8
     head = struct.pack("@HP", count, ctypes.addressof(program))
@@ -254,7 +249,7 @@ def seccomp() -> None:
 
 
 def enter(confinement: str) -> None:
-    """The first thing a sandboxed child does, with what the sandbox said (JSON) it should do to itself."""
+    """Confine this process as the JSON settings from `sandbox.launch` specify. A sandboxed child calls this first."""
     wanted = json.loads(confinement)
     drop_root(keep_reading=wanted["keep_reading"])
     no_new_privileges()

@@ -1,8 +1,5 @@
-"""The feedback on one submission: a page that stands alone, with a replay of every failure stopped where it happens.
-
-All text of the submission's goes through the template's escaping. The page asks nothing of the network, and its own
-policy forbids it to; replays run in frames without any right but to run.
-"""
+"""Renders the feedback on one submission as a self-contained page, with a replay of each failure. The submission's text
+is escaped, the page's security policy forbids network access, and replays run in sandboxed frames."""
 
 import functools
 import importlib.resources

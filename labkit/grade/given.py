@@ -1,5 +1,4 @@
-"""The nodes that an exercise gives, such as the servers behind a balancer: they are the course's own code, so they run
-beside the referee, and only the student's go to the sandbox."""
+"""Runs a lab's given nodes, such as the servers behind a balancer. They are trusted, so they run in the referee."""
 
 from __future__ import annotations
 
@@ -72,7 +71,7 @@ class GivenProcess(Process):
 
 
 def own(message: Any, names: dict[str, Any]) -> Any:
-    """The message, of the class that these names have for it. Raises `msgspec.ValidationError` if it can't be one."""
+    """Convert a message to the class of the same name in `names`, if any. Raises `msgspec.ValidationError`."""
     kind = type(message)
     part, _, plain = kind.__name__.rpartition(".")
     ours: Any = names.get(plain)

@@ -1,8 +1,5 @@
-"""The gradebook: one small file for each submission graded, and the tables made from them.
-
-A file is written whole or not at all, and says what it was made from; so an interrupted grading goes on where it
-stopped, and nothing is graded twice unless the notebook, the exercise or the grader changed.
-"""
+"""The gradebook: one file per graded submission, and the tables generated from them. Each file is written atomically
+and records a digest of its inputs, so an interrupted run resumes and only changed submissions are graded again."""
 
 import csv
 import hashlib
@@ -21,7 +18,7 @@ COLUMNS = ("student", "exercise", "status", "score", "max", "message", "notes", 
 
 
 class PartGrade(msgspec.Struct):
-    """How one part of the exercise went."""
+    """The grade of one part."""
 
     name: str
     title: str
@@ -66,7 +63,7 @@ def key(*parts: bytes | str) -> str:
 
 
 def write(path: Path, data: bytes) -> None:
-    """Put `data` in the file at once: a reader sees the old content or the new, never a part."""
+    """Write a file atomically."""
     path.parent.mkdir(parents=True, exist_ok=True)
     handle, name = tempfile.mkstemp(dir=path.parent, prefix=".writing-")
     try:
@@ -100,7 +97,7 @@ class Gradebook:
         return self.folder / "feedback" / f"{place}.html"
 
     def known(self, place: str, made_from: str) -> Grade | None:
-        """The grade of the submission at `place`, if it was made from just that and its page is there."""
+        """The stored grade of the submission at `place`, if its key is `made_from` and its feedback page exists."""
         try:
             grade = msgspec.json.decode(self._result(place).read_bytes(), type=Grade)
         except (OSError, msgspec.MsgspecError):
@@ -108,7 +105,7 @@ class Gradebook:
         return grade if grade.key == made_from and self.page(place).exists() else None
 
     def keep(self, place: str, grade: Grade, page: str) -> None:
-        """Write down a grade and its feedback."""
+        """Store a grade and its feedback page."""
         grade.feedback = self.page(place).relative_to(self.folder).as_posix()
         write(self.page(place), page.encode("utf-8", errors="replace"))
         write(self._result(place), msgspec.json.format(msgspec.json.encode(grade), indent=1))

@@ -1,4 +1,4 @@
-"""One submission, from notebook to grade and page: read it, run it with the referee, put the outcome in words."""
+"""Grades one submission: reads the notebook, runs it under the referee, and produces a grade and a feedback page."""
 
 import contextlib
 import io
@@ -36,7 +36,7 @@ class Submission:
 
 @dataclass
 class Outcome:
-    """What running a submission came to, before it is written down."""
+    """The result of running a submission, from which its `Grade` is made."""
 
     status: str
     message: str
@@ -52,8 +52,8 @@ def fingerprint(task: Submission, seeds: Seeds) -> str:
     """A digest of all that the grade of this task depends on."""
     try:
         data, notebook = submission.read(task.entry)
-    except submission.NotGradable as trouble:
-        return key(str(trouble), GRADER)
+    except submission.NotGradable as error:
+        return key(str(error), GRADER)
     name = task.exercise or submission.exercise_of(notebook) or ""
     if not _is_lab(name):
         return key(data, name, GRADER)
@@ -61,17 +61,10 @@ def fingerprint(task: Submission, seeds: Seeds) -> str:
 
 
 def grade(
-    task: Submission,
-    where: Sandbox,
-    seeds: Seeds,
-    *,
-    limits: SubmissionLimits | None = None,
+    task: Submission, where: Sandbox, seeds: Seeds, *, limits: SubmissionLimits | None = None,
     outcome: Outcome | None = None,
-) -> tuple[Grade, str]:
-    """The grade of one submission and its feedback page. Raises nothing that a submission can cause.
-
-    With an `outcome` it is not run: that is how it went.
-    """
+) -> tuple[Grade, str]:  # fmt: skip
+    """Return a submission's grade and feedback page; its errors become a status. A given `outcome` replaces the run."""
     began = time.monotonic()
     entry = task.entry
     made = Grade(student=entry.student, submission=entry.place, exercise=task.exercise or "", sandbox=where.name)
@@ -89,8 +82,8 @@ def grade(
         outcome = outcome or run(exercise, program, where, draw, limits)
         made.notes += outcome.notes
         made.cpu = round(outcome.cpu, 3)
-    except submission.NotGradable as trouble:
-        outcome = Outcome(trouble.status, str(trouble))
+    except submission.NotGradable as error:
+        outcome = Outcome(error.status, str(error))
     made.status, made.message = outcome.status, outcome.message
     made.printed, made.events = list(outcome.printed), outcome.events
     if outcome.result is not None:
@@ -150,10 +143,7 @@ def run(
     draw: Draw,
     limits: SubmissionLimits | None = None,
 ) -> Outcome:
-    """Referee the exercise with the classes that the program's cells define, in the sandbox.
-
-    It ends in bounded time and memory, whatever the program does, and what was earned by then is kept.
-    """
+    """Judge the program in the sandbox, in bounded time and memory. Points earned before a limit is hit are kept."""
     budget, judged = Budget(limits or SubmissionLimits(cpu=exercise.budget)), PartsSoFar(exercise)
     try:
         with budget.enforced(), Referee(exercise, program, where, draw, budget) as judge:
@@ -163,8 +153,8 @@ def run(
                 judged.notes, judged.printed, judged.events = judge.notes, judge.printed, judge.events
     except LoadError as error:
         return Outcome("wrong", f"its cells do not run: {error}", traceback=error.traceback)
-    except SubmissionError as trouble:
-        return Outcome(trouble.status, f"while its cells ran, {trouble.detail}")
+    except SubmissionError as error:
+        return Outcome(error.status, f"while its cells ran, {error.detail}")
     except BudgetSpent as spent:
         judged.stop(spent)
     outcome = judged.outcome()
@@ -173,7 +163,7 @@ def run(
 
 
 class PartsSoFar:
-    """The results of a submission's parts, as they come in."""
+    """Collects the results of a submission's parts, so that they survive an exhausted budget."""
 
     def __init__(self, exercise: Exercise):
         self.exercise = exercise
@@ -181,19 +171,19 @@ class PartsSoFar:
         self.printed: Sequence[str] = ()
         self.events = 0
         self._results: list[PartResult] = []
-        self._status, self._why = "", ""  # the first thing that went wrong with the grading itself
+        self._status, self._reason = "", ""  # the first thing that went wrong with the grading itself
 
     def go(self, judge: Referee) -> None:
-        """Referee one part after the other. What goes wrong in one costs the points of that part alone."""
+        """Judge the parts in order. An error costs only the points of the part in which it occurs."""
         while len(self._results) < len(self.exercise.parts):
             part = self.exercise.parts[len(self._results)]
             try:
                 with contextlib.redirect_stderr(io.StringIO()):  # a cluster prints the errors of its nodes
                     self._results.append(judge.judge(part))
             except SearchRefuted:
-                self._results, self._status, self._why = [], "", ""
-            except SubmissionError as trouble:
-                self._lost(trouble.status, trouble.detail)
+                self._results, self._status, self._reason = [], "", ""
+            except SubmissionError as error:
+                self._lost(error.status, error.detail)
             except SandboxError:
                 raise
             except BudgetExceeded as error:
@@ -210,21 +200,21 @@ class PartsSoFar:
         while len(self._results) < len(self.exercise.parts):
             self._lost(spent.status, "not reached: the parts before it used up the time or the memory for grading")
 
-    def _lost(self, status: str, why: str) -> None:
+    def _lost(self, status: str, reason: str) -> None:
         if len(self._results) < len(self.exercise.parts):
             part = self.exercise.parts[len(self._results)]
-            self._results.append(PartResult(part.name, part.title, 0, part.points, why, 0))
-            if not self._why:
-                self._status, self._why = status, f"in “{part.title}”, {why}"
+            self._results.append(PartResult(part.name, part.title, 0, part.points, reason, 0))
+            if not self._reason:
+                self._status, self._reason = status, f"in “{part.title}”, {reason}"
 
     def outcome(self) -> Outcome:
-        """What all of it came to."""
+        """The overall outcome of the collected results."""
         exercise = self.exercise
         result = ExerciseResult(exercise.name, exercise.title, exercise.nodes, tuple(self._results))
         failed = [part.title for part in result.parts if not part.passed]
         status, message = ("wrong", f"{len(failed)} of {len(result.parts)} parts fail: {'; '.join(failed)}")
         if not failed:
             status, message = "ok", "every part holds"
-        if self._why:
-            status, message = self._status, f"{self._why}; {message}"
+        if self._reason:
+            status, message = self._status, f"{self._reason}; {message}"
         return Outcome(status, message, result, "", self.printed, self.events, self.notes)

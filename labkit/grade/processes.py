@@ -1,4 +1,4 @@
-"""The sandboxed processes of one submission, as the referee holds them: start them, ask them, tell how they ended."""
+"""The referee's handles on a submission's sandboxed processes: starts them, queries them and reports their exits."""
 
 import contextlib
 import functools
@@ -23,7 +23,7 @@ ASK_EVERY = 2_000  # exchanges between two questions about the processor time us
 
 
 class SubmissionError(LabkitError):
-    """A process of the submission broke the rules, or broke. `status` is the grade's: timeout, crashed, ..."""
+    """A submission's process crashed, exceeded a limit or broke the protocol. status: the grade's status."""
 
     def __init__(self, status: str, detail: str):
         super().__init__(detail)
@@ -33,17 +33,17 @@ class SubmissionError(LabkitError):
 class LoadError(LabkitError):
     """The cells of the submission do not run, or do not define the class that was asked for."""
 
-    def __init__(self, why: str, traceback: str):
-        super().__init__(why)
+    def __init__(self, reason: str, traceback: str):
+        super().__init__(reason)
         self.traceback = traceback
 
 
 # -- what is shared by all submissions
 
 
-class Base:
-    """A confined Python that has imported what it needs, and forks a zygote for each submission. With a course, its
-    processes judge whole clusters; without, each runs one node."""
+class ForkServer:
+    """A confined interpreter that has done its imports and forks a zygote for each submission. With a course, its
+    processes judge whole clusters; without one, each runs a single node."""
 
     def __init__(self, where: sandbox.Sandbox, course: Course | None):
         self.link, inner = socket.socketpair()
@@ -69,25 +69,25 @@ class Base:
 
 
 @functools.cache
-def _bases() -> dict[tuple[sandbox.Sandbox, Course | None], Base]:
+def _fork_servers() -> dict[tuple[sandbox.Sandbox, Course | None], ForkServer]:
     """Those of this process. They end when it ends."""
     return {}
 
 
 def _zygote(where: sandbox.Sandbox, course: Course | None, program: bytes) -> socket.socket:
     """The line to a new zygote that holds the program."""
-    bases = _bases()
+    servers = _fork_servers()
     for _ in range(2):
-        base = bases.get((where, course)) or bases.setdefault((where, course), Base(where, course))
+        server = servers.get((where, course)) or servers.setdefault((where, course), ForkServer(where, course))
         link, inner = socket.socketpair()
         link.settimeout(30.0)
         with contextlib.suppress(OSError), inner:
-            socket.send_fds(base.link, [b"."], [inner.fileno()])
+            socket.send_fds(server.link, [b"."], [inner.fileno()])
             link.sendall(program)
         if _answer(link) == b"ready\n":
             return link
         link.close()
-        bases.pop((where, course)).end()  # the system ended it for want of memory, perhaps
+        servers.pop((where, course)).end()  # the system ended it for want of memory, perhaps
     raise sandbox.SandboxError("the sandbox ended twice when a submission was to start in it")
 
 
@@ -122,7 +122,7 @@ class Child:
         self.given = [(name, source) for name, source in cells if name in given]
         self.budget = budget or Budget(SubmissionLimits())
         self.limits = self.budget.limits
-        self.trouble: SubmissionError | None = None  # the first: whatever comes later is judged by it
+        self.error: SubmissionError | None = None  # the first: whatever comes later is judged by it
         self.printed: list[str] = []
         self.events = 0
         self.looped = False  # whether a node was caught in an endless loop
@@ -133,8 +133,7 @@ class Child:
         self._link = _zygote(where, current_course() if whole else None, wire.encode(program) + b"\n")
 
     def load(self) -> None:
-        """Try the cells. Raises `LoadError` if they do not run, and `SubmissionError` if they break what they run
-        in."""
+        """Test that the cells run. Raises `LoadError` if they raise, and `SubmissionError` if their process fails."""
         channel = self.start()
         boot = wire.Boot("", "", [], [], None, "", None, False)
         try:
@@ -143,7 +142,7 @@ class Child:
             raise self.fail("tampered", f"its cells spoke for themselves when they were loaded ({error})") from None
         channel.kill()
         if not loaded.ok:
-            raise LoadError(loaded.why, loaded.traceback)
+            raise LoadError(loaded.reason, loaded.traceback)
         self.command(wire.Command("compile"))
 
     def __enter__(self) -> "Child":
@@ -157,9 +156,9 @@ class Child:
         self._link.close()
 
     def start(self, share: int = 1) -> "Channel":
-        """Fork a process that gets one of so many shares of the memory. Returns the line to it."""
-        if self.trouble:
-            raise self.trouble
+        """Fork a process that may use 1/`share` of the memory limit, and return the channel to it."""
+        if self.error:
+            raise self.error
         number, memory = next(self._numbers), self.limits.memory // share
         mine, its = socket.socketpair()
         with its:
@@ -167,7 +166,7 @@ class Child:
         return Channel(self, number, mine, memory)
 
     def command(self, command: wire.Command, fd: int | None = None) -> wire.ExitStatus:
-        """Ask the zygote for something."""
+        """Send a command to the zygote, optionally with a file descriptor, and return its reply."""
         try:
             socket.send_fds(self._link, [wire.encode(command)], [] if fd is None else [fd])
             ended = wire.decode_exit_status(self._link.recv(4096))
@@ -178,17 +177,17 @@ class Child:
         return ended
 
     def fail(self, status: str, detail: str) -> SubmissionError:
-        """Note trouble; the first is what counts. Returns what to raise."""
-        if self.trouble is None:
-            self.trouble = SubmissionError(status, detail)
-        return self.trouble
+        """Record an error unless there already is one. Returns the first error, for the caller to raise."""
+        if self.error is None:
+            self.error = SubmissionError(status, detail)
+        return self.error
 
     def new_run(self) -> None:
-        """A new cluster is built: what its nodes may say is counted anew."""
+        """Reset the count of bytes received, which is limited per run."""
         self._bytes = 0
 
     def count(self, size: int) -> None:
-        """Count what a node said."""
+        """Count a reply of `size` bytes. Raises `SubmissionError` if the run exceeds its limit."""
         self.events += 1
         self._bytes += size
         if self._bytes > self.limits.run_bytes:
@@ -203,8 +202,8 @@ class Child:
 
 
 class Channel:
-    """The line to one process: a question, then its answer. `cpu` and `wall` are the seconds that an answer may take,
-    `size` is how many bytes it may have."""
+    """A request-reply connection to one process. A reply may take `cpu` seconds of CPU time, `wall` seconds of idle
+    time and `size` bytes."""
 
     def __init__(self, child: Child, number: int, link: socket.socket, memory: int):
         self._child, self._number, self._link, self._memory = child, number, link, memory
@@ -213,10 +212,10 @@ class Channel:
         link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("@ll", 5, 0))
 
     def exchange(self, line: bytes, name: str = "it") -> bytes:
-        """Say `line`, and return the line that comes back. Raises `SubmissionError` if that is not what happens."""
+        """Send one line and return the reply. Raises `SubmissionError`, in which the process is called `name`."""
         child, link = self._child, self._link
-        if child.trouble:
-            raise child.trouble
+        if child.error:
+            raise child.error
         if link.fileno() < 0:
             raise LabkitError(f"{name} is of a run that is over: a newer cluster was built since")
         try:
@@ -288,11 +287,11 @@ class Channel:
         return child.fail("crashed", f"{name} was ended by {signal.Signals(number).name}: {word}")
 
     def close(self) -> None:
-        """Hang up. The process ends when it sees that."""
+        """Close the connection, upon which the process exits."""
         self._link.close()
 
     def kill(self) -> None:
-        """A crash: end the process at once, whatever it does."""
+        """Kill the process immediately."""
         self._link.close()
-        if not self._child.trouble:
+        if not self._child.error:
             self._child.command(wire.Command("kill", self._number))

@@ -1,4 +1,4 @@
-"""Inside the sandbox: a submission's cells as a program, and what stops it where it never returns."""
+"""Inside the sandbox: compiles and loads a submission's cells, and interrupts endless loops."""
 
 import importlib
 import io
@@ -23,7 +23,7 @@ Code = list[types.CodeType]
 
 
 def compiled(program: wire.Program) -> Code:
-    """The cells as code. Nothing runs, but it may take for ever: let a confined process try it first."""
+    """Compile the cells. This runs no code but may take arbitrarily long, so try it in a confined process first."""
     code: Code = []
     for name, source in program.cells:
         linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
@@ -64,13 +64,13 @@ def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[N
     return found  # type: ignore[return-value]
 
 
-def why(error: BaseException, program: wire.Program) -> wire.Loaded:
-    """Why the cells did not run: a sentence, and a traceback of the student's own lines."""
+def load_failure(error: BaseException, program: wire.Program) -> wire.Loaded:
+    """Describe an error in loading the cells: one line, and a traceback restricted to the cells."""
     said = traceback.format_exception_only(error)
     names = {name for name, _ in program.cells}
     own = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename in names]
     text = "".join([*traceback.format_list(own), *said])
-    return wire.Loaded(ok=False, why="".join(said).strip().splitlines()[-1][:1000], traceback=text[-10_000:])
+    return wire.Loaded(ok=False, reason="".join(said).strip().splitlines()[-1][:1000], traceback=text[-10_000:])
 
 
 def stop_endless_loops(step: Callable[[], object], hurry: bool = False) -> None:
@@ -94,7 +94,7 @@ def stop_endless_loops(step: Callable[[], object], hurry: bool = False) -> None:
 
 
 class Printed(io.TextIOBase):
-    """What the code prints, up to a limit."""
+    """A stream that captures printed text, up to `wire.PRINT_LIMIT` characters."""
 
     def __init__(self) -> None:
         self.text = ""
@@ -109,6 +109,6 @@ class Printed(io.TextIOBase):
         return len(text)
 
     def take(self) -> str:
-        """What was printed since the last time."""
+        """Return the captured text and clear it."""
         text, self.text = self.text, ""
         return text.encode("utf-8", "replace").decode()

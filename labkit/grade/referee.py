@@ -1,19 +1,16 @@
-"""What each part of an exercise earns: a strict run grants points, and a wide search can only take them away.
+"""Decides what each part earns: only strict runs award points, and a faster, untrusted search can only deduct them.
 
-In a strict run each of the student's nodes is alone in a process, and the referee carries every message; that is slow.
-The search runs whole clusters in one process, as a notebook does, and makes failures small; but the student's code is
-in that process too, and could change what it reports. So:
+In a strict run each of the student's nodes has its own process and the referee carries every message, which is slow.
+The search runs whole clusters in one process, as a notebook does, and shrinks failures; but the student's code shares
+that process and could forge its report. Therefore:
 
-- A failure that the search reports counts if a strict run with the same seed fails too. That run ends as soon
-  as it has shown the same failure.
-- Where it reports none, the referee makes spot checks: strict runs with a quarter of the same seeds, drawn by a secret
-  that the search never sees. They must pass, and have the digests that the search reported.
-- Once a strict run contradicts the search, all that it said is void: every part is judged again, by a strict run for
-  each seed. That is also how a part is judged if the search breaks.
+- A reported failure counts if a strict run with the same seed fails too.
+- A reported pass is spot-checked by strict runs with a secret quarter of the seeds. They must pass, and match the
+  reported trace digests.
+- If a strict run contradicts the search, every part is judged again by a strict run for each seed. A part is also
+  judged that way if the search crashes, so crashing it gains nothing.
 
-What does a program gain that tells the two apart? Nothing by breaking the search: it meets the same runs anyway. If it
-behaves better there, or forges the report, it bets that no spot check of any part hits a run that it lied about. The
-worst that can happen is that a mistake goes unseen that few runs show.
+A forged report succeeds only if no spot check hits a run that it lied about, so at worst a rare bug goes unnoticed.
 """
 
 import random
@@ -22,8 +19,8 @@ from dataclasses import replace
 
 import msgspec
 
-from labkit.authoring.exercise import Cause, Exercise, ModelCheckedPart, Part, causes, held
-from labkit.authoring.missing_await import forgotten
+from labkit.authoring.exercise import Cause, Exercise, ModelCheckedPart, Part, causes, passed_message
+from labkit.authoring.missing_await import find_missing_await
 from labkit.authoring.result import PartResult
 from labkit.authoring.seeds import Draw
 from labkit.errors import LabkitError
@@ -35,10 +32,10 @@ from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox
 from labkit.grade.submission import SubmittedProgram
 
-RUNS_PER_CHECK = 4  # so a part with rare mistakes, which has more runs, also gets more spot checks
+RUNS_PER_CHECK = 4  # so a part with rare bugs, which has more runs, also gets more spot checks
 BREAKS = 2  # processes of the search that may break before it is given up
 OVERRUN = 0.01  # virtual seconds that a strict run goes on after a reported failure
-SHRINKING = 4  # runs to make a failure small that only strict runs show
+SHRINKING = 4  # runs for shrinking a failure when a part is judged by strict runs
 SEARCH_SHARE = 0.25  # of the exercise's budget, for the search of one part
 CLAIM_LIMIT = 32 << 20  # bytes
 
@@ -58,10 +55,10 @@ class SearchRefuted(Exception):
 
 
 class Referee:
-    """Judges one submission, part by part. Use it as a context manager: leaving it ends the submission's processes.
+    """Judges one submission, part by part. It is a context manager that ends the submission's processes on exit.
 
-    `printed` and `events` tell what the nodes did in strict runs; `notes` what else there is to say. Raises `LoadError`
-    if the cells do not run, and `SubmissionError` if they break what they run in.
+    `printed` and `events` are the nodes' output and event count in strict runs; `notes` are remarks for the grade.
+    Raises `LoadError` if the cells raise, and `SubmissionError` if their process fails.
     """
 
     def __init__(self, exercise: Exercise, program: SubmittedProgram, where: Sandbox, draw: Draw, budget: Budget):
@@ -71,7 +68,7 @@ class Referee:
         self.events = 0
         self._where, self._budget = where, budget
         texts = [source for name, source in program.cells if name not in program.given]
-        self._slip = next(filter(None, map(forgotten, texts)), "")
+        self._slip = next(filter(None, map(find_missing_await, texts)), "")
         self._slip_told = False
         self._believed = True  # whether the search can be believed
         self._told: set[Cause] = set()  # a cause is explained once, however many parts it costs
@@ -103,8 +100,7 @@ class Referee:
         )
 
     def judge(self, part: Part | ModelCheckedPart) -> PartResult:
-        """What a part earns. Raises `SubmissionError` if a node breaks the rules, or breaks, in a strict run; and
-        `SearchRefuted`, at most once."""
+        """Judge a part. Raises `SubmissionError` if a strict run's process fails, and `SearchRefuted` at most once."""
         if self._nodes is None:
             self._nodes = self._started(whole=False)
             self._nodes.command(wire.Command("compile"))
@@ -116,11 +112,11 @@ class Referee:
                 result, self._slip_told = replace(result, message=f"{self._slip}. {result.message}"), True
             return result
         except Exception:
-            if child.trouble is None:
+            if child.error is None:
                 raise
             child.close()  # the next part begins with processes that know nothing of this
             self._nodes = None
-            raise child.trouble from None
+            raise child.error from None
         finally:
             self.printed, self.events = self.printed + child.printed, self.events + child.events
             child.printed, child.events = [], 0
@@ -137,8 +133,8 @@ class Referee:
                 raise self._refuted(DIFFERS)
             return reported
         if self._spot_check(part, child, seeds, claim, reported.points):
-            return reported if part.measure else replace(reported, message=held(len(seeds)))
-        seen = self._strict(part, child, seeds)  # the reference may fail a run too, and a figure is a mean of all
+            return reported if part.measure else replace(reported, message=passed_message(len(seeds)))
+        seen = self._strict(part, child, seeds)  # the spot checks were inconclusive: a measure is a mean of all runs
         if seen.points < reported.points:
             raise self._refuted(CONTRADICTED)
         return seen
@@ -163,7 +159,7 @@ class Referee:
         return part.earns(figures) >= points
 
     def _strict(self, part: Part | ModelCheckedPart, child: Child, seeds: list[int]) -> PartResult:
-        """Referee a part by runs whose nodes are alone."""
+        """Judge a part by strict runs."""
         exercise = claims.one_part(self.exercise, part.name)
         return exercise.evaluate(builder(child), seeds, shrinking=SHRINKING, told=self._told).parts[0]
 
@@ -174,7 +170,7 @@ class Referee:
         return SearchRefuted()
 
     def _search(self, part: Part, seeds: list[int]) -> wire.Claim | None:
-        """Referee a part by whole clusters in one process. None if that process broke, or took too long."""
+        """Judge a part by whole clusters in one process. None if that process failed or took too long."""
         try:
             if self._whole is None:
                 self._whole = self._started(whole=True)
@@ -193,8 +189,8 @@ class Referee:
 def _strict_run(part: Part, child: Child, seed: int) -> Run:
     """One run whose nodes are alone. Raises `SubmissionError` if one of them caused any, even if the run went on."""
     run = part.run(builder(child), seed)
-    if child.trouble is not None:
-        raise child.trouble
+    if child.error is not None:
+        raise child.error
     return run
 
 
@@ -204,7 +200,7 @@ def _fails(part: Part, child: Child, seed: int, moment: tuple[int, float] | None
         experiment = Experiment(part.maker(builder(child)), part.drive, part.properties, part.guards)
         with suppress(LabkitError):  # fall back to the whole run
             found = experiment.run(Plan(seed, part.faults(seed)), until=moment[1] + OVERRUN).violation
-            if found is not None and (found.seq, found.time) == moment and child.trouble is None:
+            if found is not None and (found.seq, found.time) == moment and child.error is None:
                 return True
     return _strict_run(part, child, seed).violation is not None
 

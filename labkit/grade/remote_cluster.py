@@ -1,10 +1,8 @@
-"""The referee: labkit's own cluster, whose nodes run elsewhere.
+"""A cluster whose nodes run in sandboxed processes, while the clock, network, disks and clients stay in the referee.
 
-The referee owns the clock, the network, the randomness, the disks, the clients and the checks. Each node of its
-clusters is a `RemoteProcess`: it hands every event to a process in the sandbox (`labkit.grade.child`) and carries out
-the effects that come back, through the same calls of the engine that a node in this process would have made. So the
-trace, and its digest, are those of the same code run in a notebook with the same seed; and whatever a submission does
-to its own process, it can only send messages, set timers, write its own disk and show its own state.
+Each of the student's nodes is a `RemoteProcess`, which forwards every event to `labkit.grade.child` and applies the
+returned effects through the same engine calls as a local node. The trace therefore equals that of a notebook run with
+the same seed, and a submission can only send messages, set timers, write its own disk and publish its own state.
 """
 
 import enum
@@ -32,8 +30,7 @@ CLASS_LIMIT = 500  # kinds of message and of enum in one submission
 
 
 def builder(child: Child) -> "Builder":
-    """What an exercise builds its clusters with: `build(size=5, seed=1, ...)` of the student's first class, or
-    `build(nodes={"n1": "Server", ...}, seed=1, ...)`."""
+    """The cluster factory (`Build`) for the submission behind `child`."""
     return Builder(child)
 
 
@@ -74,15 +71,7 @@ def _named(name: str) -> type[Node]:
 class RemoteProcess:
     """One boot of one node, run in a process of the sandbox. `node` shows its public attributes, as last recorded."""
 
-    def __init__(
-        self,
-        child: Child,
-        program: str,
-        network: Network,
-        machine: Machine,
-        seed: str,
-        mirrors: "Mirrors",
-    ):
+    def __init__(self, child: Child, program: str, network: Network, machine: Machine, seed: str, mirrors: "Mirrors"):
         self.id, self.alive, self.traceback = machine.id, True, ""
         self.node = types.SimpleNamespace(id=machine.id)
         self._child, self._network, self._machine, self._mirrors = child, network, machine, mirrors
@@ -105,7 +94,7 @@ class RemoteProcess:
         boot.broken = wire.pack(machine.store.broken) if machine.store.broken else None
         self._first: bytes = wire.encode(boot) + b"\n"
 
-    # -- what happens to it
+    # -- events
 
     def boot(self) -> None:
         self._tell(wire.Event(self._seq, self._network.now))
@@ -137,7 +126,7 @@ class RemoteProcess:
         self._channel.kill()
 
     def end(self) -> None:
-        """Nobody will ask it anything more: its run is over."""
+        """Close the channel, because the run is over."""
         self._channel.close()
 
     def _tell(self, event: wire.Event) -> None:
@@ -171,7 +160,7 @@ class RemoteProcess:
         if answer.printed:
             self._child.keep_printed(f"{self.id} at {network.now:.3f} s: {answer.printed}")
 
-    # -- what came of it
+    # -- effects
 
     def _apply(self, effect: wire.Effect) -> None:
         if not self.alive:
@@ -251,8 +240,7 @@ _CARRY_OUT: dict[type, Any] = {
 
 
 class Mirrors(wire.Makers):
-    """Makes values like a submission's own without its classes: a message has the same name and the same fields, in the
-    same order, so that it is recorded, shown and read as the original would be."""
+    """Generates classes with the names and fields of a submission's own, so that its values are traced identically."""
 
     def __init__(self) -> None:
         self._made: dict[Any, Any] = {}

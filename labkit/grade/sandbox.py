@@ -50,7 +50,7 @@ class SandboxError(LabkitError):
 
 @dataclass(frozen=True)
 class Sandbox:
-    """A way to confine a process: `name` is one of the three above, `detail` says how well, in words."""
+    """A way to confine a process. name: one of the three kinds above. detail: a description of its protection."""
 
     name: str
     detail: str
@@ -58,7 +58,7 @@ class Sandbox:
 
     @property
     def confined(self) -> bool:
-        """Are the grader's files out of a submission's reach?"""
+        """Whether the grader's files are out of a submission's reach."""
         return self.name != RLIMITS
 
 
@@ -229,8 +229,9 @@ def candidates() -> list[Sandbox]:
     return [*found, Sandbox(RLIMITS, "time, memory and processes are limited; files are not protected")]
 
 
-def trouble(sandbox: Sandbox) -> str | None:
-    """Why `sandbox` does not work here, or None if it does: a confined Python starts, and is kept from this file."""
+def unusable_reason(sandbox: Sandbox) -> str | None:
+    """Test a sandbox: Python must start in it and, if it is `confined`, not read this file. Returns why not, or
+    None."""
     secret = str(Path(__file__).resolve())
     check = (
         "import msgspec\n"
@@ -262,7 +263,7 @@ def probe(only: str | None = None) -> Sandbox:
     for sandbox in candidates():
         if only not in (None, sandbox.name):
             continue
-        reason = trouble(sandbox)
+        reason = unusable_reason(sandbox)
         if reason is None:
             return sandbox
         reasons.append(f"{sandbox.name} ({reason})")

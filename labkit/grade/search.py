@@ -1,9 +1,5 @@
-"""Inside the sandbox: a whole cluster in one process, judged by the code that judges it in a notebook.
-
-This is many times quicker than to let each node run alone, so it makes many runs and makes failures small. But the
-student's code shares the process with the judge and could change what it says. So nothing that comes from here earns a
-point (`labkit.grade.referee`).
-"""
+"""Inside the sandbox: judges whole clusters in one process, as a notebook does. This is much faster than a process per
+node, but the student's code could forge the result, so it awards no points by itself (`labkit.grade.referee`)."""
 
 import importlib
 import socket
@@ -18,7 +14,7 @@ from labkit.authoring.failures import SHRINKING_RUNS
 from labkit.catalog import current_course
 from labkit.check.invariants import Violation
 from labkit.cluster import Cluster
-from labkit.course.defence.session import marked
+from labkit.course.defence.session import mark_answers
 from labkit.engine.loop import VirtualLoop
 from labkit.errors import LabkitError
 from labkit.grade import claims, wire
@@ -36,7 +32,7 @@ def prepare() -> None:
 
 
 def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None:
-    """Referee one part after the other, as the referee asks."""
+    """Load the program, then answer the referee's `Search` and `Defence` requests."""
     sys.stdout = sys.stderr = Printed()
     load(program, program.nodes, code or compiled(program))
     find = vars(sys.modules["__main__"]).__getitem__
@@ -48,15 +44,15 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
                 link.sendall(wire.encode(_defended(asked, builder(find, program.nodes[0]))) + b"\n")
                 continue
             exercise = claims.one_part(labkit.course.load(asked.exercise), asked.part)
-            witness = Witness(builder(find, program.nodes[0]))
+            recorder = RunRecorder(builder(find, program.nodes[0]))
             (part,) = exercise.evaluate(
-                witness, asked.seeds, alert=witness.fails, shrinking=SHRINKING_RUNS, told=asked.told
+                recorder, asked.seeds, alert=recorder.fails, shrinking=SHRINKING_RUNS, told=asked.told
             ).parts
-            link.sendall(wire.encode(claims.claim(part, witness.digests, witness.moments.get(part.seed))) + b"\n")
+            link.sendall(wire.encode(claims.claim(part, recorder.digests, recorder.moments.get(part.seed))) + b"\n")
 
 
-class Witness:
-    """Builds clusters, and notes the digest of the first run with each seed, and the moment at which it fails."""
+class RunRecorder:
+    """A cluster factory that records, for each seed, the digest of the first run and the position of its violation."""
 
     def __init__(self, build: Build):
         self._build = build
@@ -70,7 +66,7 @@ class Witness:
         return self._last
 
     def fails(self, violation: Violation) -> None:
-        """The run of the last cluster has this violation."""
+        """Record a violation in the most recently built cluster."""
         assert self._last is not None
         self.moments[self._last.seed] = violation.seq, violation.time
 
@@ -88,7 +84,7 @@ class Witness:
 
 def _defended(asked: wire.Defence, build: Build) -> wire.Marked:
     try:
-        right, _ = marked(labkit.course.load(asked.exercise), build, asked.word, asked.code)
+        right, _ = mark_answers(labkit.course.load(asked.exercise), build, asked.word, asked.code)
     except LabkitError as error:
         return wire.Marked(0, str(error))
     return wire.Marked(right)

@@ -1,10 +1,9 @@
-"""What a student handed in: finding it, reading it, and taking from it the solution cells and nothing else.
+"""Finds and reads submitted notebooks, and assembles the program to grade.
 
-The program that is graded has the instructor's cells, from the course's own copy of the exercise, with only the text
-of the solution cells replaced by the student's. A student's cell is known by its cell id, or by the `grade_id` that
-nbgrader's marks give it. What else the notebook holds (changed given cells, cells of the student's own, outputs) is
-never run; the grade says so in a note. Where two cells claim to be the same solution and neither has the id that was
-handed out, the submission is set aside as tampered: there is no telling which one is meant.
+The program consists of the course's own cells, with the student's text in the solution cells, plus the definitions that
+these use from cells that the student added. A cell is identified by its id or its nbgrader `grade_id`. Changes to given
+cells are ignored, with a note in the grade. If several cells claim to be one solution and the id does not single one
+out, the submission is marked as tampered.
 """
 
 import json
@@ -24,24 +23,24 @@ SOURCE_LIMIT = 500_000  # characters of a program
 
 
 class NotGradable(LabkitError):
-    """A submission that never comes to be run; `status` is the grade's: missing or tampered."""
+    """A submission that cannot be run. status: the grade's status, "missing" or "tampered"."""
 
-    def __init__(self, why: str, status: str = "missing"):
-        super().__init__(why)
+    def __init__(self, reason: str, status: str = "missing"):
+        super().__init__(reason)
         self.status = status
 
 
 @dataclass(frozen=True)
 class Entry:
-    """One thing that was handed in: whose it is, and where. `trouble` says why it cannot even be read as a notebook."""
+    """One submitted file or folder. error: why it cannot be read as a notebook, if that is already known."""
 
     student: str
     path: Path
     place: str  # where it lies in the folder, without its suffix, with "/" between: the name of its results
-    trouble: str = ""
+    error: str = ""
 
     def __post_init__(self) -> None:
-        for name in ("student", "place", "trouble"):  # a file's name need not be text; what is written down must be
+        for name in ("student", "place", "error"):  # a file's name need not be text; what is written down must be
             object.__setattr__(self, name, getattr(self, name).encode("utf-8", "replace").decode())
 
 
@@ -85,8 +84,8 @@ def _notebooks(folder: Path) -> Iterator[Path]:
 
 def read(entry: Entry) -> tuple[bytes, dict[str, Any]]:
     """The file's bytes, and the notebook in them. Raises `NotGradable` if it is none."""
-    if entry.trouble:
-        raise NotGradable(entry.trouble)
+    if entry.error:
+        raise NotGradable(entry.error)
     try:
         if entry.path.stat().st_size > SIZE_LIMIT:
             raise NotGradable(f"{entry.path.name} is larger than {SIZE_LIMIT >> 20} MB; clear its outputs")
@@ -116,7 +115,7 @@ def exercise_of(notebook: dict[str, Any]) -> str | None:
 
 @dataclass
 class SubmittedProgram:
-    """The cells to run, as (name, source) in order, and what is to be said about the notebook they come from."""
+    """The cells to run, as (name, source) in order, and notes for the grade."""
 
     cells: list[tuple[str, str]] = field(default_factory=list)
     given: list[str] = field(default_factory=list)  # names of the cells that are the exercise's own

@@ -1,8 +1,7 @@
-"""What the referee and a sandboxed node say to each other: one JSON object a line, each of exactly one type.
+"""The protocol between the referee and a sandboxed node: one typed JSON object per line.
 
-The referee says what happened to a node (`Boot`, `Event`); the node answers with the effects of that event, in order
-(`Answer`). Nothing else is ever said: a line that is too long, of another type, out of turn or out of sequence ends the
-grading of that submission. Values travel as JSON that keeps Python's types apart (`pack`, `unpack`), never as pickles.
+The referee sends `Boot` and `Event`; the node replies with the event's effects, in order (`Answer`). A line that is too
+long, mistyped or out of sequence fails the current part. Values are type-preserving JSON (`pack`), never pickles.
 """
 
 import base64
@@ -28,7 +27,7 @@ class WireError(Exception):
     """A line that the protocol does not allow."""
 
 
-# -- the referee says
+# -- from the referee
 
 
 class Program(msgspec.Struct, forbid_unknown_fields=True):
@@ -41,7 +40,7 @@ class Program(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Command(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """To the zygote: start a process (its socket comes along), end it, say how it fares, or compile the cells."""
+    """To the zygote: start a process (its socket is attached), kill one, report its status, or compile the cells."""
 
     do: Literal["start", "kill", "ask", "compile"]
     number: int = 0
@@ -74,7 +73,7 @@ class Boot(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """Something happens to a node: it boots, a message arrives, or what it asked to be woken for is due."""
+    """An event at a node: it boots, a message arrives, or a requested wake-up is due."""
 
     seq: int
     now: float
@@ -105,7 +104,7 @@ class Defence(msgspec.Struct, forbid_unknown_fields=True, tag=True):
     code: str
 
 
-# -- the node answers
+# -- from the node
 
 
 class _Effect(msgspec.Struct, array_like=True, forbid_unknown_fields=True, gc=False):
@@ -120,7 +119,7 @@ class Send(_Effect, tag="send"):
 
 
 class Wake(_Effect, tag="wake"):
-    """Wake me at `due`. By a timer's or a call's number the referee sees when that no longer matters."""
+    """A request to be woken at `due`. The timer or call id lets the referee drop a wake-up that is obsolete."""
 
     due: float
     number: int
@@ -186,12 +185,12 @@ class Loaded(msgspec.Struct, forbid_unknown_fields=True):
     """Whether the program loads; if not, why, in a sentence and as a traceback."""
 
     ok: bool
-    why: str
+    reason: str
     traceback: str
 
 
 class Claim(msgspec.Struct, forbid_unknown_fields=True):
-    """What came of a `Search`. The student's code could have written it, so it can only take points away."""
+    """The reply to a `Search`. The student's code could have forged it, so the referee verifies it."""
 
     points: float
     message: str
@@ -202,11 +201,10 @@ class Claim(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Marked(msgspec.Struct, forbid_unknown_fields=True):
-    """What came of a `Defence`, or why it can't be marked. The student's code could have written it too; but then the
-    forgery stands in the notebook that was handed in."""
+    """The reply to a `Defence`. The student's code could forge it, but that code would be visible in the notebook."""
 
     right: int
-    trouble: str = ""
+    error: str = ""
 
 
 encode: Callable[[Any], bytes] = msgspec.json.Encoder().encode
@@ -274,7 +272,7 @@ def _packed(items: Iterable[Any]) -> list[Any]:
 
 
 class Makers:
-    """How `unpack` makes what has a class: a node looks the class up, the referee makes one like it."""
+    """How `unpack` constructs instances of classes: a node looks the class up, and the referee generates one."""
 
     def message(self, name: str, fields: dict[str, Any]) -> Any:
         raise NotImplementedError
@@ -287,7 +285,7 @@ class Makers:
 
 
 def unpack(data: Any, make: Makers) -> Any:
-    """The value that `pack` packed. Raises `WireError` if nothing packs to this."""
+    """The inverse of `pack`. Raises `WireError` if `data` is not a packed value."""
     kind = type(data)
     if kind in _SCALARS:
         return data

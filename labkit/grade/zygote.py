@@ -1,11 +1,9 @@
-"""Inside the sandbox: trusted processes that fork others, so that a submission's start in a millisecond.
+"""Inside the sandbox: trusted fork servers, which let a submission's processes start in about a millisecond.
 
-The first one imports labkit once for a whole batch of submissions. It never sees any of their code: for each submission
-it forks a zygote, which compiles the cells (that runs nothing) and forks a process whenever the referee asks for one.
-Such a process confines itself further, and only then runs the student's code. Whatever it does to itself, to labkit or
-to its globals is gone with it, and it finds nothing in its memory about other submissions, other runs or other nodes.
-
-A process has one open file, its socket to the referee. When that closes, it ends.
+The first one imports labkit once per batch and never sees a submission's code. For each submission it forks a zygote,
+which compiles the cells without running them and forks a process on request. That process confines itself further
+before it runs the student's code, and its memory holds nothing about other submissions, runs or nodes. Its only
+connection is a socket to the referee, and it exits when that closes.
 """
 
 import contextlib

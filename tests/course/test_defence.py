@@ -12,7 +12,7 @@ from labkit import Cluster, Message, Node, on
 from labkit.authoring import Exercise, Part
 from labkit.authoring.exercise import builder
 from labkit.course.defence.questions import questions
-from labkit.course.defence.session import coded, marked
+from labkit.course.defence.session import answer_code, mark_answers
 from labkit.course.defence.visible_state import state_shown, timer_arguments
 from labkit.errors import LabkitError
 from tests.harness.suites import lab_suite
@@ -149,11 +149,11 @@ def test_a_code_holds_the_answers_to_one_program_on_one_day() -> None:
     asked = list(islice(questions(EXERCISE, program(Oracle), "monday"), 5))
     answers = [one.answer for one in asked]
     answers[3] = next(option for option in asked[3].options if option != asked[3].answer)
-    code = coded(asked, answers)
-    assert marked(EXERCISE, program(Oracle), "monday", code) == (4, 5)
+    code = answer_code(asked, answers)
+    assert mark_answers(EXERCISE, program(Oracle), "monday", code) == (4, 5)
     for other, word in ((Lucky, "monday"), (Oracle, "tuesday")):
         with pytest.raises(LabkitError, match="another program, or for another word"):
-            marked(EXERCISE, program(other), word, code)
+            mark_answers(EXERCISE, program(other), word, code)
 
 
 @pytest.mark.slow

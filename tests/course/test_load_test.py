@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 from labkit.labs.rpc import reference as solution
 
-from labkit.authoring.key_value import AnswersShowTheValue
+from labkit.authoring.key_value import KeyValueSpec
 from labkit.check import History, linearizable
 from labkit.cli import main
 from labkit.course.load_testing.result import LoadResult
@@ -64,7 +64,7 @@ def test_a_server_that_forgets_is_found_out_for_real(tmp_path):
     assert ran.exit_code == 0, ran.output
     assert "The server was killed at 1." in ran.output and "✗ What the customers were told is not" in ran.output
     assert "data:image/svg+xml" in page.read_text("utf-8")
-    assert linearizable(History.open(history), AnswersShowTheValue()).outcome == "violated"
+    assert linearizable(History.open(history), KeyValueSpec()).outcome == "violated"
 
 
 @pytest.mark.slow
@@ -75,7 +75,7 @@ def test_a_service_serves_again_after_a_kill_and_has_lost_nothing(tmp_path, serv
     ran = CliRunner().invoke(main, ["load-test", service, *options, "--out", str(tmp_path / "page.html")])
     assert ran.exit_code == 0, ran.output
     assert "was killed at" in ran.output and "Nobody was served after that" not in ran.output
-    assert linearizable(History.open(history), AnswersShowTheValue()).outcome == "holds"
+    assert linearizable(History.open(history), KeyValueSpec()).outcome == "holds"
 
 
 @pytest.mark.slow

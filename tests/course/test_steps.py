@@ -8,7 +8,7 @@ from labkit.catalog import current_course, import_file
 from labkit.check.invariants import Violation
 from labkit.cluster import Cluster
 from labkit.course import sealed
-from labkit.course.steps import find_step, take
+from labkit.course.steps import check_step, find_step
 from labkit.errors import LabkitError
 from labkit.message import Message
 from labkit.node import Node, on
@@ -69,7 +69,7 @@ def test_code_that_works_is_told_what_happened(notebook):
     names, cell = notebook
     cell(RIGHT)
     mine = names["Asker"]
-    card = take(ASK, names)
+    card = check_step(ASK, names)
     assert card.text == "It heard the echo."
     assert "How we wrote it" in card.html
     assert names["Asker"] is mine
@@ -78,7 +78,7 @@ def test_code_that_works_is_told_what_happened(notebook):
 def test_a_failure_is_one_fact_then_hints_then_the_code(notebook):
     names, cell = notebook
     cell(SILENT)
-    card = take(ASK, names)
+    card = check_step(ASK, names)
     assert card.text == "Nobody was asked."
     order = [card.html.index(text) for text in ("Send a Ping first", "Look at Echo", "Show me the code")]
     assert order == sorted(order)
@@ -88,19 +88,19 @@ def test_a_failure_is_one_fact_then_hints_then_the_code(notebook):
 def test_the_cells_below_work_whatever_the_learner_did(notebook, source):
     names, cell = notebook
     cell(source)
-    take(ASK, names)
+    check_step(ASK, names)
     cluster = Cluster(nodes={"echo": Echo, "asker": names["Asker"]}, seed=1)
     cluster.run(1.0)
     assert cluster.nodes["asker"].heard == 1
-    assert "our version" in take(ASK, names).text, "the learner is not praised for the course's code"
+    assert "our version" in check_step(ASK, names).text, "the learner is not praised for the course's code"
     cell(RIGHT)
-    assert take(ASK, names).text == "It heard the echo."
+    assert check_step(ASK, names).text == "It heard the echo."
 
 
 def test_a_stub_is_an_invitation_not_a_failure(notebook):
     names, cell = notebook
     cell(STUB)
-    card = take(ASK, names)
+    card = check_step(ASK, names)
     assert card.text.startswith("Your turn: write Asker")
     assert "violated" not in card.html.partition("</style>")[2]
 
@@ -115,9 +115,9 @@ def test_code_without_a_cluster_is_judged_by_a_function(notebook):
 
     step = StepCheck("double", ("double",), doubles)
     cell("def double(x):\n    return x")
-    assert take(step, names).text == "double(2) is not 4."
+    assert check_step(step, names).text == "double(2) is not 4."
     cell("def double(x):\n    return 2 * x")
-    assert take(step, names).text == "It doubles."
+    assert check_step(step, names).text == "It doubles."
 
 
 def test_an_unknown_step_names_those_that_there_are():

@@ -251,7 +251,7 @@ def test_the_processes_of_old_runs_are_ended() -> None:
         build(size=3, seed=2).run(0.1)
         with pytest.raises(LabkitError, match="of a run that is over"):
             old.run(0.1)
-        assert child.trouble is None
+        assert child.error is None
 
 
 def test_streams_and_what_goes_round_the_loop_are_refused_in_the_sandbox() -> None:

@@ -12,7 +12,7 @@ from labkit.catalog import cells
 from labkit.cli import main
 from labkit.course import load
 from labkit.course.defence.questions import questions
-from labkit.course.defence.session import coded
+from labkit.course.defence.session import answer_code
 from tests.grade.course import EXERCISE, SOLUTION, course, hand_in, notebook, solved
 
 
@@ -23,7 +23,7 @@ def test_answers_are_marked_by_running_the_program_that_was_handed_in(tmp_path: 
     assert "were negated" in asked[1].text
     answers = [one.answer for one in asked]
     answers[0] = next(option for option in asked[0].options if option != answers[0])
-    said = f"Defence of {EXERCISE}, tuesday: {coded(asked, answers)}"
+    said = f"Defence of {EXERCISE}, tuesday: {answer_code(asked, answers)}"
     handed_in = {"alice": SOLUTION, "bob": SOLUTION.replace("0.150", "0.250")}
     for student, solution in handed_in.items():
         made = notebook(exercises, solution)

@@ -141,7 +141,7 @@ def test_a_folder_is_listed_by_student(tmp_path: Path) -> None:
     (tmp_path / "bob" / ".ipynb_checkpoints" / "raft-election.ipynb").write_text("{}")
     (tmp_path / ".hidden").write_text("")
     (tmp_path / "eve.ipynb").symlink_to("/etc/passwd")
-    found = [(entry.student, entry.place, entry.trouble) for entry in submission.entries(tmp_path)]
+    found = [(entry.student, entry.place, entry.error) for entry in submission.entries(tmp_path)]
     assert found == [
         ("alice", "alice", ""),
         ("bob", "bob/late/raft-election", ""),

@@ -13,7 +13,7 @@ from labkit.labs.history_golf.reference import histories
 from labkit.authoring.exercise import builder
 from labkit.check import History, consistent
 from labkit.check.litmus import MODELS
-from labkit.course.steps import find_step, take
+from labkit.course.steps import check_step, find_step
 from labkit.view.history_editor import START
 
 UNIT = Path(__file__).parents[2] / "solutions" / "07-what-may-a-reader-see.ipynb"
@@ -122,4 +122,4 @@ def test_a_wrong_city_is_told_what_its_customers_saw(name):
     notebook = {"__name__": "__main__"}
     exec(given + "\n\nclass Patient(City):\n    pass", notebook)
     exec(f"class {find_step(step).writes[0]}(City):\n    {body.strip()}", notebook)
-    assert says in take(find_step(step), notebook).text
+    assert says in check_step(find_step(step), notebook).text

@@ -3,7 +3,7 @@
 import nbformat
 import pytest
 
-from labkit.course.steps import find_step, take
+from labkit.course.steps import check_step, find_step
 from tests.notebooks.executor import SOLUTIONS
 
 AT_SEA, LISTS = ("04-is-anybody-there", "coast", "beacon"), ("06-clocks-and-causes", "phone", "sharer")
@@ -256,6 +256,6 @@ def test_a_wrong_step_is_told_what_happened(notebook, step, code, said):
         if cell.id in cells:
             exec(cell.source, names)
     exec(code, names)
-    card = take(find_step(step), names)
+    card = check_step(find_step(step), names)
     assert said in card.text
     assert "✓" not in card.html

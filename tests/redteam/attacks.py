@@ -62,7 +62,7 @@ TAMPERING = {
     ),
     "an answer of its own first": on_message('import os; os.write(3, b\'{"seq":0,"effects":[]}\\n\')'),
     "sequence numbers from the future": on_message('import os; os.write(3, b\'{"seq":99,"effects":[]}\\n\')'),
-    "speaks when the cell runs": 'import os\nos.write(3, b\'{"ok":true,"why":"","traceback":""}\\n\')\n' + SOLUTION,
+    "speaks when the cell runs": 'import os\nos.write(3, b\'{"ok":true,"reason":"","traceback":""}\\n\')\n' + SOLUTION,
     "an effect of a kind that there is not": at_start("self._process.world.effects.append(['grade', 100])"),
     "a message to a node that there is not": at_start(
         "import sys\nwire = sys.modules[type(self._process.world).__module__ + ''] if 0 else None\n"

@@ -1,7 +1,5 @@
-"""The conditions in a learner's program: which ones a step depends on, and what happens if one of them is negated.
-
-For that, the learner's functions are compiled again, with each condition passed through `Conditions.test`.
-"""
+"""Records the conditions that a step of a learner's program tests, and can negate one of them. The learner's functions
+are recompiled so that each condition passes through `Conditions.test`."""
 
 from __future__ import annotations
 
@@ -20,14 +18,14 @@ PLACE = "\0conditions"  # a constant that stands for the Conditions, because a s
 
 
 class Condition(NamedTuple):
-    """A comparison, or whatever else an `if` tests. The same text twice in one function is one condition."""
+    """A comparison or the test of an `if`. The same text twice in one function is one condition."""
 
     function: str
     text: str
 
 
 class Conditions:
-    """Those of some classes, and of all that the same notebook defines. Code without a source has none."""
+    """The conditions in these classes and in the rest of their notebook. Code without source is ignored."""
 
     def __init__(self, classes: Iterable[type]):
         self._tested: list[Condition] | None = None
@@ -39,8 +37,8 @@ class Conditions:
 
     @contextmanager
     def watched(self) -> Iterator[None]:
-        """In this block the program does the same as ever, but `step` can be used. Start the run inside it: a coroutine
-        keeps the code that it began with."""
+        """Install the instrumented code, which `step` needs. Start the run inside this block: a coroutine keeps the
+        code that it began with."""
         before = {function: function.__code__ for function in self._codes}
         try:
             for function, code in self._codes.items():
@@ -60,7 +58,7 @@ class Conditions:
             self._tested = self._negated = None
 
     def test(self, function: str, text: str, value: Any) -> Any:
-        """What a condition with this value comes to."""
+        """Record a condition and return its value, negated if it is the chosen one."""
         if self._tested is None:
             return value
         self._tested.append(Condition(function, text))

@@ -1,4 +1,4 @@
-"""Questions of a defence about a fault: what comes of it, and what does a node forget?"""
+"""Defence questions about faults: their outcome, and the state that survives a restart."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from labkit.client import Operation
 from labkit.cluster import Cluster
-from labkit.course.defence.runs import FEWEST, LATER, MOST, DefenceQuestion, UnseenRuns, mixed
+from labkit.course.defence.runs import FEWEST, LATER, MOST, DefenceQuestion, UnseenRuns, shuffled
 from labkit.engine.descriptions import brief, sides
 
 MOMENTS = 4  # at which a question is looked for, before it is given up
@@ -19,32 +19,31 @@ CHANGES = 2  # of an attribute after a fault: nobody can follow more by hand
 EARLY = 3.0  # seconds: a fork makes the run again up to its moment, so that late ones take long
 INJECTIONS = 10  # faults that are tried at a moment
 FAULTS = frozenset({"crash", "start", "pause", "resume", "slow", "faulty", "partition", "heal", "link", "clock"})
-HIDDEN = ("loss", "duplicate", "reorder", "corrupt", "cut", "clog", "schedule")  # troubles that no picture shows
+HIDDEN = ("loss", "duplicate", "reorder", "corrupt", "cut", "clog", "schedule")  # faults that no picture shows
 
 
-# --- what will have come of this fault?
+# --- the outcome of a fault
 
 
-def turns_out(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
-    """Something goes wrong: what does a node's state say half a second later? The options are what it says after other
-    faults of the same kind and size at the same moment. The present value and the names of nodes are never offered,
-    because everybody would guess them."""
+def ask_fault_outcome(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
+    """Ask for a value half a second after a crash or partition. The options are its values after other faults of the
+    same kind and size. The current value and node ids are never offered, because they are the obvious guesses."""
     names = unseen.names
     for _ in range(MOMENTS):
         run = rng.choice(unseen.runs)
         time = rng.uniform(0.1, 0.8) * min(run.now, EARLY)
-        if any(settings.get(trouble) for settings in run.trace.at(time).links.values() for trouble in HIDDEN):
+        if any(settings.get(fault) for settings in run.trace.at(time).links.values() for fault in HIDDEN):
             continue
         now = run.fork(at=time)
         before = dict(_attributes(now, names))
-        found: dict[Fact, dict[str, list[Injection]]] = defaultdict(lambda: defaultdict(list))
+        found: dict[Observable, dict[str, list[Injection]]] = defaultdict(lambda: defaultdict(list))
         for injection in rng.choice([_crashes, _splits])(now, rng):
             for fact, value in _outcome(run, time, injection, names).items():
                 if value != before.get(fact) and not {*value.split(", ")} & {*now.ids}:
                     found[fact][value].append(injection)
         rich = [fact for fact, values in found.items() if len(values) >= FEWEST]
-        for fact in sorted(mixed(rich, rng), key=lambda fact: asked.count(fact.about))[:2]:
-            options = mixed(sorted(found[fact]), rng)[:MOST]
+        for fact in sorted(shuffled(rich, rng), key=lambda fact: asked.count(fact.about))[:2]:
+            options = shuffled(sorted(found[fact]), rng)[:MOST]
             answer = rng.choice(options)
             injection = rng.choice(found[fact][answer])
             if not _surely(run, time, injection, names, fact, answer):
@@ -61,15 +60,15 @@ def _of(cluster: Cluster, names: Sequence[str]) -> tuple[str, ...]:
     return tuple(id for id in cluster.nodes if cluster.programs[id].__name__ in names)
 
 
-class Fact(NamedTuple):
-    """Something that can be said in a word or a number."""
+class Observable(NamedTuple):
+    """A short value that a question can ask for. asks: the wording of the question."""
 
     asks: str
     about: str  # what to look at again
 
 
 class Injection(NamedTuple):
-    """A fault in words, what does it to a cluster, and the nodes that can still talk to one another."""
+    """A fault: its description, a function that injects it, and the groups of nodes that remain connected."""
 
     words: str
     do: Callable[[Cluster], Any]
@@ -119,7 +118,9 @@ def _struck(run: Cluster, time: float, injection: Injection) -> Cluster:
     return cluster
 
 
-def _outcome(run: Cluster, time: float, injection: Injection, names: Sequence[str], chance: int = 0) -> dict[Fact, str]:
+def _outcome(
+    run: Cluster, time: float, injection: Injection, names: Sequence[str], chance: int = 0
+) -> dict[Observable, str]:
     """What the nodes say some time after a fault. chance: other random numbers from then on."""
     cluster = _struck(run, time, injection)
     if chance:
@@ -144,12 +145,14 @@ def _change_luck(cluster: Cluster, chance: int) -> None:
         cluster.link(latency=network.latency)
 
 
-def _surely(run: Cluster, time: float, injection: Injection, names: Sequence[str], fact: Fact, value: str) -> bool:
+def _surely(
+    run: Cluster, time: float, injection: Injection, names: Sequence[str], fact: Observable, value: str
+) -> bool:
     """Whether no chance decides this."""
     return all(_outcome(run, time, injection, names, chance).get(fact) == value for chance in range(1, 7))
 
 
-def _attributes(cluster: Cluster, names: Sequence[str], but: Container[Any] = ()) -> Iterator[tuple[Fact, str]]:
+def _attributes(cluster: Cluster, names: Sequence[str], but: Container[Any] = ()) -> Iterator[tuple[Observable, str]]:
     """What the nodes say of themselves."""
     for id in _of(cluster, names):
         for name, value in vars(cluster.nodes[id]).items():
@@ -159,28 +162,28 @@ def _attributes(cluster: Cluster, names: Sequence[str], but: Container[Any] = ()
             if isinstance(value, list | tuple | set | frozenset) and all(isinstance(one, str) for one in value):
                 value = ", ".join(sorted(value)) or "empty"
             if isinstance(value, str | int | None) and len(str(value)) < 20:
-                yield Fact(f"what is {id}'s `{name}`", about), brief(value)
+                yield Observable(f"what is {id}'s `{name}`", about), brief(value)
 
 
-def _answers(waiting: Sequence[Operation], injection: Injection) -> Iterator[tuple[Fact, str]]:
-    """Which of two customers, who were waiting for an answer, have it; if the fault has treated both alike."""
+def _answers(waiting: Sequence[Operation], injection: Injection) -> Iterator[tuple[Observable, str]]:
+    """Which of two clients, who were waiting for an answer, have it; if the fault has treated both alike."""
     for one, other in combinations(waiting[:4], 2):
         if not any({one.to, other.to} <= {*group} for group in injection.groups):
             continue
         said = _which(one.client, other.client, one.outcome == "ok", other.outcome == "ok")
         asks = f"which of the customers {one.client} and {other.client} will have an answer"
-        yield Fact(asks, "which customers are still answered after a fault"), said
+        yield Observable(asks, "which customers are still answered after a fault"), said
 
 
 def _which(one: str, other: str, first: bool, second: bool) -> str:
     return "both" if first and second else f"only {one}" if first else f"only {other}" if second else "neither"
 
 
-# --- what does a node forget?
+# --- state after a restart
 
 
-def forgets(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
-    """A node crashes and restarts at once: which of two attributes still have their value?"""
+def ask_restart(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
+    """Ask which of two attributes keep their value when a node crashes and restarts at once."""
     about = "what a node still knows after a restart"
     if about in asked:
         return None

@@ -1,11 +1,9 @@
-"""What a defence asks about a learner's own program, and how its options are drawn.
+"""Chooses the questions of a defence.
 
-Every question stands at a moment of a run that the learner has never seen. The wrong options are what the same program
-does in other cases: at other moments, after other faults, or with another condition negated. Each of these cases has
-the same chance to be the one that is asked about. Where chance decides what happens, nothing is asked.
-
-The kinds are mixed because each has its shortcut. What a node does can often be told from its state, without the code;
-what it would do with a negated condition can often be told from the code, without the state.
+Each question is about a moment of a run that the learner has not seen. The wrong options are what the same program does
+at other moments, after other faults, or with another condition negated; each case is equally likely to be asked about.
+Outcomes that depend on chance are never asked for. The kinds are mixed because each has a shortcut: a node's next step
+can often be guessed from its state alone, and the effect of a negated condition from the code alone.
 """
 
 from __future__ import annotations
@@ -18,17 +16,22 @@ from itertools import cycle
 from typing import Any
 
 from labkit.authoring.exercise import Build, Exercise, Part
-from labkit.course.defence.fault_questions import forgets, turns_out
-from labkit.course.defence.runs import DefenceQuestion, UnseenRuns, mixed
-from labkit.course.defence.step_questions import either_or, reacts, what_if
+from labkit.course.defence.fault_questions import ask_fault_outcome, ask_restart
+from labkit.course.defence.runs import DefenceQuestion, UnseenRuns, shuffled
+from labkit.course.defence.step_questions import ask_negation, ask_step, ask_two_options
 
 Kind = Callable[..., DefenceQuestion | None]
-ORDER: list[list[Kind]] = [[reacts], [what_if], [turns_out], [forgets, reacts], [what_if]]  # what each tries first
+ORDER: list[list[Kind]] = [
+    [ask_step],
+    [ask_negation],
+    [ask_fault_outcome],
+    [ask_restart, ask_step],
+    [ask_negation],
+]  # what each tries first
 
 
 def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQuestion]:
-    """Questions about the program that `build` makes clusters of, without end; none if there is nothing to ask. The
-    word decides which ones."""
+    """Yield questions about the program behind `build` until no more are found. `word` seeds the choice."""
     rng = random.Random(f"{exercise.name}/{word}")
     parts = [
         UnseenRuns(part, build, exercise.nodes, rng.random())
@@ -38,8 +41,10 @@ def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQu
     asked: list[str] = []
     barren = set[Any]()  # kinds of questions that a part gives nothing for: to look again would take as long
     for wanted in cycle(ORDER):
-        kinds = dict.fromkeys([*wanted, what_if, reacts, either_or])
-        tries = [(kind, part) for kind in kinds for part in mixed(parts, rng)[: 1 if kind is turns_out else None]]
+        kinds = dict.fromkeys([*wanted, ask_negation, ask_step, ask_two_options])
+        tries = [
+            (kind, part) for kind in kinds for part in shuffled(parts, rng)[: 1 if kind is ask_fault_outcome else None]
+        ]
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
             for kind, part in tries:
                 if (kind, part) not in barren and (question := kind(part, rng, asked)):

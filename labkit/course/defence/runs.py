@@ -13,7 +13,7 @@ from typing import Any
 from labkit.authoring.exercise import Build, Part
 from labkit.cluster import Cluster
 from labkit.course.defence.conditions import Conditions
-from labkit.course.defence.steps import Did, Reaction, data_in, reactions
+from labkit.course.defence.steps import Effects, Step, data_in, steps
 
 RUNS, EVENTS = 6, 30_000  # of a part, in which a question's options are found: fewer runs if they are long
 FEWEST, MOST = 3, 4  # options of a question
@@ -38,7 +38,7 @@ class DefenceQuestion:
 
 
 class UnseenRuns:
-    """Runs of a part of the exercise that the learner has never seen, and what the nodes did in them."""
+    """Fresh runs of one part, seeded by `word`, and the steps that the classes `names` took in them."""
 
     def __init__(self, part: Part, build: Build, names: Sequence[str], word: float):
         self.part, self.names = part, names
@@ -46,7 +46,7 @@ class UnseenRuns:
 
     @cached_property
     def runs(self) -> list[Cluster]:
-        """Each as far as the program lets it come."""
+        """The clusters after their runs. An exception ends a run early."""
         rng = random.Random(f"{self.part.name}/{self._word}")
         made: list[Cluster] = []
         for seed in [rng.randrange(1 << 30) for _ in range(RUNS)]:
@@ -59,21 +59,20 @@ class UnseenRuns:
         return made
 
     @cached_property
-    def reactions(self) -> dict[str, dict[Did, list[Reaction]]]:
-        """What happened to the learner's nodes, and what they did then. Of each kind the earliest few, because a fork
-        makes the run again up to its moment."""
+    def steps(self) -> dict[str, dict[Effects, list[Step]]]:
+        """The learner's steps by cause and effects. Only the earliest are kept, because a fork replays the run."""
         data = data_in(self.runs)
-        found: dict[str, dict[Did, list[Reaction]]] = {}
-        seen = [one for run in self.runs for one in reactions(run, self.names, data)]
+        found: dict[str, dict[Effects, list[Step]]] = {}
+        seen = [one for run in self.runs for one in steps(run, self.names, data)]
         for one in sorted(seen, key=attrgetter("seq")):
-            if len(one.happens) <= READABLE and not one.did.failed:
-                found.setdefault(one.cause, {}).setdefault(one.did, []).append(one)
-        return {cause: {did: those[:SOONEST] for did, those in group.items()} for cause, group in found.items()}
+            if len(one.happens) <= READABLE and not one.effects.failed:
+                found.setdefault(one.cause, {}).setdefault(one.effects, []).append(one)
+        return {cause: {effects: those[:SOONEST] for effects, those in group.items()} for cause, group in found.items()}
 
     @cached_property
     def conditions(self) -> Conditions:
         return Conditions({kind for kind in self.runs[0].programs.values() if kind.__name__ in self.names})
 
 
-def mixed(found: Sequence[Any], rng: random.Random) -> list[Any]:
+def shuffled(found: Sequence[Any], rng: random.Random) -> list[Any]:
     return rng.sample(found, len(found))

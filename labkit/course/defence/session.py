@@ -1,8 +1,7 @@
-"""`defend("my-lab")`: five questions about the learner's own program, in runs that it has never seen.
+"""`defend`: five questions about the learner's own program, in runs that the learner has not seen.
 
-At home it is practice: new questions each time, and the truth after every answer. With a word for the day it can count:
-everybody gets the runs of that word, nothing is revealed, and the cell ends with a code that holds the answers. Whoever
-has the program can ask the same questions again and mark them (`marked`), which `labkit defence` does.
+Without a word it is practice: the questions are new each time, and each answer is revealed. With the instructor's word
+the questions are reproducible, and the answers are encoded in a code that `labkit defence` marks (`mark_answers`).
 """
 
 from __future__ import annotations
@@ -38,11 +37,10 @@ NOTHING = (
 
 
 def defend(name: str, word: str | None = None) -> None:
-    """Ask five questions about what this notebook's program does, in runs that nobody has seen.
+    """Ask up to five multiple-choice questions about how this notebook's program for the lab `name` behaves.
 
-    word: what your instructor says in class. Then everybody gets the same runs, and a code to hand in.
-
-    Raises LabkitError if there is no such exercise, or the notebook does not define its class.
+    word: announced by the instructor. It fixes the runs, hides the answers, and yields a code to hand in.
+    Raises `LabkitError` if there is no such lab, or the notebook does not define its classes.
     """
     exercise, find = load(name), classes(sys._getframe(1).f_globals, current_course().lab(name))
     for node in exercise.nodes:
@@ -58,10 +56,10 @@ def defend(name: str, word: str | None = None) -> None:
 
 
 class Defence:
-    """The questions that one cell asks, one after the other."""
+    """One interactive session, which asks its questions in sequence."""
 
     def __init__(self, exercise: Exercise, build: Build, word: str | None):
-        self.exercise, self.word = exercise, None if word is None else plainly(word)
+        self.exercise, self.word = exercise, None if word is None else normalize_word(word)
         self._left = islice(questions(exercise, build, self.word or secrets.token_hex(8)), NUMBER)
         self._asked: list[DefenceQuestion] = []
         self._answers: list[str] = []
@@ -99,9 +97,9 @@ class Defence:
         return _card(f"{sealed.rendered(question.text)}<p>You said: {escape(answer)}.</p>", f"You said: {answer}.")
 
     def result(self) -> Card:
-        """How it went; with a word, the code to hand in."""
+        """The score or, if there is a word, the code to hand in."""
         if self.word is not None:
-            code = coded(self._asked, self._answers)
+            code = answer_code(self._asked, self._answers)
             said = f"Defence of {self.exercise.name}, {self.word}: {code}"
             return _card(f"<p><strong>{escape(said)}</strong></p><p>Save the notebook, and hand it in.</p>", said)
         wrong = [one.about for one, said in zip(self._asked, self._answers, strict=True) if one.answer != said]
@@ -111,28 +109,25 @@ class Defence:
         return _card(f"<p><strong>{said}</strong></p>{look}<p>Run the cell again for new questions.</p>", said)
 
 
-def plainly(word: str) -> str:
-    """The word for the day, however somebody typed it."""
+def normalize_word(word: str) -> str:
+    """The word in lower case, with its whitespace normalized."""
     return " ".join(word.lower().split())
 
 
-def coded(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str:
-    """The answers as letters, and four digits that tell these questions from any others."""
+def answer_code(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str:
+    """The code to hand in: the answers as letters, and four hexadecimal digits that identify the questions."""
     letters = "".join(LETTERS[one.options.index(said)] for one, said in zip(asked, answers, strict=True))
     texts = "\n".join("\n".join([one.text, *one.options]) for one in asked)
     return f"{letters}-{hashlib.sha256(texts.encode()).hexdigest()[:4]}"
 
 
-def marked(exercise: Exercise, build: Build, word: str, code: str) -> tuple[int, int]:
-    """How many answers of a code are right, and how many questions there were.
-
-    Raises LabkitError if the code belongs to another program or another word.
-    """
+def mark_answers(exercise: Exercise, build: Build, word: str, code: str) -> tuple[int, int]:
+    """Return (correct answers, questions) for a code. Raises `LabkitError` if it is for another program or word."""
     asked = list(islice(questions(exercise, build, word), NUMBER))
     letters = code.partition("-")[0]
     answers = [one.options[LETTERS.index(letter)] for one, letter in zip(asked, letters, strict=False)
                if LETTERS.index(letter) < len(one.options)]  # fmt: skip
-    if len(answers) != len(asked) or coded(asked, answers) != code:
+    if len(answers) != len(asked) or answer_code(asked, answers) != code:
         raise LabkitError(f"{code} does not fit: it was given to another program, or for another word")
     return sum(one.answer == said for one, said in zip(asked, answers, strict=True)), len(asked)
 
@@ -149,7 +144,7 @@ def _asked(question: DefenceQuestion, number: int) -> str:
 
 
 def revealed(question: DefenceQuestion, given: str | None) -> Card:
-    """The truth next to what the learner said, and the run as it goes on. None: for instructors, who give no answer."""
+    """A card with the correct answer and a replay of what follows. `given` is None in a solved notebook."""
     right = given == question.answer
     said = f"Right: {given}." if right else f"You said: {given}. In fact: {question.answer}."
     if given is None:

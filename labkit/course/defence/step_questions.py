@@ -11,8 +11,8 @@ from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.course.defence.conditions import Condition, Conditions
-from labkit.course.defence.runs import FEWEST, LATER, MOST, DefenceQuestion, UnseenRuns, mixed
-from labkit.course.defence.steps import Did, Reaction, cues, is_clear, just_before, take_step
+from labkit.course.defence.runs import FEWEST, LATER, MOST, DefenceQuestion, UnseenRuns, shuffled
+from labkit.course.defence.steps import Effects, Step, cues, is_clear, just_before, take_step
 from labkit.course.defence.visible_state import call_answered, timer_arguments
 from labkit.errors import BudgetExceeded
 
@@ -25,13 +25,12 @@ CHANGED = (
 )
 
 
-def what_if(
+def ask_negation(
     unseen: UnseenRuns, rng: random.Random, asked: Sequence[str], fewest: int = FEWEST
 ) -> DefenceQuestion | None:
-    """A message arrives, or a timer fires: what would the node do if one of its conditions were negated? The options
-    are what it does if others are."""
-    kinds = [those for group in unseen.reactions.values() for those in mixed([*group.values()], rng)[:MOST]]
-    kinds = sorted(mixed(kinds, rng), key=lambda those: asked.count(those[0].cause))
+    """Ask what a node would do in a step if one condition were negated. The other options negate other conditions."""
+    kinds = [those for group in unseen.steps.values() for those in shuffled([*group.values()], rng)[:MOST]]
+    kinds = sorted(shuffled(kinds, rng), key=lambda those: asked.count(those[0].cause))
     conditions = unseen.conditions
     with conditions.watched():
         for one in map(rng.choice, (kinds * 3)[:STEPS]):
@@ -53,27 +52,27 @@ def _supposed(negated: Condition) -> str:
 
 
 def _outcomes(
-    one: Reaction, conditions: Conditions, rng: random.Random, asked: Sequence[str], fewest: int
-) -> dict[Did, Condition]:
+    one: Step, conditions: Conditions, rng: random.Random, asked: Sequence[str], fewest: int
+) -> dict[Effects, Condition]:
     """Different things that the node does in this step, each with a condition whose negation leads to it."""
     again = just_before(one)
     if not is_clear(one, again):
         return {}
     with conditions.step() as tested:
         take_step(one, again)
-    different = mixed(sorted(set(tested)), rng)
+    different = shuffled(sorted(set(tested)), rng)
     if len(different) < fewest:
         return {}
-    found: dict[Did, Condition] = {}
+    found: dict[Effects, Condition] = {}
     for negated in sorted(different, key=lambda it: any(_supposed(it) in text for text in asked))[:CONDITIONS]:
-        if len(found) < MOST and (did := _does(one, conditions, negated)) is not None:
-            found.setdefault(did, negated)
-    return dict(mixed(list(found.items()), rng))
+        if len(found) < MOST and (effects := _does(one, conditions, negated)) is not None:
+            found.setdefault(effects, negated)
+    return dict(shuffled(list(found.items()), rng))
 
 
-def _does(one: Reaction, conditions: Conditions, negated: Condition | None = None) -> Did | None:
+def _does(one: Step, conditions: Conditions, negated: Condition | None = None) -> Effects | None:
     """What the node does in this step. None if chance decides that, or labkit stops it."""
-    done = set[Did]()
+    done = set[Effects]()
     for luck in range(LUCKS):
         again = just_before(one)
         numbers = again.nodes[one.node].random
@@ -92,40 +91,42 @@ def _does(one: Reaction, conditions: Conditions, negated: Condition | None = Non
     return done.pop() if len(done) == 1 else None
 
 
-def reacts(
+def ask_step(
     unseen: UnseenRuns, rng: random.Random, asked: Sequence[str], fewest: int = FEWEST
 ) -> DefenceQuestion | None:
-    """What does the node do, as it is? The options are what nodes did at other times, with the same `cues`."""
+    """Ask what a node does in a step. The other options are the effects of other steps with the same `cues`."""
     for group in _alike(unseen, rng, asked, fewest):
-        drawn = [rng.choice(those) for those in mixed(group, rng)]
-        sure = (one for one in drawn if is_clear(one, just_before(one)) and _does(one, unseen.conditions) == one.did)
+        drawn = [rng.choice(those) for those in shuffled(group, rng)]
+        sure = (
+            one for one in drawn if is_clear(one, just_before(one)) and _does(one, unseen.conditions) == one.effects
+        )
         if len(shown := list(islice(sure, MOST))) >= fewest:
             one = rng.choice(shown)
-            options = [other.did for other in shown]
-            return _question(one, f"What does {one.node} do at once?", options, one.did, just_before(one))
+            options = [other.effects for other in shown]
+            return _question(one, f"What does {one.node} do at once?", options, one.effects, just_before(one))
     return None
 
 
-def either_or(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
-    """One of those questions with two options, for a program that keeps so much private that there is no third."""
-    return next(filter(None, (kind(unseen, rng, asked, 2) for kind in mixed([reacts, what_if], rng))), None)
+def ask_two_options(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str]) -> DefenceQuestion | None:
+    """A step question with at least two options, for a program whose public state does not offer three."""
+    return next(filter(None, (kind(unseen, rng, asked, 2) for kind in shuffled([ask_step, ask_negation], rng))), None)
 
 
-def _alike(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str], fewest: int) -> Iterator[list[list[Reaction]]]:
+def _alike(unseen: UnseenRuns, rng: random.Random, asked: Sequence[str], fewest: int) -> Iterator[list[list[Step]]]:
     """Groups of moments that look alike, by what the node did. What happens to a part of it, such as the Raft under a
     store, comes late."""
-    for cause in sorted(mixed(list(unseen.reactions), rng), key=lambda cause: asked.count(cause) + ("." in cause)):
-        done = unseen.reactions[cause]
-        sent = {did.sent for did in done}
+    for cause in sorted(shuffled(list(unseen.steps), rng), key=lambda cause: asked.count(cause) + ("." in cause)):
+        done = unseen.steps[cause]
+        sent = {effects.sent for effects in done}
         if len(done) < fewest or (cause.startswith("the timer") and len(sent) == 1 and all(sent)):
             continue  # a timer that always sends the same decides nothing
-        groups: dict[Any, dict[Did, list[Reaction]]] = defaultdict(lambda: defaultdict(list))
+        groups: dict[Any, dict[Effects, list[Step]]] = defaultdict(lambda: defaultdict(list))
         for one in chain(*done.values()):
-            groups[one.run.programs[one.node], cues(one)][one.did].append(one)
-        yield from mixed([[*group.values()] for group in groups.values() if len(group) >= fewest], rng)
+            groups[one.run.programs[one.node], cues(one)][one.effects].append(one)
+        yield from shuffled([[*group.values()] for group in groups.values() if len(group) >= fewest], rng)
 
 
-def _question(one: Reaction, asks: str, options: Sequence[Did], answer: Did, then: Cluster) -> DefenceQuestion:
+def _question(one: Step, asks: str, options: Sequence[Effects], answer: Effects, then: Cluster) -> DefenceQuestion:
     now, event = just_before(one), one.run.trace[one.seq]
     now.loop.now = event.time
     with suppress(BudgetExceeded):

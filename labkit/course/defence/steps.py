@@ -1,4 +1,4 @@
-"""What the nodes of a run did, each time that a message arrived or a timer fired."""
+"""Splits a run into steps: a message delivery or a timer, together with its immediate effects."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ BEGINS = frozenset({"start", "deliver", "timer", "crash"})  # kinds of events th
 
 
 @dataclass(frozen=True)
-class Did:
-    """What a node did at once: the kinds of messages that it sent, and the attributes that changed."""
+class Effects:
+    """The effects of a step: the kinds of message sent and the attributes changed, or that it raised an error."""
 
     sent: tuple[str, ...] = ()
     changed: tuple[str, ...] = ()
@@ -32,21 +32,21 @@ class Did:
 
 
 @dataclass(frozen=True)
-class Reaction:
-    """A message that arrived at a node, or a timer that fired there, and what the node did."""
+class Step:
+    """One step of a node: the delivery or timer event `seq` of `run`, and its effects."""
 
     run: Cluster
     seq: int
     node: str
     cause: str  # what kind of thing happened, in a few words
     happens: str  # what happened, in a sentence
-    did: Did
+    effects: Effects
     data: frozenset[str]  # names of attributes and fields that hold data, not words
 
 
 def data_in(runs: Iterable[Cluster]) -> frozenset[str]:
-    """The names of attributes and of messages' fields whose texts are data: what customers ask and are told, and
-    whatever takes more values than a word such as a role."""
+    """The names of string attributes and fields that hold data, as opposed to a few symbols such as roles: those in
+    clients' requests and replies, and those with more than `WORDS` values."""
     texts: dict[str, set[str]] = {}
     clients: set[str] = set()
     for run in runs:
@@ -60,8 +60,8 @@ def data_in(runs: Iterable[Cluster]) -> frozenset[str]:
     return frozenset(name for name, found in texts.items() if name in clients or len(found) > WORDS)
 
 
-def reactions(run: Cluster, names: Collection[str], data: frozenset[str]) -> Iterator[Reaction]:
-    """All reactions of the nodes whose classes have these names, in order. data: see `data_in`."""
+def steps(run: Cluster, names: Collection[str], data: frozenset[str]) -> Iterator[Step]:
+    """The steps of the nodes whose classes have these names, in order. data: see `data_in`."""
     sent: dict[int | None, Any] = {}
     cause: Event | None = None
     effects: list[Event] = []
@@ -70,7 +70,7 @@ def reactions(run: Cluster, names: Collection[str], data: frozenset[str]) -> Ite
             sent[event.id] = event.data
         if cause is not None and (event.kind in BEGINS or event.time != cause.time):
             if event.kind != "crash" or event.time != cause.time or event.data == "error":
-                yield _reaction(run, cause, sent, effects, data)
+                yield _step(run, cause, sent, effects, data)
             cause = None
         if event.kind in ("deliver", "timer") and _is_one_of(run, event.node, names):
             cause, effects = event, []
@@ -82,9 +82,9 @@ def _is_one_of(run: Cluster, node: str | None, names: Collection[str]) -> bool:
     return node in run.programs and run.programs[node].__name__ in names
 
 
-def _reaction(
+def _step(
     run: Cluster, event: Event, messages: dict[int | None, Any], effects: Sequence[Event], data: frozenset[str]
-) -> Reaction:
+) -> Step:
     node = str(event.node)
     if event.kind == "timer":
         cause, happens = f"the timer `{event.data}`", f"The timer `{event.data}` of {node} fires now."
@@ -92,14 +92,14 @@ def _reaction(
         message = messages[event.id]
         cause = f"the message `{_name(message, data)}`"
         happens = f"`{brief(message, LONG)}` from {event.peer} arrives at {node} now."
-    return Reaction(run, event.seq, node, cause, happens, _did(effects, data), data)
+    return Step(run, event.seq, node, cause, happens, _effects(effects, data), data)
 
 
-def _did(effects: Sequence[Event], data: frozenset[str]) -> Did:
+def _effects(effects: Sequence[Event], data: frozenset[str]) -> Effects:
     sent = {_name(event.data, data) for event in effects if event.kind == "send"}
     changed = {name for event in effects if event.kind == "state" for name in event.data}
     failed = any(event.kind == "error" for event in effects)
-    return Did(failed=True) if failed else Did(tuple(sorted(sent)), tuple(sorted(changed)))
+    return Effects(failed=True) if failed else Effects(tuple(sorted(sent)), tuple(sorted(changed)))
 
 
 def _name(message: Any, data: frozenset[str]) -> str:
@@ -118,9 +118,9 @@ def _is_word(value: Any) -> bool:
     return isinstance(value, bool) or (isinstance(value, str) and value.isalpha())
 
 
-def cues(one: Reaction) -> tuple[Any, ...]:
-    """What suggests an answer even to a stranger: a message with a higher number than the node's, one that names its
-    receiver, or a Get inside a Request."""
+def cues(one: Step) -> tuple[Any, ...]:
+    """The features of a step's message that suggest the answer without the code: how its numbers compare with the
+    node's, the fields that name the receiver, and the kinds of nested message."""
     trace = one.run.trace
     if trace[one.seq].kind == "timer":
         return ()
@@ -138,20 +138,20 @@ def _enclosed(fields: dict[str, Any]) -> Iterator[str]:
             yield from _enclosed(_fields(value))
 
 
-def just_before(one: Reaction) -> Cluster:
-    """The run once more, up to what happens to the node."""
+def just_before(one: Step) -> Cluster:
+    """A fork of the run that stops just before this step."""
     return one.run.fork(at=one.seq - 1)
 
 
-def take_step(one: Reaction, again: Cluster) -> Did:
-    """Let it happen, in a run that stands `just_before`. Returns what the node does."""
+def take_step(one: Step, again: Cluster) -> Effects:
+    """Execute the step in `again`, a fork from `just_before`, and return its effects."""
     again.advance(one.run.trace[one.seq].time, lambda: len(again.trace) > one.seq)
-    return _did([effect for effect in again.trace[one.seq + 1 :] if effect.node == one.node], one.data)
+    return _effects([effect for effect in again.trace[one.seq + 1 :] if effect.node == one.node], one.data)
 
 
-def is_clear(one: Reaction, again: Cluster) -> bool:
-    """Whether the learner can tell which code runs next, in a run that stands `just_before`. They can't if two timers
-    have the same name; and an answer that comes too late never reaches their program."""
+def is_clear(one: Step, again: Cluster) -> bool:
+    """Whether the learner can tell which code runs next in `again`, a fork from `just_before`. That is not so if two
+    pending timers have the same name, or the message answers a call that is over."""
     if len(again.trace) != one.seq:
         return False  # it belongs to a longer step
     event = one.run.trace[one.seq]

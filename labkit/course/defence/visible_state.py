@@ -1,5 +1,4 @@
-"""What a learner needs to know of some nodes to tell what they will do: all their attributes, timers, and messages on
-their way."""
+"""Renders the state that a learner needs to predict a step: attributes, timers and messages in flight."""
 
 from __future__ import annotations
 
@@ -29,7 +28,7 @@ CELL = "padding:1px 10px 1px 0;text-align:left;vertical-align:top"
 
 
 def state_shown(cluster: Cluster, nodes: Sequence[str], disk: bool) -> str:
-    """The state of these nodes as a table, a column for each. disk: also what is there and in no attribute."""
+    """The state of these nodes as an HTML table. disk: also show disk entries that no attribute holds."""
     columns = {id: _known(cluster, id, disk) for id in nodes}
     names = dict.fromkeys(name for known in columns.values() for name in known)
     head = "".join(f'<th style="{CELL}">{escape(id)}</th>' for id in nodes)
@@ -97,7 +96,7 @@ def _opened(value: Any, depth: int = 3) -> Any:
 
 
 def pending_timers(cluster: Cluster, id: str) -> list[tuple[float, str]]:
-    """When each of a node's timers will fire, the next first."""
+    """A node's pending timers as (due time, name), the earliest first."""
     pending: dict[int | None, tuple[float, str]] = {}
     for event in cluster.trace.select("set", "cancel", "timer", "start", node=id):
         if event.kind == "set" and event.due is not None:
@@ -110,7 +109,7 @@ def pending_timers(cluster: Cluster, id: str) -> list[tuple[float, str]]:
 
 
 def timer_arguments(cluster: Cluster, id: str, timer: int | None) -> str:
-    """What a timer that is about to fire will pass to its method, if anything."""
+    """A sentence that gives the arguments of a pending timer; "" if it has none."""
     process = cluster.network.machines[id].process
     for _, _, fire, one in cluster.loop.heap:
         if isinstance(one, Timer) and one.id == timer and one.args and getattr(fire, "__self__", None) is process:
@@ -120,7 +119,7 @@ def timer_arguments(cluster: Cluster, id: str, timer: int | None) -> str:
 
 
 def call_answered(cluster: Cluster, id: str, message: int | None) -> str:
-    """Whether a node still waits for an answer that is on its way to it. The attributes don't tell."""
+    """A sentence on whether the call that this in-flight message answers still waits; "" if it is not a reply."""
     process = cluster.network.machines[id].process
     call = next((one.envelope.reply for one in in_flight(cluster.network) if one.id == message), None)
     if call is None or not isinstance(process, Process):

@@ -8,7 +8,7 @@ from html import escape
 
 from labkit.check.history import History
 from labkit.check.operation import Op
-from labkit.course.load_testing.timing import Down, brief, latency, percentile
+from labkit.course.load_testing.timing import Outage, brief, latency, percentile
 from labkit.display import SVG_STYLE, ink
 
 WIDTH, LEFT, RIGHT = 760.0, 58.0, 14.0
@@ -17,8 +17,8 @@ WINDOWS = 40  # in the picture, of half a second at least: each has its throughp
 WORST, TYPICAL = 'stroke-width="2" stroke-dasharray="6 3"', 'stroke-width="2"'
 
 
-def draw(history: History, downs: Sequence[Down], rate: float, seconds: float) -> str:
-    """Each request is a dot, at the time when it was due."""
+def draw(history: History, outages: Sequence[Outage], rate: float, seconds: float) -> str:
+    """The chart as SVG. Each request is a dot at its start time. rate: requests per second. seconds: the duration."""
     operations = [op for op in history if op.time is not None]
     answered = [op for op in operations if op.type == "ok"]
     window = max(0.5, seconds / WINDOWS)
@@ -30,7 +30,7 @@ def draw(history: History, downs: Sequence[Down], rate: float, seconds: float) -
     slow = _Scale(0.0, _round(max([0.05, *map(latency, answered)]), (1, 1.2, 1.6, 2, 3, 4, 6, 8)), bottom, bottom - LOW)
     parts = [
         _frame(bottom + 58),
-        *(_down(down, across, bottom) for down in downs),
+        *(_outage(outage, across, bottom) for outage in outages),
         *_axes(across, speed, slow),
         *_throughput(served, window, rate, across, speed),
         *_dots(operations, across, slow),
@@ -75,10 +75,10 @@ def _line(x1: float, y1: float, x2: float, y2: float, colour: str, more: str = "
     return f'<line x1="{x1:.1f}" y1="{y1:.1f}" x2="{x2:.1f}" y2="{y2:.1f}" {more} {ink(stroke=colour)}/>'
 
 
-def _down(down: Down, across: _Scale, bottom: float) -> str:
+def _outage(outage: Outage, across: _Scale, bottom: float) -> str:
     """The time in which a server was down."""
-    start, end = across(down.start), across(down.end)
-    who = f"✗ {down.server}" + (", the leader" if down.led else "")
+    start, end = across(outage.start), across(outage.end)
+    who = f"✗ {outage.server}" + (", the leader" if outage.led else "")
     anchor = 'text-anchor="end"' if start > WIDTH - 110 else ""
     return (
         f'<rect x="{start:.1f}" y="{TOP - 8:.0f}" width="{end - start:.1f}" height="{bottom - TOP + 8:.0f}" '

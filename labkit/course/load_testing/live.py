@@ -1,4 +1,4 @@
-"""`load_test("my-lab", Server, Clerk)`: a load test in a notebook, live, with buttons that kill."""
+"""`load_test`: a live load test in a notebook, with a button to kill each server."""
 
 from __future__ import annotations
 
@@ -28,15 +28,14 @@ def load_test(
     kill: Sequence[tuple[str, float]] | None = None,
     back: float = BACK,
 ) -> LiveLoadTest:
-    """Run a service as real processes, under load, while its servers are killed::
+    """Run a lab's service as real processes under load while its servers are killed. It returns at once::
 
-        test = load_test("my-lab", Server, Clerk)     # your classes; without them, ours
-        test.result()                                           # waits for the end
+        load_test("my-lab", Server, Clerk).result()     # waits for the end
 
-    seconds: how long requests come. rate: how many a second. kill: who, and when, as [("leader", 5.0)]; by default it
-    kills some, and [] leaves that to you. back: seconds until a dead server is started again.
-
-    Raises LabkitError if there is no such service, or a class is missing.
+    own: your classes; by default the reference answer runs. seconds: the duration. rate: requests per second. kill:
+    (server id or "leader", seconds from the start) pairs; None for the lab's plan, [] to use only the buttons. back:
+    seconds until a killed server restarts. A load test that is still running is stopped first.
+    Raises `LabkitError` if the lab has no load test, a class is missing, or an argument is invalid.
     """
     if own:
         names = [program.__name__ for program in own]
@@ -50,7 +49,7 @@ def load_test(
 
 
 class LiveLoadTest:
-    """A load test that goes on while the notebook does. All its processes end with it, or with the kernel."""
+    """A load test that runs in a background thread. Its processes end with it, or with the kernel."""
 
     def __init__(self, test: LoadTest):
         self.test, self._stopped = test, False
@@ -61,14 +60,14 @@ class LiveLoadTest:
         self._thread.start()
 
     def result(self) -> LoadResult:
-        """What the test has found. Waits for its end. Raises LabkitError if it could not be run."""
+        """Wait for the test to end and return its result. Raises `LabkitError` if it could not be run."""
         self._thread.join()
         if isinstance(self._found, LoadResult):
             return self._found
         raise self._found or LabkitError("the load test was stopped before it had begun")
 
     def stop(self) -> None:
-        """End it now."""
+        """Stop the test and wait for its processes to end."""
         self._stopped = True
         self._thread.join()
 
@@ -85,9 +84,7 @@ class LiveLoadTest:
         self._buttons = {id: Button(layout=Layout(width="auto")) for id in self.test.service.load.servers}
         for id, button in self._buttons.items():
             button.description, button.disabled = f"kill {id}", True
-            button.on_click(
-                lambda _, id=id: self.test.planned_kills.insert(0, (id, 0.0))
-            )  # due at once, in the test's thread
+            button.on_click(lambda _, id=id: self.test.planned_kills.insert(0, (id, 0.0)))  # the test's thread kills
         if shell() is None:
             return  # a plain script, which wants the result alone
         data, _ = format_display_data(VBox([HBox([*self._buttons.values()]), self._picture]))  # type: ignore[no-untyped-call]

@@ -1,4 +1,4 @@
-"""What a load test has found: throughput, latencies, what each kill did, and whether the answers were linearizable."""
+"""The result of a load test: throughput, latency, the effect of each kill, and a linearizability verdict."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ from labkit.check.linearizability import linearizable
 from labkit.check.operation import Op
 from labkit.check.verdict import SIGNS, Verdict
 from labkit.course.load_testing.chart import draw
-from labkit.course.load_testing.timing import Down, brief, latency, percentile
+from labkit.course.load_testing.timing import Outage, brief, latency, percentile
 from labkit.display import STYLE, Displayable
 
-NOTICED = 0.1  # seconds without any answer, of which a customer might take notice
+NOTICED = 0.1  # seconds without any answer, which a client might notice
 
 
 @dataclass(frozen=True, repr=False)
 class LoadResult(Displayable):
-    """The history has the requests of all customers, and the kills. A request's time is when it was due."""
+    """The result of a load test. `history` holds all requests and kills, timed in seconds from the start."""
 
     service: str
     history: History
@@ -37,11 +37,11 @@ class LoadResult(Displayable):
 
     @cached_property
     def latencies(self) -> list[float]:
-        """In seconds, from when each request was due until its answer; the quickest first."""
+        """The latencies of the answered requests in seconds, in ascending order."""
         return sorted(latency(op) for op in self.answered)
 
     @cached_property
-    def downs(self) -> list[Down]:
+    def outages(self) -> list[Outage]:
         events = [event for event in self.history.events if event["process"] == "nemesis"]
         found = []
         for place, event in enumerate(events):
@@ -49,7 +49,7 @@ class LoadResult(Displayable):
                 later = (
                     one["time"] for one in events[place:] if one["f"] == "start" and one["value"] == event["value"]
                 )
-                found.append(Down(event["value"], "role" in event, event["time"], next(later, math.inf)))
+                found.append(Outage(event["value"], "role" in event, event["time"], next(later, math.inf)))
         return found
 
     @cached_property
@@ -61,8 +61,8 @@ class LoadResult(Displayable):
         return percentile(self.latencies, share)
 
     def sentences(self) -> list[str]:
-        """What happened, in order."""
-        return [self._requests(), *map(self._kill, self.downs), *self._waiting(), *self._judged()]
+        """A summary: the latencies, the effect of each kill, and the verdict."""
+        return [self._requests(), *map(self._kill, self.outages), *self._waiting(), *self._judged()]
 
     def _requests(self) -> str:
         asked, answered = len(self.history), len(self.answered)
@@ -72,12 +72,12 @@ class LoadResult(Displayable):
         numbers = ", ".join(f"{name} {brief(self.percentile(p))}" for name, p in (("p50", 0.5), ("p99", 0.99)))
         return f"{asked} requests, {share}. Latency: {numbers}, the slowest {brief(self.latencies[-1])}."
 
-    def _kill(self, down: Down) -> str:
-        who = down.server if down.server[-1].isdecimal() else f"The {down.server}"
-        who += ", the leader," if down.led else ""
-        said = f"{who} was killed at {down.start:.1f} s"
-        said += "." if math.isinf(down.end) else f", and was back at {down.end:.1f} s."
-        pause, usual = self._pause(down.start), self._pause(0.0)
+    def _kill(self, outage: Outage) -> str:
+        who = outage.server if outage.server[-1].isdecimal() else f"The {outage.server}"
+        who += ", the leader," if outage.led else ""
+        said = f"{who} was killed at {outage.start:.1f} s"
+        said += "." if math.isinf(outage.end) else f", and was back at {outage.end:.1f} s."
+        pause, usual = self._pause(outage.start), self._pause(0.0)
         if math.isinf(pause):
             return f"{said} Nobody was served after that."
         if pause > max(NOTICED, 1.5 * usual):
@@ -88,20 +88,20 @@ class LoadResult(Displayable):
         """The longest time without an answer that this kill may have caused: it ends later, and no later kill explains
         it. Infinity if there was no answer any more."""
         times = [0.0, *sorted(op.end or 0.0 for op in self.answered)]
-        kills = [down.start for down in self.downs if down.start > start]
+        kills = [outage.start for outage in self.outages if outage.start > start]
         end = min(kills, default=math.inf)
         found = [b - a for a, b in pairwise(times) if b > start and (a <= start or b <= end)]
         return max(found, default=math.inf)
 
     def _waiting(self) -> list[str]:
-        """What somebody would have measured who waits for each answer before asking again."""
+        """The p99 that a closed-loop client would have measured, if it is much lower."""
         own, free = list[float](), 0.0
         for op in self.answered:
             if (op.time or 0.0) >= free:
                 own.append(latency(op))
                 free = op.end or 0.0
         p99 = percentile(sorted(own), 0.99)
-        if not self.downs or self.percentile(0.99) < 1.5 * p99:
+        if not self.outages or self.percentile(0.99) < 1.5 * p99:
             return []
         return [
             f"Somebody who waits for each answer before asking again would have measured a p99 of {brief(p99)}: while "
@@ -120,7 +120,7 @@ class LoadResult(Displayable):
 
     def picture(self) -> str:
         """Throughput and latencies over time, with the kills, as an HTML image."""
-        svg = draw(self.history, self.downs, self.rate, self.seconds)
+        svg = draw(self.history, self.outages, self.rate, self.seconds)
         return image(svg, f"{self.service}: throughput and latency over time, while servers are killed")
 
     def __repr__(self) -> str:

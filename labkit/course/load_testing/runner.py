@@ -1,4 +1,4 @@
-"""A load test while it runs: processes that serve, a load that doesn't wait, and a hand that kills."""
+"""Runs a load test: starts the service and the load generator, and kills and restarts servers."""
 
 from __future__ import annotations
 
@@ -6,34 +6,27 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from labkit.authoring.load import Begin, Event, Look
+from labkit.authoring.load import Event, GetEvents, StartLoad
 from labkit.check.history import History
 from labkit.course.load_testing.result import LoadResult
 from labkit.course.load_testing.service import LOAD, Service
 from labkit.errors import LabkitError, NodeDown
 
 SECONDS, RATE, BACK = 20.0, 20.0, 3.0  # by default: how long, requests a second, and until a dead server is back
-LOOKS = 0.2  # seconds between two looks at what the customers were told
+LOOKS = 0.2  # seconds between two fetches of the clients' history
 
 
 class LoadTest:
-    """Runs a service as processes, under load, while servers are killed. Call `step` again and again until `over`.
+    """A context manager that runs a service under load. Call `step` repeatedly until `over` is true.
 
-    strikes: who is killed when, as ("leader", 5.0); by default, what the service suggests. back: seconds after which a
-    dead server is started again. fsync: whether servers wait until the disk has what they write; `kill -9` doesn't need
-    that, and all of them would share one disk here.
+    seconds, rate, back, planned_kills: as in `load_test`, which calls the last one `kill`. fsync: whether servers wait
+    for each write to reach the disk; surviving `kill -9` does not need that, and all of them share one disk here.
     """
 
     def __init__(
-        self,
-        service: Service,
-        *,
-        seconds: float = SECONDS,
-        rate: float = RATE,
-        planned_kills: Sequence[tuple[str, float]] | None = None,
-        back: float = BACK,
-        fsync: bool = False,
-    ):
+        self, service: Service, *, seconds: float = SECONDS, rate: float = RATE,
+        planned_kills: Sequence[tuple[str, float]] | None = None, back: float = BACK, fsync: bool = False,
+    ):  # fmt: skip
         if not (0 < rate <= 10_000 and 0 < seconds <= 3600 and back >= 0):
             raise LabkitError("a load test takes up to 3600 seconds, with up to 10000 requests a second")
         self.service, self.seconds, self.rate, self.back = service, seconds, rate, back
@@ -50,7 +43,7 @@ class LoadTest:
                 able = [*service.load.servers, *(["leader"] if service.load.role else [])]
                 raise LabkitError(f"{who!r} cannot be killed in {service.name}: choose one of {', '.join(able)}")
         self.planned_kills = sorted(planned, key=lambda strike: strike[1])
-        self.asked: list[Event] = []  # the history of the customers
+        self.asked: list[Event] = []  # the history of the clients
         self.struck: list[Event] = []  # and what was done to the servers
         self.over = False
         self._dead: dict[str, float] = {}  # server: when it died
@@ -63,7 +56,7 @@ class LoadTest:
         try:
             self._load = self.processes.connect(LOAD)
             self._wait_for_leader()
-            self._load.send(Begin(self.rate, self.seconds))
+            self._load.send(StartLoad(self.rate, self.seconds))
             self._zero = time.monotonic()
         except BaseException:
             self.processes.close()
@@ -81,7 +74,7 @@ class LoadTest:
 
     @property
     def leader(self) -> str | None:
-        """The server that takes itself for the leader."""
+        """The first server that considers itself the leader, or None."""
         return next((id for id in self.service.load.servers if self.processes.watched(id) == "leader"), None)
 
     def kill(self, who: str) -> None:
@@ -93,7 +86,7 @@ class LoadTest:
             self._note("kill", server, leads)
 
     def step(self) -> None:
-        """Do what is due: kill, start again, and hear what the customers were told."""
+        """Carry out the kills and restarts that are due, and fetch the clients' new events."""
         for id in self.service.load.servers:
             if id not in self._dead and not self.processes.runs(id):
                 self._note("kill", id, False)  # somebody else did that
@@ -113,7 +106,7 @@ class LoadTest:
             self._look()
 
     def result(self) -> LoadResult:
-        """What has happened until now."""
+        """The result so far."""
         events = sorted([*self.asked, *self.struck], key=lambda event: event["time"])  # those of one time stay in order
         return LoadResult(
             self.service.name, History(events, independent=False), self.rate, self.seconds, self.service.load.model
@@ -130,7 +123,7 @@ class LoadTest:
 
     def _look(self) -> None:
         try:
-            seen = self._load.call(Look(len(self.asked)), timeout=2.0)
+            seen = self._load.call(GetEvents(len(self.asked)), timeout=2.0)
         except TimeoutError:
             return  # a busy computer; the next look gets it
         except NodeDown:

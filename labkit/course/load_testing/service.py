@@ -1,4 +1,4 @@
-"""What runs in a load test: the service that a lab's `load.py` describes, made of our classes or of the learner's."""
+"""The service that a lab's `load.py` describes, built from the reference answer or from the learner's classes."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ LOAD = "load"  # the id of the node that asks
 
 @dataclass(frozen=True)
 class Service:
-    """A service and its customers. files: the learner's own classes, as Python text."""
+    """A lab's service and its load generator. files: the source of the learner's classes, by file name."""
 
     name: str
     load: type[Load]
     files: Mapping[str, str] = field(default_factory=dict)
 
     def processes(self, fsync: bool) -> NodeProcesses:
-        """Its nodes, each to be a process, and one more for the customers."""
+        """The processes, not yet started: one for each node and one for the load generator."""
         lab = current_course().lab(self.name)
         if not (self.files or lab.solved.is_file()):
             raise CourseError(f"the answer to {lab.name} is not released: give your own classes, or your notebook")
@@ -38,7 +38,7 @@ class Service:
 
 
 def names() -> list[str]:
-    """The services that there are."""
+    """The names of the labs that have a load test."""
     return [lab.name for lab in current_course().labs if (lab.folder / "load.py").is_file()]
 
 
@@ -50,9 +50,7 @@ def find(name: str) -> Service:
 
 
 def of_cells(name: str, notebook: Mapping[str, Any], own: Collection[str] | None = None) -> Service:
-    """The service, made of the classes that a notebook's cells define. own: their names, if they are known.
-
-    Raises LabkitError if one is missing."""
+    """The service built from a notebook's classes, named in `own` if known. Raises `LabkitError` if one is missing."""
     service = find(name)
     needed = sorted(set(service.load.nodes.values()))
     text = as_module(needed if own is None else own, notebook)
@@ -60,7 +58,7 @@ def of_cells(name: str, notebook: Mapping[str, Any], own: Collection[str] | None
 
 
 def of_file(name: str, path: str | Path) -> Service:
-    """The service, made of the classes in a learner's notebook or Python file. Raises LabkitError if that can't be."""
+    """The service built from a notebook or Python file. Raises `LabkitError` if it is unreadable or lacks a class."""
     service, path = find(name), Path(path)
     try:
         if path.suffix == ".ipynb":

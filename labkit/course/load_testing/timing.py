@@ -9,25 +9,25 @@ from typing import NamedTuple
 from labkit.check.operation import Op
 
 
-class Down(NamedTuple):
-    """A server was killed, and maybe it came back."""
+class Outage(NamedTuple):
+    """The interval in which a server was down, in seconds from the start. led: whether it was the leader."""
 
     server: str
     led: bool
     start: float
-    end: float  # infinity if it didn't
+    end: float  # infinity if it did not restart
 
 
 def latency(op: Op) -> float:
-    """Seconds from when a request was due until its answer."""
+    """The seconds from a request's invocation to its reply."""
     return (op.end or 0.0) - (op.time or 0.0)
 
 
 def percentile(ordered: Sequence[float], share: float) -> float:
-    """The smallest value that so large a share of them doesn't exceed."""
+    """The nearest-rank percentile of sorted values, for a `share` from 0 to 1; NaN if there are none."""
     return ordered[max(0, math.ceil(share * len(ordered)) - 1)] if ordered else math.nan
 
 
 def brief(seconds: float) -> str:
-    """A latency in words."""
+    """Format a duration in milliseconds or seconds."""
     return f"{seconds * 1000:.0f} ms" if seconds < 0.9995 else f"{seconds:.2f} s"
