@@ -4,7 +4,7 @@ import re
 from typing import Any
 
 import pytest
-from labkit.concepts.two_phase_commit import solution as banks
+from labkit.labs.two_phase_commit import reference as banks
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster

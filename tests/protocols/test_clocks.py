@@ -4,11 +4,9 @@ import networkx as nx
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from labkit.concepts.clock_sync import cristian
-from labkit.concepts.vector_clocks import lamport_clock
 
 from labkit import Cluster, latency
-from labkit.protocols import ntp, vector_clocks
+from labkit.protocols import abd, ntp, vector_clocks
 from labkit.protocols.vector_clocks.invariants import happened_before
 
 
@@ -39,11 +37,11 @@ def test_ntps_offset_is_wrong_by_half_the_difference_of_the_two_ways(offset, for
     assert abs(client.offset - true_offset(cluster)) <= client.error + 1e-9
 
 
-@pytest.mark.parametrize("clients", [cristian.Client, ntp.Client])
-def test_a_clock_that_is_read_over_a_bad_network_is_never_more_wrong_than_it_says(clients):
-    server = {cristian.Client: cristian.Server, ntp.Client: ntp.Server}[clients]
+def test_a_clock_that_is_read_over_a_bad_network_is_never_more_wrong_than_it_says():
     for seed in range(30):
-        cluster = Cluster(nodes={"n1": server, "n2": clients}, seed=seed, latency=latency.Exponential(0.05, 0.01))
+        cluster = Cluster(
+            nodes={"n1": ntp.Server, "n2": ntp.Client}, seed=seed, latency=latency.Exponential(0.05, 0.01)
+        )
         cluster.link(loss=0.2)
         cluster.clock("n2", offset=seed - 15.0)
         cluster.run(5.0)
@@ -64,27 +62,6 @@ def test_the_least_delay_of_eight_is_better_than_the_latest_sample():
         return sum(errors) / len(errors)
 
     assert wrong_by(ntp.Client) < wrong_by(Latest) / 3
-
-
-def test_cristians_client_waits_for_a_round_trip_that_is_short_enough():
-    class Careful(cristian.Client):
-        MIN, ENOUGH = 0.005, 0.008
-
-    cluster = Cluster(nodes={"n1": cristian.Server, "n2": Careful}, seed=3)
-    cluster.run(until=lambda c: c.nodes["n2"].offset is not None)
-    client = cluster.nodes["n2"]
-    assert client.attempts > 1
-    assert abs(client.offset - true_offset(cluster)) <= client.error <= 0.003
-
-
-def test_a_lost_answer_is_not_taken_for_a_later_one():
-    cluster = Cluster(nodes={"n1": cristian.Server, "n2": cristian.Client}, seed=1)
-    cluster.link("n1", "n2", clog=True)
-    cluster.run(1.2)
-    cluster.heal()
-    cluster.run(0.1)
-    client = cluster.nodes["n2"]
-    assert abs(client.offset - true_offset(cluster)) <= client.error
 
 
 # --- logical clocks
@@ -114,14 +91,6 @@ def sends(program, seed, size=4):
     stamped = [(e.seq, program.stamp_of(e)) for e in cluster.trace.select("send")]
     later = {seq: nx.descendants(graph, seq) for seq, _ in stamped}
     return [(a, b, other in later[one]) for one, a in stamped for other, b in stamped if one != other]
-
-
-@pytest.mark.parametrize("seed", range(5))
-def test_lamport_clocks_never_contradict_happened_before_but_order_more(seed):
-    program = chatter(lamport_clock.Process, lambda event: event.data.time)
-    pairs = sends(program, seed)
-    assert all(a < b for a, b, happened in pairs if happened)
-    assert any(a < b for a, b, happened in pairs if not happened), "the converse does not hold"
 
 
 @pytest.mark.parametrize("seed", range(5))
@@ -172,11 +141,9 @@ def test_the_supremum_is_the_least_vector_above_both(u, v, w):
 
 
 def test_what_happened_before_includes_duplicates_clients_and_restarts():
-    from labkit.concepts.causal_broadcast.protocol import Process, Read
-
-    cluster = Cluster(Process, size=2, seed=1)
+    cluster = Cluster(abd.Register, size=2, seed=1)
     cluster.link(duplicate=1.0)
-    cluster.client("c1").call("n1", Read(key="x"))
+    cluster.client("c1").call("n1", abd.Read(key="x"))
     cluster.restart("n2")
     cluster.run(0.5)
     graph = happened_before(cluster.trace)

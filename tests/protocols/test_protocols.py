@@ -1,22 +1,21 @@
-"""The reference protocols get something done: what they must never do is asked in tests/concepts."""
+"""The reference protocols make progress. Their safety is tested in test_mutants.py."""
 
 from itertools import combinations
 
 import pytest
-from labkit.catalogue import holding
-from labkit.concepts.primary_backup import solution as primary_backup
+from labkit.labs.primary_backup import reference as primary_backup
 
 from labkit import Cluster
-from labkit.protocols import abd as quorum_store
+from labkit.protocols import abd
 from labkit.protocols.lease_lock import Add, LockServer, Storage, Worker
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Get, Put, Refused, Value
-from tests.harness.suites import protocol_suite
+from tests.harness.suites import PROTOCOLS, protocol_suite
 
 
-@pytest.mark.parametrize("concept", holding("scenarios"))
-def test_on_a_good_network_nearly_every_request_is_answered(concept: str) -> None:
-    suite = protocol_suite(concept)
+@pytest.mark.parametrize("name", PROTOCOLS)
+def test_on_a_good_network_nearly_every_request_is_answered(name: str) -> None:
+    suite = protocol_suite(name)
     part = suite.part("storm")
     cluster = suite.build(suite.solution)(**part.members | {"latency": (0.005, 0.025)}, seed=1)  # and no storm
     part.drive(cluster)
@@ -26,7 +25,7 @@ def test_on_a_good_network_nearly_every_request_is_answered(concept: str) -> Non
 
 @pytest.mark.parametrize("part", ["storm", "disks"])
 def test_the_file_system_loses_no_write_in_a_sample_of_the_long_search(part: str) -> None:
-    suite = protocol_suite("file_system")
+    suite = protocol_suite("gfs")
     for seed in range(3, 20):
         assert suite.run(suite.solution, part, seed).violation is None, seed
 
@@ -80,12 +79,12 @@ def test_a_backup_that_restarts_before_anybody_misses_it_gets_the_data_again(dow
 
 
 def test_a_register_is_written_though_half_of_the_messages_are_lost() -> None:
-    cluster = Cluster(quorum_store.Register, size=5, seed=1)
+    cluster = Cluster(abd.Register, size=5, seed=1)
     client = cluster.client("c1")
     for one, other in combinations(cluster.ids, 2):
         cluster.link(one, other, loss=0.5)
     for number in range(10):
-        assert client.call("n1", quorum_store.Write(key="x", value=f"{number}"), timeout=2.0) == quorum_store.Written()
+        assert client.call("n1", abd.Write(key="x", value=f"{number}"), timeout=2.0) == abd.Written()
 
 
 def test_a_lock_is_granted_though_a_round_trip_takes_two_thirds_of_a_lease() -> None:

@@ -6,13 +6,14 @@ from itertools import pairwise
 import pytest
 
 from labkit import Cluster, Node
-from labkit.protocols import raft
-from labkit.protocols.raft import AppendEntries, Entry
+from labkit.protocols.raft import AppendEntries, Entry, Raft, RaftLog
 from labkit.protocols.raft.invariants import leader_of
+from labkit.protocols.raft.nodes import leadership
 from labkit.protocols.raft.nodes import log as raft_log
 from labkit.protocols.sessions import Append, Done, Get, Put, Refused, Value
 
-both = pytest.mark.parametrize("protocol", [raft_log, raft], ids=["log", "complete"])
+REQUEST_VOTE = {RaftLog: raft_log.RequestVote, Raft: leadership.RequestVote}
+both = pytest.mark.parametrize("protocol", [RaftLog, Raft], ids=["log", "complete"])
 
 
 class Silent(Node):
@@ -21,7 +22,7 @@ class Silent(Node):
 
 def one_server(protocol) -> Cluster:
     """A server whose two peers are silent. Anybody may speak in their names."""
-    cluster = Cluster(nodes={"n1": protocol.Raft, "n2": Silent, "n3": Silent}, seed=1, latency=0.001)
+    cluster = Cluster(nodes={"n1": protocol, "n2": Silent, "n3": Silent}, seed=1, latency=0.001)
     cluster.run(0.4)  # it misses its leader
     return cluster
 
@@ -44,7 +45,7 @@ def terms(cluster: Cluster, server: str = "n1") -> list[int]:
 
 def led(protocol, size: int = 3, seed: int = 1, **options) -> tuple[Cluster, str]:
     """A cluster and its leader."""
-    cluster = Cluster(protocol.Raft, size=size, seed=seed, **options)
+    cluster = Cluster(protocol, size=size, seed=seed, **options)
     cluster.run(1.0)
     leader = leader_of(cluster)
     assert leader is not None
@@ -62,7 +63,7 @@ def sent(cluster: Cluster, to: str, since: int = 0) -> int:
 
 @both
 def test_a_server_starts_as_a_follower_and_takes_over_a_higher_term(protocol):
-    cluster = Cluster(nodes={"n1": protocol.Raft, "n2": Silent}, latency=0.001)
+    cluster = Cluster(nodes={"n1": protocol, "n2": Silent}, latency=0.001)
     cluster.run(0.01)
     assert cluster.nodes["n1"].role == "follower"
     assert ask(cluster, append(7)).success
@@ -90,7 +91,7 @@ def test_a_vote_is_given_once_in_a_term_and_again_to_the_same_candidate(protocol
     cluster = one_server(protocol)
 
     def vote(candidate):
-        return ask(cluster, protocol.RequestVote(term=9, candidate=candidate, last_log_index=0, last_log_term=0))
+        return ask(cluster, REQUEST_VOTE[protocol](term=9, candidate=candidate, last_log_index=0, last_log_term=0))
 
     assert [vote("n2").granted, vote("n3").granted, vote("n2").granted] == [True, False, True]
     cluster.restart("n1")
@@ -108,10 +109,10 @@ def test_a_vote_is_given_once_in_a_term_and_again_to_the_same_candidate(protocol
     ],
 )  # fmt: skip
 def test_a_vote_goes_to_whose_log_is_at_least_as_up_to_date(protocol, own, index, term, granted):
-    cluster = Cluster(nodes={"n1": protocol.Raft, "n2": Silent, "n3": Silent}, latency=0.001)
+    cluster = Cluster(nodes={"n1": protocol, "n2": Silent, "n3": Silent}, latency=0.001)
     ask(cluster, append(3, *own))
     cluster.run(0.16)
-    request = protocol.RequestVote(term=9, candidate="n2", last_log_index=index, last_log_term=term)
+    request = REQUEST_VOTE[protocol](term=9, candidate="n2", last_log_index=index, last_log_term=term)
     assert ask(cluster, request).granted == granted
 
 
@@ -120,7 +121,7 @@ def test_election_timeouts_differ_so_that_votes_are_rarely_split(protocol):
     alone = sum(
         len({event.data["term"] for event in cluster.trace.select("state") if event.data.get("role") == "candidate"})
         == 1
-        for cluster in (Cluster(protocol.Raft, size=5, seed=seed) for seed in range(10))
+        for cluster in (Cluster(protocol, size=5, seed=seed) for seed in range(10))
         if cluster.run(1.0) is None
     )
     assert alone >= 6
@@ -180,7 +181,7 @@ FIGURE_7 = {
 @both
 @pytest.mark.parametrize("case", FIGURE_7)
 def test_all_logs_become_the_same_whatever_earlier_leaders_left(protocol, case):
-    cluster = Cluster(protocol.Raft, size=3, seed=3, latency=0.001)
+    cluster = Cluster(protocol, size=3, seed=3, latency=0.001)
     cluster.partition({"n1"}, {"n2"}, {"n3"})
     for server, log in zip(
         cluster.ids, ([1, 1, 1, 4, 4, 5, 5, 6, 6, 6], FIGURE_7[case], [1, 1, 1, 4, 4, 5]), strict=True

@@ -4,7 +4,6 @@ peace (3.10, 4.2.3, 6.2, 9.6), changes of membership (4), and reads that spare t
 import pytest
 
 from labkit import Cluster
-from labkit.authoring.mutation import of_protocol
 from labkit.engine.faults import Fault
 from labkit.protocols import raft
 from labkit.protocols.raft import (
@@ -18,6 +17,7 @@ from labkit.protocols.raft import (
 )
 from labkit.protocols.raft.invariants import leader_of
 from labkit.protocols.sessions import Append, Done, Get, Put, Refused, Value
+from tests.harness.suites import protocol_suite
 from tests.protocols.scenarios.raft import Small
 from tests.protocols.test_raft_paper import append, ask, led, one_server, terms
 
@@ -43,22 +43,18 @@ class Tiny(raft.Raft):
     TRAILING = 2
 
 
-class protocol:
-    Raft = Tiny
-
-
 # --- snapshots (chapter 5)
 
 
 def test_the_log_stays_small_and_healthy_followers_need_no_snapshot():
-    cluster, _ = led(raft)
+    cluster, _ = led(raft.Raft)
     put(cluster, 300)
     assert all(len(node.log) <= raft.Raft.SNAPSHOT_AFTER + raft.Raft.TRAILING + 5 for node in cluster.nodes.values())
     assert messages(cluster, InstallSnapshot) == 0
 
 
 def test_a_follower_that_is_far_behind_gets_one_snapshot_and_the_entries_after_it():
-    cluster, _ = led(protocol)
+    cluster, _ = led(Tiny)
     late = follower(cluster)
     cluster.partition({late})
     put(cluster, 50)
@@ -72,7 +68,7 @@ def test_a_follower_that_is_far_behind_gets_one_snapshot_and_the_entries_after_i
 
 
 def test_all_restart_from_their_snapshots_and_remember_what_they_did_for_whom():
-    cluster, _ = led(protocol)
+    cluster, _ = led(Tiny)
     client = cluster.client("c9")
     client.call(leader_of(cluster), Append(key="y", value="a", serial=1))
     put(cluster, 30)
@@ -96,7 +92,7 @@ def snapshot(index: int, term: int, value: str) -> InstallSnapshot:
 
 
 def test_a_snapshot_takes_the_place_of_a_log_that_lacks_its_last_entry():
-    cluster = one_server(raft)
+    cluster = one_server(raft.Raft)
     ask(cluster, append(2, 1, 1, 2))
     assert ask(cluster, snapshot(3, 5, "new")).match_index == 3
     node = cluster.nodes["n1"]
@@ -106,21 +102,21 @@ def test_a_snapshot_takes_the_place_of_a_log_that_lacks_its_last_entry():
 
 
 def test_entries_after_a_snapshot_that_the_log_contains_are_kept():
-    cluster = one_server(raft)
+    cluster = one_server(raft.Raft)
     ask(cluster, append(2, 1, 1, 2, 2))
     assert ask(cluster, snapshot(2, 1, "new")).success
     assert (terms(cluster), cluster.nodes["n1"].commit_index) == ([1, 1, 2, 2], 2)
 
 
 def test_a_late_snapshot_does_not_turn_back_time():
-    cluster = one_server(raft)
+    cluster = one_server(raft.Raft)
     ask(cluster, snapshot(8, 5, "new"))
     assert ask(cluster, snapshot(4, 3, "old")).success
     assert (cluster.nodes["n1"].last_applied, cluster.nodes["n1"].store) == (8, {"x": "new"})
 
 
 def test_entries_that_a_snapshot_covers_may_arrive_again():
-    cluster = one_server(raft)
+    cluster = one_server(raft.Raft)
     ask(cluster, snapshot(3, 2, "new"))
     answer = ask(cluster, append(9, 1, 1, 2, 3))
     assert (answer.success, answer.match_index, terms(cluster)) == (True, 4, [3])
@@ -128,7 +124,7 @@ def test_entries_that_a_snapshot_covers_may_arrive_again():
 
 @pytest.mark.parametrize("write", range(1, 9))
 def test_a_crash_between_any_two_writes_of_a_snapshot_does_no_harm(write):
-    cluster, _ = led(protocol)
+    cluster, _ = led(Tiny)
     put(cluster, 4)
     victim = follower(cluster)
     cluster.inject([Fault(cluster.now + 0.001, "crash", victim, when=("write", victim, write))])
@@ -143,7 +139,7 @@ def test_a_crash_between_any_two_writes_of_a_snapshot_does_no_harm(write):
 
 
 def test_a_server_that_was_cut_off_comes_back_without_an_election():
-    cluster, leader = led(raft, size=5)
+    cluster, leader = led(raft.Raft, size=5)
     term, away = cluster.nodes[leader].term, follower(cluster)
     cluster.partition({away})
     cluster.run(3.0)
@@ -154,7 +150,7 @@ def test_a_server_that_was_cut_off_comes_back_without_an_election():
 
 
 def test_whoever_hears_a_leader_neither_votes_nor_takes_over_the_term():
-    cluster, leader = led(raft)
+    cluster, leader = led(raft.Raft)
     term = cluster.nodes[leader].term
     request = RequestVote(term=term + 5, candidate="n9", last_log_index=99, last_log_term=99)
     for server in cluster.ids:
@@ -165,18 +161,18 @@ def test_whoever_hears_a_leader_neither_votes_nor_takes_over_the_term():
 def test_pre_votes_that_come_late_do_not_unseat_a_new_leader():
     """In this run, a candidate asks for pre-votes again, and wins before they come. It once led and stood at the same
     time, and its heartbeats went on for ever."""
-    assert of_protocol("raft").run("", "members", 346).violation is None
+    assert protocol_suite("raft").run("", "members", 346).violation is None
 
 
 def test_a_leader_that_has_lost_its_majority_steps_down():
-    cluster, leader = led(raft, size=5)
+    cluster, leader = led(raft.Raft, size=5)
     cluster.partition({leader, follower(cluster)})
     cluster.run(0.7)
     assert cluster.nodes[leader].role == "follower"
 
 
 def test_leadership_is_handed_over_within_a_few_round_trips_and_no_command_is_lost():
-    cluster, old = led(raft)
+    cluster, old = led(raft.Raft)
     put(cluster, 5)
     new, began = follower(cluster), cluster.now
     assert cluster.client("c1").call(old, TransferLeadership(to=new)) == Done()
@@ -185,7 +181,7 @@ def test_leadership_is_handed_over_within_a_few_round_trips_and_no_command_is_lo
 
 
 def test_a_leader_goes_on_when_its_successor_is_down():
-    cluster, leader = led(raft)
+    cluster, leader = led(raft.Raft)
     down = follower(cluster)
     cluster.crash(down)
     cluster.client("c1").invoke(leader, TransferLeadership(to=down))
@@ -205,7 +201,7 @@ def change(cluster: Cluster, message, timeout: float = 3.0):
 
 
 def test_a_new_server_catches_up_becomes_a_member_and_can_save_the_cluster():
-    cluster, _ = led(protocol)
+    cluster, _ = led(Tiny)
     put(cluster, 40)
     cluster.add("n4", peers=["n1"])
     cluster.run(1.0)
@@ -219,7 +215,7 @@ def test_a_new_server_catches_up_becomes_a_member_and_can_save_the_cluster():
 
 
 def test_a_server_that_does_not_answer_or_does_not_exist_is_not_added():
-    cluster, _ = led(raft)
+    cluster, _ = led(raft.Raft)
     cluster.add("n4")
     cluster.crash("n4")
     assert change(cluster, AddServer(server="n4")) == Done(result=False)
@@ -228,7 +224,7 @@ def test_a_server_that_does_not_answer_or_does_not_exist_is_not_added():
 
 
 def test_a_leader_that_is_removed_leaves_once_the_others_have_agreed():
-    cluster, old = led(raft)
+    cluster, old = led(raft.Raft)
     assert change(cluster, RemoveServer(server=old)) == Done()
     cluster.run(1.0)
     new = leader_of(cluster)
@@ -241,14 +237,14 @@ def test_a_leader_that_is_removed_leaves_once_the_others_have_agreed():
 
 
 def test_a_leader_that_is_no_longer_a_member_can_come_back():
-    cluster, leader = led(raft, latency=0.001)
+    cluster, leader = led(raft.Raft, latency=0.001)
     cluster.nodes[leader].members = [[id for id in cluster.ids if id != leader]]
     assert change(cluster, AddServer(server=leader)) == Done()
     assert leader_of(cluster) == leader and cluster.nodes[leader].members == [list(cluster.ids)]
 
 
 def test_a_cluster_shrinks_to_one_and_grows_again():
-    cluster, leader = led(raft)
+    cluster, leader = led(raft.Raft)
     for server in cluster.ids:
         assert server == leader or change(cluster, RemoveServer(server=server)) == Done()
     put(cluster, 2)
@@ -259,7 +255,7 @@ def test_a_cluster_shrinks_to_one_and_grows_again():
 
 
 def test_all_members_are_replaced_at_once_and_clients_go_on():
-    cluster, _ = led(protocol)
+    cluster, _ = led(Tiny)
     put(cluster, 20)
     new = ["n4", "n5", "n6"]
     for server in new:
@@ -273,7 +269,7 @@ def test_all_members_are_replaced_at_once_and_clients_go_on():
 
 
 def test_during_a_joint_change_each_group_needs_a_majority_of_its_own():
-    cluster, leader = led(raft)
+    cluster, leader = led(raft.Raft)
     node = cluster.nodes[leader]
     node.members = [["n1", "n2", "n3"], ["n3", "n4", "n5", "n6", "n7"]]
     assert node.is_majority({"n1", "n3", "n4", "n5"})
@@ -282,7 +278,7 @@ def test_during_a_joint_change_each_group_needs_a_majority_of_its_own():
 
 
 def test_a_change_waits_until_the_one_before_is_committed():
-    cluster, leader = led(raft, size=5)
+    cluster, leader = led(raft.Raft, size=5)
     gone = [id for id in cluster.ids if id != leader]
     cluster.partition({leader, gone[0]})  # too few to commit anything
     for client, server in zip(("Ann", "Bob"), gone[2:], strict=True):
@@ -298,7 +294,7 @@ def test_a_change_waits_until_the_one_before_is_committed():
 
 
 def test_reads_add_nothing_to_the_log():
-    cluster, leader = led(raft)
+    cluster, leader = led(raft.Raft)
     put(cluster, 1)
     before = cluster.nodes[leader].last_log_index()
     assert cluster.client("c1").call(leader, Get(key="x")) == Value(value=1)
@@ -306,7 +302,7 @@ def test_reads_add_nothing_to_the_log():
 
 
 def test_one_round_of_heartbeats_is_enough_for_many_reads():
-    cluster, leader = led(raft)
+    cluster, leader = led(raft.Raft)
     since = len(cluster.trace)
     readers = [cluster.client(f"r{number}") for number in range(50)]
     asked = [reader.invoke(leader, Get(key="x")) for reader in readers]
@@ -316,7 +312,7 @@ def test_one_round_of_heartbeats_is_enough_for_many_reads():
 
 
 def test_a_leader_that_was_replaced_without_knowing_it_does_not_answer_reads():
-    cluster, old = led(raft)
+    cluster, old = led(raft.Raft)
     put(cluster, 1)
     cluster.partition({old})
     read = cluster.client("c2").invoke(old, Get(key="x"), timeout=2.0)
@@ -325,10 +321,7 @@ def test_a_leader_that_was_replaced_without_knowing_it_does_not_answer_reads():
 
 
 def test_with_a_lease_a_read_needs_no_message_to_the_others():
-    class leases:
-        Raft = raft.RaftWithLeases
-
-    cluster, leader = led(leases)
+    cluster, leader = led(raft.RaftWithLeases)
     cluster.run(until=lambda cluster: cluster.nodes[leader].has_lease(), limit=0.1)
     since = len(cluster.trace)
     read = cluster.client("c1").invoke(leader, Get(key="x"))

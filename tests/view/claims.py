@@ -9,7 +9,7 @@ from typing import Any
 from labkit.engine.descriptions import brief
 from labkit.engine.state import Event
 from labkit.engine.trace import Trace
-from labkit.view.director import Director, say
+from labkit.view.director import say, story
 from labkit.view.parts import inner, inner_state
 
 INSTANT = 1e-4  # virtual seconds: what happens at one instant is told one by one, this close together
@@ -297,11 +297,8 @@ def _about(seconds: float | None, said: str) -> bool:
 
 
 def tell(trace: Trace) -> list[dict[str, Any]]:
-    """The beats of a run. No narrator may stumble over it."""
-    director = Director(trace)
-    beats: list[dict[str, Any]] = director.since()["beats"]
-    assert not director.mistaken
-    return beats
+    """The captions of a run."""
+    return story(trace)["beats"]
 
 
 def false_claims(trace: Trace, beats: Sequence[dict[str, Any]]) -> list[str]:

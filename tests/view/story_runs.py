@@ -1,16 +1,10 @@
-"""A run of each protocol, by seed, calm or with faults: what the director tells stories of."""
+"""A run of each protocol, by seed, with or without faults, for the tests of captions."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
-from labkit.concepts.causal_broadcast import protocol as causal_broadcast
-from labkit.concepts.causal_broadcast import total_order_lamport, total_order_sequencer
-from labkit.concepts.clock_sync import cristian
-from labkit.concepts.failure_detector import phi_accrual, swim
-from labkit.concepts.primary_backup import solution as primary_backup
-from labkit.concepts.vector_clocks import lamport_clock
+from labkit.labs.primary_backup import reference as primary_backup
 
 from labkit import Cluster, Message, Node
 from labkit.engine.nemesis import nemesis
@@ -36,8 +30,7 @@ from labkit.protocols.sessions import Put
 from labkit.protocols.shared_objects import FromTestAndSet
 from labkit.shared_memory import run_together
 
-CALM, STORM = 1.6, 4.0  # virtual seconds
-WATCHING = ("heartbeats", "phi accrual", "SWIM")  # a node crashes, or there is nothing to tell
+STABLE, FAULTY = 1.6, 4.0  # virtual seconds
 
 
 def leader(cluster: Cluster) -> str:
@@ -109,20 +102,7 @@ PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
     ),
     "leases": (_locked, None, [(f"n{3 + n % 2}", lease_lock.Add(value=text)) for n, text in enumerate("abcd")]),
     "heartbeats": (failure_detector.EventuallyPerfect, 4, []),
-    "phi accrual": (phi_accrual.Process, 3, []),
-    "SWIM": (swim.Member, 8, []),
     "vector clocks": (_greets(vector_clocks.Process), 3, []),
-    "Lamport clocks": (_greets(lamport_clock.Process), 3, []),
-    "causal broadcast": (
-        causal_broadcast.Process, 3, [(f"n{n}", causal_broadcast.Write(key="x", value=str(n))) for n in (1, 2, 3)],
-    ),
-    "sequencer": (
-        total_order_sequencer.Process, 3, [(id, total_order_sequencer.Say(text=id)) for id in ("n1", "n2", "n3")],
-    ),
-    "total order": (
-        total_order_lamport.Process, 3, [(id, total_order_lamport.Say(text=id)) for id in ("n1", "n2")],
-    ),
-    "Cristian": (lambda: {"n1": cristian.Server, "n2": cristian.Client, "n3": cristian.Client}, None, []),
     "NTP": (lambda: {"n1": ntp.Server, "n2": ntp.Client}, None, []),
     "snapshots": (chandy_lamport.Branch, 3, []),
     "gossip": (Gossip, 12, []),
@@ -131,18 +111,18 @@ PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
 SHARED = {"Peterson": (peterson.Peterson, 2), "bakery": (bakery.Bakery, 3), "consensus": (FromTestAndSet, 2)}
 
 
-def run(name: str, seed: int, *, storm: bool = False) -> Cluster:
-    """A protocol at work: its clients ask one after the other, and in a storm nodes crash, links break, and so on."""
+def run(name: str, seed: int, *, faulty: bool = False) -> Cluster:
+    """A protocol at work: its clients ask one after the other, and with `faulty` a nemesis injects faults."""
     if name in SHARED:
         program, size = SHARED[name]
         cluster = run_together(program, size, seed=seed)
-        cluster.run(CALM)
+        cluster.run(STABLE)
         return cluster
     program, size, requests = PROGRAMS[name]
     nodes: dict[str, Any] = {"node": program, "size": size} if size else {"nodes": program()}
     ids = [f"n{n}" for n in range(1, size + 1)] if size else list(nodes["nodes"])
-    seconds = STORM if storm else CALM
-    faults = nemesis(seed, ids, seconds) if storm else None
+    seconds = FAULTY if faulty else STABLE
+    faults = nemesis(seed, ids, seconds) if faulty else None
     cluster = Cluster(**nodes, seed=seed, faults=faults, title=name)
     cluster.run(0.4 if requests else 0.2)
     if name == "snapshots" and cluster.up("n1"):
@@ -151,7 +131,7 @@ def run(name: str, seed: int, *, storm: bool = False) -> Cluster:
         target = _leader_or_first(cluster) if to == "leader" else to
         cluster.client(f"c{number + 1}").invoke(target, request, timeout=1.0)
         cluster.run(0.05 if number % 2 else 0.2)
-    if name in WATCHING and not storm:
+    if name == "heartbeats" and not faulty:  # without a crash there is nothing to say
         cluster.crash(ids[-1])
     cluster.run(max(0.0, seconds - cluster.now))
     return cluster
@@ -165,4 +145,3 @@ def _leader_or_first(cluster: Cluster) -> str:
 
 
 EVERY = [*PROGRAMS, *SHARED]
-Run = Callable[[str, int], Cluster]

@@ -95,7 +95,7 @@ def test_own_words_with_too_many_gaps_are_refused():
 
 
 def test_a_learner_s_raft_gets_the_sentences_of_ours():
-    cluster = Cluster(election.RaftLog, size=5, seed=5)
+    cluster = Cluster(election.Raft, size=5, seed=5)
     cluster.run(0.6)
     text = " ".join(sentences(cluster))
     assert "stands for election." in text and "needs one more vote to lead." in text and "leads in term 1." in text

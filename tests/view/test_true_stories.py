@@ -1,5 +1,4 @@
-"""What the director says of a run is true: of each protocol, calm and in a storm of faults. (What it says of wrong
-programs is checked where they are run: in tests/concepts/test_concepts.py.)"""
+"""The captions of each protocol are true, with and without faults. Those of mutants are checked where these run."""
 
 import pytest
 
@@ -7,7 +6,7 @@ from labkit.view.director import say
 from tests.view.claims import CAPTIONS, REPORTS, false_claims, tell
 from tests.view.story_runs import EVERY, SHARED, run
 
-STORMY = [name for name in EVERY if name not in SHARED]
+WITH_FAULTS = [name for name in EVERY if name not in SHARED]
 
 
 @pytest.mark.parametrize("name", EVERY)
@@ -19,9 +18,9 @@ def test_a_story_agrees_with_its_trace(name):
 
 
 @pytest.mark.parametrize("seed", [2, 7])
-@pytest.mark.parametrize("name", STORMY)
-def test_it_agrees_with_its_trace_in_a_storm_of_faults(name, seed):
-    trace = run(name, seed, nemesis=True).trace
+@pytest.mark.parametrize("name", WITH_FAULTS)
+def test_it_agrees_with_its_trace_under_a_nemesis(name, seed):
+    trace = run(name, seed, faulty=True).trace
     assert not false_claims(trace, tell(trace))
 
 
@@ -31,7 +30,7 @@ def test_every_sentence_is_checked_or_only_repeats_what_was_sent(name):
     assert said <= {*CAPTIONS, *REPORTS}, "add what it claims to tests/view/claims.py"
 
 
-@pytest.mark.parametrize("name", ["raft log", "SWIM", "gossip"])
+@pytest.mark.parametrize("name", ["raft log", "heartbeats", "gossip"])
 def test_silence_is_silence_and_nothing_new_is_nothing_new(name):
     trace = run(name, 3).trace
     beats = tell(trace)

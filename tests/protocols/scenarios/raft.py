@@ -146,7 +146,7 @@ def old_leaders(cluster: Cluster, drift: float = 0.0) -> None:
 
 def drift(cluster: Cluster) -> None:
     """The same, with clocks that differ as much as leases allow."""
-    old_leaders(cluster, raft.Leases.DRIFT - 1)
+    old_leaders(cluster, raft.RaftWithLeases.DRIFT - 1)
 
 
 def new_leaders(cluster: Cluster) -> None:

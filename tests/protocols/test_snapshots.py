@@ -1,78 +1,10 @@
-"""Broadcast in one order for all, channels that keep their order, and snapshots that count all the money once."""
+"""Chandy-Lamport snapshots count all the money exactly once."""
 
 import pytest
-from labkit.concepts.causal_broadcast import total_order_lamport, total_order_sequencer
 
 from labkit import Cluster
 from labkit.protocols import chandy_lamport
 from labkit.protocols.chandy_lamport import total
-
-ORDERS = [total_order_lamport, total_order_sequencer]
-
-
-def party(program, say, seed, size=4):
-    """Everybody talks at once, over links on which messages overtake one another."""
-    cluster = Cluster(program, size=size, seed=seed)
-    cluster.link(reorder=0.4)
-    for round in range(4):
-        for place, id in enumerate(cluster.ids):
-            cluster.client(f"c{place + 1}").invoke(id, say(text=f"{id}.{round}"))
-        cluster.run(0.03)
-        cluster.run(until=lambda c: all(op.outcome != "pending" for op in c.history))
-    cluster.run(2.0)
-    return cluster
-
-
-def texts(cluster):
-    return {id: [m.text if hasattr(m, "text") else m[2] for m in node.delivered] for id, node in cluster.nodes.items()}
-
-
-@pytest.mark.parametrize("order", ORDERS, ids=lambda module: module.__name__.split("_")[-1])
-def test_all_deliver_everything_in_the_same_order(order):
-    for seed in range(10):
-        cluster = party(order.Process, order.Say, seed)
-        told = texts(cluster)
-        assert len({tuple(each) for each in told.values()}) == 1
-        assert sorted(told["n1"]) == sorted(f"n{n}.{round}" for n in range(1, 5) for round in range(4))
-
-
-class NoAcknowledgements(total_order_lamport.Process):
-    def is_stable(self, message):
-        return True
-
-
-class OvertakingChannels(total_order_lamport.Process):
-    def in_order(self, msg, sender):
-        return [msg]
-
-
-class AsItComes(total_order_sequencer.Process):
-    def take(self, msg, sender):
-        self.delivered = [*self.delivered, msg]
-
-
-@pytest.mark.parametrize(
-    "broken", [NoAcknowledgements, OvertakingChannels, AsItComes], ids=lambda program: program.__name__
-)
-def test_without_one_of_its_rules_the_orders_differ(broken):
-    say = total_order_lamport.Say if issubclass(broken, total_order_lamport.Process) else total_order_sequencer.Say
-    orders = [len({tuple(each) for each in texts(party(broken, say, seed)).values()}) for seed in range(10)]
-    assert max(orders) > 1
-
-
-def test_one_silent_process_stops_lamports_order_and_not_the_sequencers():
-    def delivered(order):
-        cluster = Cluster(order.Process, size=3, seed=1)
-        cluster.crash("n3")
-        cluster.client("c1").call("n2", order.Say(text="hello"))
-        cluster.run(2.0)
-        return len(cluster.nodes["n2"].delivered)
-
-    assert delivered(total_order_lamport) == 0
-    assert delivered(total_order_sequencer) == 1
-
-
-# --- snapshots
 
 
 def audit(program, seed, size=4, names=("first", "second")):

@@ -1,0 +1,41 @@
+"""Each reference protocol passes its scenarios, and each of its mutants is caught. `soak.py` tries many more seeds."""
+
+import pytest
+from click.testing import CliRunner
+
+from labkit.authoring.result_view import result_text
+from tests.harness.suites import PROTOCOLS, protocol_suite
+from tests.protocols import soak
+from tests.view.claims import false_claims, tell
+
+MUTANTS = [(protocol, name) for protocol in PROTOCOLS for name in protocol_suite(protocol).mutants]
+
+
+@pytest.mark.parametrize("seeds", [range(1), pytest.param(range(1, 3), marks=pytest.mark.slow)], ids=["one", "more"])
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_a_protocol_passes_its_scenarios(protocol: str, seeds: range) -> None:
+    suite = protocol_suite(protocol)
+    result = suite.judge(suite.solution, seeds)
+    assert result.score == result.max, result_text(result)
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_a_protocol_has_mutants_and_each_names_the_parts_that_it_fails(protocol: str) -> None:
+    mutants = protocol_suite(protocol).mutants.values()
+    assert len(mutants) >= 2 and all(mutant.loses for mutant in mutants)
+
+
+@pytest.mark.parametrize(("protocol", "name"), MUTANTS)
+def test_a_mutant_is_caught_and_its_captions_are_true(protocol: str, name: str) -> None:
+    suite = protocol_suite(protocol)
+    mutant = suite.mutants[name]
+    for number, (part, expected) in enumerate(mutant.loses.items()):
+        run = suite.run(mutant.program, part, mutant.seed)
+        assert run.violation is not None and expected in f"{run.violation}. {run.violation.hint}"
+        if number == 0:
+            assert not false_claims(run.trace, tell(run.trace)[:60])
+
+
+def test_the_soak_command_reports_each_part() -> None:
+    result = CliRunner().invoke(soak.main, ["paxos", "--seeds", "2"])
+    assert result.exit_code == 0 and "paxos, reference, storm: 0 of 2 runs fail" in result.output
