@@ -10,8 +10,7 @@ import asyncio
 import time
 import traceback
 import uuid
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable
 from typing import Any
 
 import anywidget
@@ -42,10 +41,8 @@ class LiveView(anywidget.AnyWidget):
     _css = traitlets.Unicode().tag(sync=True)
     header = traitlets.Dict().tag(sync=True)
     speed = traitlets.Float(None, allow_none=True).tag(sync=True)
-    height = traitlets.Int(None, allow_none=True).tag(sync=True)
     views = traitlets.List(traitlets.Unicode()).tag(sync=True)
     language = traitlets.Unicode("").tag(sync=True)
-    ask = traitlets.Any(None).tag(sync=True)
 
     def __init__(
         self,
@@ -53,11 +50,9 @@ class LiveView(anywidget.AnyWidget):
         loop: asyncio.AbstractEventLoop,
         *,
         speed: float | None,
-        height: int | None,
         views: Iterable[str] | None = None,
         at: float | None = None,
         language: str | None = None,
-        ask: bool | str | None = None,
     ):
         self._cluster = cluster
         self._loop = loop
@@ -75,7 +70,6 @@ class LiveView(anywidget.AnyWidget):
         self._bookmarks: list[dict[str, Any]] = []
         self._spoken = ""  # the language of the page, which its recording speaks too
         self._directors: dict[int, Director] = {}  # who tells the story of each run
-        self.answers: list[Answer] = []
         header = cluster.trace.header()
         header.pop("marks", None)
         header |= {"positions": self._positions(), "run": uuid.uuid4().hex[:12]}
@@ -84,10 +78,8 @@ class LiveView(anywidget.AnyWidget):
             **frontend,
             header=header,
             speed=speed,
-            height=height,
             views=chosen(views),
             language=chosen_language(language),
-            ask=ask,
         )
         self._unwatch = [cluster.watch(lambda: self._grown(0))]
         self.on_msg(self._heard)
@@ -109,9 +101,7 @@ class LiveView(anywidget.AnyWidget):
         story, since = self._story(self._shown), kept_events.get("left_out", {"until": -1.0})["until"]
         beats = [beat for beat in story["beats"] if beat["to"] > since]
         kept_events |= {"story": story | {"beats": beats}, "positions": self._positions()}
-        replay = Replay(
-            kept_events, speed=self.speed, at=at, views=self.views, language=self.language or self._spoken, ask=self.ask
-        )
+        replay = Replay(kept_events, speed=self.speed, at=at, views=self.views, language=self.language or self._spoken)
         missing = replay.document.get("left_out", {"events": 0})["events"]
         kept = [mark | {"count": mark["count"] - missing} for mark in self._bookmarks if mark["count"] > missing]
         if kept:
@@ -158,8 +148,6 @@ class LiveView(anywidget.AnyWidget):
         elif kind == "settled":
             self._shown = run
             self._keep_soon(message.get("at"))
-        elif kind == "answer":
-            self.answers.append(Answer(message["question"], message["given"], message["right"], message["time"]))
         elif kind == "bookmarks":
             self._bookmarks = list(message.get("bookmarks") or [])
             self._keep_soon(message.get("at"))
@@ -278,34 +266,6 @@ class LiveView(anywidget.AnyWidget):
         super().close()
 
 
-@dataclass(frozen=True)
-class Answer:
-    """What a reader said when the film stopped and asked."""
-
-    question: str
-    given: str  # the node that was clicked
-    right: bool
-    time: float  # of the question, in virtual seconds
-
-
-class Answers(Sequence[Answer]):
-    """The answers that a reader has given in one view so far: it grows with every click on the picture."""
-
-    def __init__(self, given: list[Answer]):
-        self._given = given
-
-    def __getitem__(self, index: Any) -> Any:
-        return self._given[index]
-
-    def __len__(self) -> int:
-        return len(self._given)
-
-    def __repr__(self) -> str:
-        if not self._given:
-            return "No answer yet: play the run above, and click a node when it asks."
-        return "\n".join(f"{one.question} {one.given}{'' if one.right else ' (no)'}" for one in self._given)
-
-
 def _deed(message: dict[str, Any]) -> tuple[Any, ...]:
     return message.get("action"), message.get("args") or [], message.get("options") or {}
 
@@ -314,21 +274,16 @@ def show(
     cluster: Any,
     *views: str,
     speed: float | None = None,
-    height: int | None = None,
     at: float | None = None,
     language: str | None = None,
-    ask: bool | str | None = None,
-) -> Answers | None:
+) -> None:
     """Show a cluster live, with its controls.
 
     views: what is shown, in this order, by name: `show(cluster, "cluster", "logs")`; by default the cluster. The page
     opens and closes views at any time.
     speed: virtual seconds in one real second, always the same. By default time goes slower where something happens.
-    height: pixels of the picture.
     at: where the view opens, in virtual seconds; at now if not given.
     language: "en" or "zh"; by default what `labkit.view.language` chose, else the page's.
-    ask: True to stop before whatever can be guessed, such as "Who will lead?"; or one question, to stop for it alone.
-    The reader answers by a click on a node. The answers are returned, and grow: `answers = cluster.view(ask=True)`.
 
     Outside a notebook it prints where the cluster stands. Raises LabkitError for a name that no view has, for a
     language that there is not, and for a moment that has not been.
@@ -339,14 +294,12 @@ def show(
     loop = main_loop()
     if loop is None:
         print(repr(Replay(cluster.trace, at=float(cluster.now if at is None else at))))
-        return Answers([]) if ask else None
+        return
     from IPython.display import display
 
     opens = None if at is None else float(at)
     pace = None if speed is None else float(speed)
-    options: dict[str, Any] = {"speed": pace, "height": height, "at": opens, "language": language, "ask": ask}
-    view = LiveView(cluster, loop, views=shown, **options)
+    view = LiveView(cluster, loop, views=shown, speed=pace, at=opens, language=language)
     display(view)
     handle = display(view.recording(at), display_id=True)
     view.keep_in(handle)
-    return Answers(view.answers) if ask else None

@@ -52,8 +52,6 @@ class Replay:
     evidence: a checker's verdict on the history of this trace's clients, for the view "history": the instant at which
         each operation takes effect, or the one that has no place. A verdict on another run is a LabkitError.
     language: of the player: "en" or "zh"; by default what `labkit.view.language` chose, else the page's.
-    ask: True to stop before whatever can be guessed, such as "Who will lead?", or one question to stop for it alone.
-        The reader answers by a click on a node.
     """
 
     def __init__(
@@ -62,12 +60,10 @@ class Replay:
         *,
         marks: list[dict[str, Any]] | None = None,
         at: int | float | None = None,
-        title: str | None = None,
         speed: float | None = None,
         views: Iterable[str] | None = None,
         evidence: Any = None,
         language: str | None = None,
-        ask: bool | str | None = None,
     ):
         self.language = chosen_language(language)
         document = dict(trace if isinstance(trace, dict) else getattr(trace, "trace", trace).document())
@@ -77,10 +73,8 @@ class Replay:
             document["marks"] = [*(document.get("marks") or []), *violation(document["evidence"], document)]
         if marks is not None:
             document["marks"] = list(marks)
-        if title is not None:
-            document["title"] = title
         self.document = document
-        self.speed, self.ask = speed, ask
+        self.speed = speed
         marks = document.get("marks") or []
         self.at: int | float = at if at is not None else marks[0]["seq"] if marks else 0.0
         self.live: str | None = None
@@ -152,15 +146,12 @@ class Replay:
     def _packed(self) -> str:
         document = self.document
         at = {"seq": self.at, "time": 0} if isinstance(self.at, int) else {"seq": None, "time": self.at}
-        if "other" in document:
-            document = document | {"other": document["other"] | {"events": _rounded(document["other"]["events"])}}
         if "runs" in document:
             runs = [run | {"events": _rounded(run["events"])} if "events" in run else run for run in document["runs"]]
             document = document | {"runs": runs}
         document = document | {"events": _rounded(document["events"])}
         whole = document | {
             "story": document.get("story") or story(document),  # of the rounded times: its beats begin with an event
-            "ask": self.ask,
             "positions": document.get("positions")
             or positions(document["nodes"], document.get("edges"), document["events"]),
             "at": at,

@@ -15,7 +15,6 @@ GAP = 8  # pixels between two views
 FRAME = 140  # pixels of the header, of Play and the chapters, and of the buttons below them
 CAPTION = 115  # pixels of the sentence where there is no picture beside it
 LEGEND = 26  # pixels of the signs of messages, below other views than the cluster
-COMPARED = 96  # pixels of the words on two runs, and of their names
 
 
 def names() -> tuple[str, ...]:
@@ -65,10 +64,8 @@ def height(views: list[str], document: dict[str, Any]) -> int:
     for room in map(_room, views):
         wanted = room["base"] + room.get("node", 0) * len(document["nodes"]) + room.get("client", 0) * len(clients)
         rooms.append(min(wanted, room.get("most", wanted)))
-    if "cluster" not in views or "other" in document:
+    if "cluster" not in views:
         rooms.append(CAPTION)
-    if "other" in document:
-        rooms.append(COMPARED)
     if views != ["cluster"]:
         rooms.append(LEGEND)
     return FRAME + sum(rooms) + GAP * (len(rooms) - 1)

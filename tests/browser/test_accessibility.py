@@ -6,7 +6,7 @@ from playwright.sync_api import Page, expect
 
 from labkit import Cluster
 from labkit.check import History, consistency, linearizable
-from labkit.view import Replay, compare
+from labkit.view import Replay
 from tests.browser import tour
 from tests.harness.axe import violations
 from tests.view.election import Raft
@@ -33,21 +33,18 @@ def test_every_view_and_all_that_can_be_opened(page: Page, walk):
     assert not found, "\n".join(f"{where}: {line}" for line, where in found.items())
 
 
-def pages_of_their_own(folder):
-    cluster = Cluster(Raft, size=3, seed=1)
-    cluster.run(0.5)
-    other = Cluster(Raft, size=3, seed=1)
-    other.run(0.3)
-    other.crash("n1")
-    other.run(0.2)
-    yield Replay(eventful_run()).save(folder / "replay.html"), ".lk-banner"
-    yield compare(cluster, other).save(folder / "both.html"), ".lk-versus"
-    yield Replay(eventful_run(), at=0.5, language="zh").save(folder / "zh.html"), ".lk-node"
+def pages_of_their_own(page: Page, folder):
+    """Open one saved page after another, and yield a selector that each must show."""
+    page.goto(Replay(eventful_run()).save(folder / "replay.html").as_uri())
+    yield ".lk-banner"
+    tour.compare_recorded_runs(page, folder)
+    yield ".lk-versus"
+    page.goto(Replay(eventful_run(), at=0.5, language="zh").save(folder / "zh.html").as_uri())
+    yield ".lk-node"
 
 
 def test_pages_of_their_own(page: Page, tmp_path):
-    for path, shown in pages_of_their_own(tmp_path):
-        page.goto(path.as_uri())
+    for shown in pages_of_their_own(page, tmp_path):
         expect(page.locator(shown).first).to_be_visible()
         for theme in THEMES:
             page.emulate_media(color_scheme=theme)

@@ -171,34 +171,6 @@ def test_what_if_a_message_is_lost_plays_both_runs(page: Page):
     page.wait_for_function("view.model.said.some(({ type, run, to }) => type === 'advance' && run === 0 && to > 0.2)")
 
 
-def test_the_film_stops_and_asks_and_takes_a_node_for_an_answer(page: Page, tmp_path):
-    page.goto(Replay(raft_run().trace, ask="Who will lead?").save(tmp_path / "ask.html").as_uri())
-    expect(page.locator(".lk-chapter", has_text="is elected")).to_have_count(0)
-    page.locator(".lk-timeline").focus()
-    page.keyboard.press("End")
-    expect(page.locator(".lk-leader")).to_have_count(0)  # nobody looks ahead
-    page.keyboard.press("Home")
-    page.click(".lk-play")
-    expect(page.locator(".lk-words")).to_have_text("Who will lead?")
-    page.click(".lk-node[data-node=n2]")
-    expect(page.locator(".lk-when")).to_have_text("You say n2")
-    expect(page.locator(".lk-when")).to_have_text("You said n2. It was n4")
-    expect(page.locator(".lk-words")).to_have_text("Who will lead?", timeout=30_000)  # the second election
-    page.click(".lk-node[data-node=n3]")
-    expect(page.locator(".lk-when")).to_have_text("You said n3: right")
-
-
-def test_the_kernel_hears_the_answer(page: Page):
-    whole = raft_run().trace.document()
-    open_widget(page, whole, known=1.2, openAt=0.0, stay=True, ask=True)
-    page.click(".lk-play")
-    expect(page.locator(".lk-words")).to_have_text("Who will lead?")
-    page.locator(".lk-node[data-node=n4]").focus()
-    page.keyboard.press("Enter")
-    said = page.evaluate("view.model.said.find(({ type }) => type === 'answer')")
-    assert (said["question"], said["given"], said["right"]) == ("Who will lead?", "n4", True)
-
-
 @pytest.mark.parametrize("size", [(1440, 700), (390, 760)])
 @pytest.mark.parametrize("language", ["en", "zh"])
 def test_everything_is_in_one_screen_and_nothing_overlaps(page: Page, tmp_path, size, language):

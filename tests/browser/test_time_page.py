@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster
-from labkit.view import Replay, compare
+from labkit.view import Replay
 from tests.browser.conftest import open_widget
 from tests.harness.browser import click_flight
 from tests.view.election import Raft
@@ -207,21 +207,6 @@ def test_two_runs_stand_side_by_side_from_their_first_difference(forked: Page):
     expect(forked.locator(".lk-other .lk-node.lk-down")).to_have_count(0)
     forked.click("text=End comparison")
     expect(forked.locator(".lk-other")).to_have_count(0)
-
-
-def test_two_runs_are_compared_on_a_page_of_their_own(page: Page, tmp_path):
-    cluster = Cluster(Raft, size=5, seed=7, title="Raft")
-    cluster.run(0.9)
-    fork = cluster.fork(at=0.5)
-    fork.crash("n1")
-    fork.run(0.4)
-    page.goto(compare(cluster, fork, names=("as it was", "without n1")).save(tmp_path / "both.html").as_uri())
-    expect(page.locator(".lk-versus")).to_contain_text("right: n1 crashes, at 0.500 s")
-    expect(page.locator(".lk-run-name")).to_have_text(["as it was", "without n1"])
-    expect(page.locator(".lk-other .lk-node.lk-down[data-node=n1]")).to_have_count(1)
-    page.focus(".lk-timeline")
-    page.keyboard.press("Home")
-    expect(page.locator(".lk-node.lk-new")).to_have_count(10)
 
 
 @pytest.mark.parametrize("shown", [0, 2])

@@ -12,6 +12,7 @@ from labkit.view.views import names
 from tests.browser.conftest import open_widget
 from tests.view import data_runs, protocol_runs
 from tests.view.runs import eventful_run
+from tests.view.test_runs import grown_tree
 
 # What each view shows best, with the moments to look at.
 VIEWS = [
@@ -158,3 +159,11 @@ def steps(page: Page, **options: Any) -> Iterator[str]:
         for key in ("ArrowLeft", "n", "ArrowRight"):
             press(page, key)
             yield f"{key} by unit {unit}"
+
+
+def compare_recorded_runs(page: Page, folder, language: str | None = None) -> None:
+    """Open a saved page at a fork in which n1 crashes, and compare that with the first run."""
+    runs = grown_tree()
+    document = runs[1].cluster.trace.document() | runs.recorded(1, 10_000)
+    page.goto(Replay(document, at=0.7, language=language).save(folder / "tree.html").as_uri())
+    page.locator(".lk-run").first.locator("button:not(.lk-run-button)").click()

@@ -239,7 +239,7 @@ def test_the_live_picture_asks_and_gets_what_has_happened(monkeypatch):
 
     async def cell():
         with TcpCluster(Player, size=2) as cluster:
-            view = LiveView(cluster, asyncio.get_running_loop(), speed=0.1, height=None)
+            view = LiveView(cluster, asyncio.get_running_loop(), speed=0.1)
             sent = []
             monkeypatch.setattr(view, "send", sent.append)
             view.answer({"type": "hello", "have": 0})

@@ -54,7 +54,7 @@ def test_a_cluster_runs_and_shows_itself_where_there_are_no_sockets_threads_or_p
 def test_what_the_kernel_sends_is_json_without_buffers():
     async def talk():
         cluster = Cluster(Raft, size=3, seed=1)
-        view = FakeView(cluster, asyncio.get_running_loop(), speed=0.25, height=None)
+        view = FakeView(cluster, asyncio.get_running_loop(), speed=0.25)
         for message in (
             {"type": "hello", "have": 0},
             {"type": "advance", "to": 0.5, "have": 0},

@@ -154,13 +154,6 @@ def test_an_election_is_a_chapter_that_ends_with_its_winner():
     assert "\nn4 is elected\n" in text and "\nx = 7 is committed\n" in text and "\nn4 crashes\n" in text
 
 
-def test_who_will_lead_is_asked_before_the_first_candidate_stands():
-    captions = story(elections(4).trace)["beats"]
-    first = next(beat for beat in captions if "ask" in beat)
-    stands = next(beat for beat in captions if beat["words"][0] == "{} stands for election.")
-    assert first["ask"] == {"words": ["Who will lead?"], "answer": ["n4"], "from": stands["from"]}
-
-
 def test_a_violation_is_the_last_beat_of_a_run_that_stops_there():
     cluster = elections(4)
     cluster.trace.mark(len(cluster.trace) - 1, "n1 and n3 lead term 2")

@@ -10,4 +10,4 @@ def test_its_program_runs(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (program,) = re.findall(r"```python\n(.*?)```", PAGE, flags=re.DOTALL)
     exec(program, {})
-    assert (tmp_path / "both.html").stat().st_size > 10_000
+    assert (tmp_path / "fork.html").stat().st_size > 10_000

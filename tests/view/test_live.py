@@ -7,7 +7,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.view import live
-from labkit.view.live import Answers, LiveView
+from labkit.view.live import LiveView
 from tests.view.election import Raft
 
 
@@ -33,7 +33,7 @@ class FakeDisplay:
 
 
 def view_of(cluster, **options):
-    return FakeView(cluster, asyncio.get_running_loop(), speed=0.25, height=None, **options)
+    return FakeView(cluster, asyncio.get_running_loop(), speed=0.25, **options)
 
 
 def in_a_loop(test):
@@ -57,15 +57,6 @@ async def test_every_answer_brings_the_story_as_far_as_it_has_come():
     more = view.sent[-1]["story"]
     beats = told["beats"][: more["start"]] + more["beats"]
     assert [beat["to"] for beat in beats[:-1]] == [beat["from"] for beat in beats[1:]]
-
-
-@in_a_loop
-async def test_the_answers_of_the_reader_grow_in_the_notebook():
-    view = view_of(Cluster(Raft, size=3, seed=1), ask=True)
-    answers = Answers(view.answers)
-    assert "No answer yet" in repr(answers)
-    view.answer({"type": "answer", "question": "Who will lead?", "given": "n2", "right": False, "time": 0.2})
-    assert [(one.question, one.given, one.right) for one in answers] == [("Who will lead?", "n2", False)]
 
 
 @in_a_loop

@@ -4,8 +4,7 @@ import asyncio
 
 import pytest
 
-from labkit import Cluster, Fault, Faults, LabkitError, Node
-from labkit.view.compare import compare, shared
+from labkit import Cluster, Fault, Faults, LabkitError
 from labkit.view.live import show
 from labkit.view.runs import Branches
 from tests.engine.faults.broken_nodes import Source
@@ -119,21 +118,6 @@ async def test_a_run_that_the_kernel_does_not_know_is_not_answered():
     view = view_of(Cluster(Raft, size=3, seed=1))
     view.answer({"type": "pull", "run": 7, "have": 0})
     assert view.sent == []
-
-
-def test_two_runs_share_what_came_before_their_first_difference():
-    cluster = Cluster(Raft, size=3, seed=1)
-    cluster.run(1.0)
-    fork = cluster.fork(at=0.5)
-    fork.crash("n1")
-    same = shared(cluster.trace, fork.trace)
-    assert same == cluster.trace.count(0.5) == len(fork.trace) - 1
-    replay = compare(cluster, fork)
-    assert replay.at == 0.5 and replay.document["other"]["events"]["kind"] == ["crash"]
-    with pytest.raises(LabkitError, match="other nodes"):
-        compare(cluster, Cluster(Raft, size=4))
-    with pytest.raises(LabkitError, match="is no run"):
-        compare(cluster, Node)
 
 
 @in_a_loop

@@ -57,7 +57,7 @@ def test_a_document_may_name_its_views_and_those_asked_for_come_first():
 @in_a_loop
 async def test_the_recording_of_a_live_view_shows_what_the_reader_chose():
     cluster = Cluster(Raft, size=3, seed=1)
-    view = FakeView(cluster, asyncio.get_running_loop(), speed=0.25, height=None, views=["logs"])
+    view = FakeView(cluster, asyncio.get_running_loop(), speed=0.25, views=["logs"])
     assert view.recording().views == ["logs"]
     view.views = ["logs", "cluster"]  # as the page sets it
     cluster.run(0.2)

@@ -24,7 +24,6 @@ class Bullies(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._stood: dict[str, float] = {}  # who holds an election, and since when
-        self._began = 0.0  # the first of them
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return super().knows(node, attributes) and not {"term", "number", "view", "log"} & attributes.keys()
@@ -42,7 +41,6 @@ class Bullies(Narrator):
             self._stood.pop(node, None)
             return self.crash(step)
         if role and role[1] == "candidate":
-            self._began = step.time if not self._stood else self._began
             self._stood[node] = step.time
             return [self.stand(step, labels)]
         if role and role[1] == "leader":
@@ -83,9 +81,8 @@ class Bullies(Narrator):
             why = ("Nobody with a higher id has answered it.",)
         else:
             why = ("But {} has a higher id, and has spoken up.", up)
-        ask = {"words": ["Who will lead?"], "answer": [node], "from": self._began}
         words, title = ("{} leads.", node), ("{} leads", node)
-        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title, ask=ask)
+        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

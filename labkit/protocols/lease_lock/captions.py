@@ -16,7 +16,6 @@ class Leases(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._free = 0.0  # since when nobody has the lock
         self._before = self._highest = 0  # the highest token so far, and the highest before the latest one
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
@@ -46,10 +45,8 @@ class Leases(Narrator):
     def hand_over(self, step: Step, old: Any, new: Any, labels: dict[int, str]) -> Caption:
         if new:
             words: Words = "{} gets the lock.", new
-            ask = {"words": ["Who will get the lock?"], "answer": [new], "from": self._free}
             chapter = "{} has the lock", new
-            return Caption(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter, ask=ask)
-        self._free = step.time
+            return Caption(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter)
         why: Words = ()
         if step.kind == "timer" and old != "unknown":
             why = ("The lease of {} is over. Maybe it crashed, maybe it is only slow.", old)
@@ -125,7 +122,6 @@ ZH = {
     "{} turns {} away.": "{} 拒绝 {}。",
     "Its token, {}, is older than one that has been here: {}.": "它的令牌 {} 比这里见过的 {} 旧。",
     "{} writes to {}.": "{} 向 {} 写入。",
-    "Who will get the lock?": "谁会得到锁？",
     "{} has given it back.": "{} 已归还。",
     "the lock?": "给我锁？",
     "I'm done": "用完了",

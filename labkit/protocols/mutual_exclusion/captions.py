@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, RUNNING, TRYING
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words
+from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words
 
 
 class CriticalSection(Narrator):
@@ -14,10 +14,6 @@ class CriticalSection(Narrator):
 
     names = {"phase": ("phase",)}
     needs = ("phase",)
-
-    def __init__(self, run: RunState):
-        super().__init__(run)
-        self._tried: float | None = None  # when the first one wanted to enter, of those who wait
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         """Others have phases too, such as a proposer in Paxos."""
@@ -34,7 +30,6 @@ class CriticalSection(Narrator):
         node, (_, phase) = step.node, change
         inside = [other for other in self.run.state if self.get(other, "phase") == CRITICAL]
         if phase == TRYING:
-            self._tried = step.time if self._tried is None else self._tried
             why: Words = ("{} is inside.", inside) if inside else ("Nobody is inside.",)
             return [Caption(("{} wants to enter the critical section.", node), why, [node])]
         if phase == EXITING:
@@ -44,16 +39,13 @@ class CriticalSection(Narrator):
         if len(inside) > 1:
             words: Words = "{} are in the critical section together!", inside
             return [Caption(words, ("Only one may be there at a time.",), inside, HEADLINE, chapter=words)]
-        ask = {"words": ["Who will enter first?"], "answer": [node], "from": self._tried or 0.0}
-        self._tried = None
         words, chapter = ("{} enters the critical section.", node), ("{} is inside", node)
-        return [Caption(words, ("It is alone there.",), [node], HEADLINE, chapter=chapter, ask=ask)]
+        return [Caption(words, ("It is alone there.",), [node], HEADLINE, chapter=chapter)]
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.
 ZH = {
     "{} are in the critical section together!": "{} 同时在临界区内！",
-    "Who will enter first?": "谁会先进入？",
     "{} enters the critical section.": "{} 进入临界区。",
     "{} is inside": "{} 在临界区内",
     "{} is inside.": "{} 在临界区内。",

@@ -158,12 +158,9 @@ class Elections(Narrator):
             why = "Only {} of {} voted for it: that is no majority!", len(voters), len(members)
         if not voters:  # it never stood, so nobody has counted
             why = ()
-        ask = {"words": ["Who will lead?"], "answer": [node], "from": self._since}
         tells = {flight.id: "I lead" for flight in step.sent if _HEARTBEAT.match(flight.name)}
         words, title = ("{} leads in term {}.", node, term), ("{} is elected", node)
-        return Caption(
-            words, why, [node, *voters], HEADLINE, labels=tells, chapter=self.chapter(), title=title, ask=ask
-        )
+        return Caption(words, why, [node, *voters], HEADLINE, labels=tells, chapter=self.chapter(), title=title)
 
     def give_up(self, step: Step) -> Caption:
         """A leader follows again."""

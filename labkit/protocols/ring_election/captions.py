@@ -18,7 +18,6 @@ class Ring(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._stopped: dict[Any, str] = {}  # which numbers go no further, and where
-        self._began: float | None = None
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message
@@ -31,7 +30,6 @@ class Ring(Narrator):
         if step.flight is None:
             if not labels:
                 return None
-            self._began = step.time if self._began is None else self._began
             sends, many = "{} sends its number around the ring.", "{} send their numbers around the ring."
             return [Caption((sends, node), ("Only the highest will come home.",), [node], labels=labels, many=many)]
         number = step.flight.message.get("number")
@@ -49,9 +47,8 @@ class Ring(Narrator):
     def lead(self, step: Step, mine: Any, labels: dict[int, str]) -> Caption:
         node, home = step.node, step.flight is not None and step.flight.message.get("number") == mine
         why: Words = ("Its number, {}, has come all the way round: nobody has stopped it.", mine) if home else ()
-        ask = {"words": ["Who will lead?"], "answer": [node], "from": self._began or 0.0}
         words, title = ("{} leads.", node), ("{} is elected", node)
-        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title, ask=ask)
+        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

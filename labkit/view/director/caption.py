@@ -31,7 +31,6 @@ class Caption:
     since: float | None = None
     chapter: Words = ()
     title: Words = ()
-    ask: dict[str, Any] | None = None
     many: str = ""  # the template where several nodes do the same at the same instant: it takes their names as a list
     key: str = ""  # of what counts as the same when it is told again; the template, if none is given
 

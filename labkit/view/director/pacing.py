@@ -241,8 +241,6 @@ class Pacing:
             told["nodes"] = list(beat.nodes)
         if beat.labels:
             told["messages"] = [[id, label] for id, label in beat.labels.items()]
-        if beat.ask:
-            told["ask"] = beat.ask
         chapter = beat.chapter or (beat.words if gap or not self.captions else ())
         if chapter and chapter != self._chapter:
             if gap:

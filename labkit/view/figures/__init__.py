@@ -1,19 +1,10 @@
-"""Figures of runs for notebooks, papers and reports. Each returns its matplotlib Axes, and takes `ax=` to draw into
-yours.
+"""Matplotlib figures of runs, for notebooks and reports. docs/figures.md has examples.
 
-matplotlib is imported when a figure is drawn, not before. docs/figures.md shows them all.
+matplotlib is imported only when a figure is drawn.
 """
 
 from labkit.view.figures.events import event_diagram
-from labkit.view.figures.flow import load, rates
-from labkit.view.figures.graphs import topology
 from labkit.view.figures.operations import history
-from labkit.view.figures.protocol import elections, logs
-from labkit.view.figures.spacetime import spacetime
-from labkit.view.figures.spread import gossip
-from labkit.view.figures.style import COLOURS, HATCHES, LINES, MARKERS, use_style
+from labkit.view.figures.style import COLOURS, LINES, MARKERS, use_style
 
-__all__ = [
-    "COLOURS", "HATCHES", "LINES", "MARKERS", "elections", "event_diagram", "gossip", "history", "load", "logs",
-    "rates", "spacetime", "topology", "use_style",
-]  # fmt: skip
+__all__ = ["COLOURS", "LINES", "MARKERS", "event_diagram", "history", "use_style"]

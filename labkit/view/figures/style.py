@@ -14,7 +14,6 @@ if TYPE_CHECKING:
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
 MARKERS = ("o", "D", "^", "s", "h", "v", "P")
 LINES = ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (7, 2)), (0, (1, 3)))
-HATCHES = ("", "//", "..", "xx", "\\\\", "++", "oo")
 GREY, FAULT = "#767676", "#d55e00"
 
 
@@ -73,13 +72,3 @@ def rows(ax: Axes, names: list[str]) -> dict[str, int]:
     for side in ("left", "right", "top"):
         ax.spines[side].set_visible(False)
     return {name: place for place, name in enumerate(names)}
-
-
-def legend_below(ax: Axes, columns: int = 5) -> None:
-    """A legend under the axes, if there is anything to tell apart."""
-    handles, labels = ax.get_legend_handles_labels()
-    if handles:
-        ax.legend(
-            handles, labels, loc="upper center", bbox_to_anchor=(0.5, -0.2), ncols=min(columns, len(labels)),
-            frameon=False, fontsize="small", handlelength=2.6, columnspacing=1.4,
-        )  # fmt: skip

@@ -3,7 +3,7 @@ import { causesOf, eventOf, TOGETHER } from "./causes.js";
 import { lightUp, relation } from "./causality.js";
 import { isGap } from "./film.js";
 import { button, html, refill, setText } from "./dom.js";
-import { label, say, t } from "./language.js";
+import { label, say } from "./language.js";
 import { seconds } from "./words.js";
 
 export class Caption {
@@ -58,27 +58,21 @@ export class Caption {
   }
 
   draw() {
-    const { film, time, questions, trace, waiting } = this.player;
+    const { film, time, trace, waiting } = this.player;
     const here = film.beats[film.indexAt(time)];
-    const { open } = questions;
-    const answer = questions.lastAt(time);
-    const message = open ? -1 : this._message();
-    const key = [film.version, film.indexAt(time), open?.from, answer?.given, time >= answer?.told, message, waiting]
-      .join();
+    const message = this._message();
+    const key = [film.version, film.indexAt(time), message, waiting].join();
     if (key === this.key) return;
     this.key = key;
     const { beat } = this;
-    setText(this.when, this._when(here, answer));
-    this.element.classList.toggle("lk-asking", Boolean(open));
+    setText(this.when, this._when(here));
     this.element.classList.toggle("lk-violated", beat?.kind === "violation");
-    const [words, why] = open
-      ? [say(open.words), t("Click the node. Then the film goes on, and you will see.")]
-      : beat
+    const [words, why] = beat
       ? [say(beat.words), beat.why ? say(beat.why) : ""]
       : ["Nothing has happened yet", this._hint()];
     setText(this.words, words.replaceAll(" = ", "\u00a0=\u00a0")); /* no line breaks within "x = 7" */
     setText(this.why, waiting ? "The cluster is slower than the picture, which waits for it." : why);
-    this.because.hidden = Boolean(open) || !beat || eventOf(trace, beat) < 0;
+    this.because.hidden = !beat || eventOf(trace, beat) < 0;
     this.lost.hidden = message < 0;
     if (message >= 0) {
       setText(
@@ -97,14 +91,10 @@ export class Caption {
     return this.player.port ? "Press play, or run the cluster in a cell: cluster.run(5)." : "This trace is empty.";
   }
 
-  /** The line above the sentence: the answer to a question, or that nothing new happens, or the chapter.
-   * @param {import("./film.js").Beat | undefined} here @param {import("./question.js").Answer | null} answer */
-  _when(here, answer) {
+  /** The line above the sentence: that nothing new happens, or the chapter.
+   * @param {import("./film.js").Beat | undefined} here */
+  _when(here) {
     const { film, time } = this.player;
-    if (answer && time >= answer.told) {
-      return answer.right ? `You said ${answer.given}: right` : `You said ${answer.given}. It was ${answer.answer[0]}`;
-    }
-    if (answer) return `You say ${answer.given}`;
     if (!here) return "";
     if (isGap(here)) return here === this.beat ? "" : say(here.words);
     const name = say(film.chapters(time).findLast(({ from }) => from <= time)?.name ?? [""]);

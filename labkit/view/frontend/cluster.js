@@ -25,7 +25,6 @@ const KNOWN_AFTER = 40; /* messages: then it is known who talks to whom, and lin
  * @property {import("./film.js").Beat | undefined} beat  what is told now
  * @property {import("./film.js").Film} film
  * @property {import("./causes.js").Cause[]} causes  what led to it, if the reader asked
- * @property {boolean} asking  a question waits for a click on a node
  */
 
 export class Picture {

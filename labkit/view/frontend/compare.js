@@ -78,7 +78,6 @@ export class Comparison {
         film: other.film,
         beat: other.film.beats[other.film.indexAt(time)],
         causes: [],
-        asking: false,
       },
     };
   }

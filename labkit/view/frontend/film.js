@@ -16,7 +16,6 @@
  * @property {number} weight
  * @property {any[]} [chapter]
  * @property {any[]} [title]
- * @property {{words: any[], answer: string[], from: number}} [ask]
  */
 /** @typedef {{kind: "log" | "queue" | "cells" | "fill" | "text", of: any, upto?: string, discarded?: string, open?: string,
  * keys?: boolean, has?: any}} Carry */

@@ -4,7 +4,6 @@ import { Steps } from "./steps.js";
 
 const LEAD =
   0.12; /* virtual seconds that a running cluster is ahead of the picture, so that the film knows what comes */
-const LEAD_TO_ASK = 1; /* the same where questions are asked: their answers must be known */
 const HURRY = 5; /* how much faster it goes while something that was asked for is still to be shown */
 const SLOW = 0.4; /* the part of its time that the picture waits for the cluster before it says so */
 
@@ -13,7 +12,6 @@ const SLOW = 0.4; /* the part of its time that the picture waits for the cluster
  * @property {(to: number) => void} advance  asks for the run to go on to this virtual time
  * @property {number} run  which of the view's runs
  * @property {(action: string, args: any[], options: Object<string, any>) => void} fault
- * @property {(answer: {question: string, given: string, right: boolean}) => void} answer
  * @property {() => void} settled  play has paused or ended, or a fault was done while paused
  * @property {string} faults  everything done by hand, as Python
  * @property {number} faultCount
@@ -38,7 +36,6 @@ export class Playback extends Steps {
     this.still = false;
     this.disposed = false;
     /** @type {import("./pending.js").Pending} */ this.pending = undefined;
-    /** @type {import("./question.js").Questions} */ this.questions = undefined;
   }
 
   get atNow() {
@@ -63,7 +60,7 @@ export class Playback extends Steps {
   /** @param {number} time @param {number} [count] events that have happened, when the cursor stops within an instant
    * @override */
   seek(time, count) {
-    this.time = Math.max(0, Math.min(time, this.trace.now, this.questions.limit));
+    this.time = Math.max(0, Math.min(time, this.trace.now));
     this.count = count ?? this.trace.countAt(this.time);
     this.flow = this.position = undefined;
     this.seen = Math.max(this.seen, this.time);
@@ -73,11 +70,11 @@ export class Playback extends Steps {
 
   /** @override */
   goNow() {
-    this.seek(this.trace.now, this.questions.limit < this.trace.now ? undefined : this.trace.length);
+    this.seek(this.trace.now, this.trace.length);
   }
 
   play() {
-    if (this.playing || this.disposed || this.questions.open) return;
+    if (this.playing || this.disposed) return;
     if (!this.port && this.atNow) this.seek(0, 0);
     this.say(null);
     this._start(Boolean(this.port));
@@ -125,7 +122,7 @@ export class Playback extends Steps {
   }
 
   get lead() {
-    return Math.max(this.questions.any ? LEAD_TO_ASK : LEAD, 0.25 * this.rate);
+    return Math.max(LEAD, 0.25 * this.rate);
   }
 
   ask() {
@@ -141,18 +138,14 @@ export class Playback extends Steps {
     const wanted = this.waiting
       ? Math.min(flow, (this.flow ?? this.time) + elapsed * this.supply)
       : flow; /* no jumps */
-    const question = this.questions.between(this.time, wanted);
-    this.flow = Math.min(question?.from ?? wanted, trace.now);
-    const time = this.still && !question ? this._stop(this.flow) : this.flow;
+    this.flow = Math.min(wanted, trace.now);
+    const time = this.still ? this._stop(this.flow) : this.flow;
     this._measure(this.asking && wanted >= trace.now - elapsed * this.supply, elapsed);
     this.time = Math.max(this.time, time);
     this.count = trace.countAt(this.time);
     this.seen = Math.max(this.seen, this.time);
     this.ask();
-    if (question) {
-      this.pause();
-      this.questions.put(question);
-    } else if (this.flow >= trace.now - 1e-9 && !this.asking) {
+    if (this.flow >= trace.now - 1e-9 && !this.asking) {
       this.goNow();
       this.pause();
     }

@@ -14,7 +14,6 @@ import { keepFresh, watchSight, watchSize } from "./page.js";
 import { legend, pillRow } from "./legend.js";
 import { Pending } from "./pending.js";
 import { Playback } from "./playback.js";
-import { Questions } from "./question.js";
 import { RunStrip } from "./runs.js";
 import { scene } from "./scene.js";
 import { Timeline } from "./timeline.js";
@@ -27,13 +26,10 @@ export class Player extends Playback {
   /**
    * @param {HTMLElement} root
    * @param {import("./trace.js").Trace} trace
-   * @param
-   *   {{port?: import("./playback.js").Port | null, run?: number, session?: any, speed?: number | null, height?:
-   *   number | null,
-   * reducedMotion?: boolean, views?: string[] | null, onviews?: (names: string[]) => void, ask?: boolean | string |
-   * null,
-   * bookmarks?: import("./bookmarks.js").Bookmark[], onbookmarks?: (list: import("./bookmarks.js").Bookmark[]) =>
-   * void}} [options]
+   * @param {{port?: import("./playback.js").Port | null, run?: number, session?: any, speed?: number | null,
+   *   reducedMotion?: boolean, views?: string[] | null, onviews?: (names: string[]) => void,
+   *   bookmarks?: import("./bookmarks.js").Bookmark[],
+   *   onbookmarks?: (list: import("./bookmarks.js").Bookmark[]) => void}} [options]
    */
   constructor(
     root,
@@ -43,11 +39,9 @@ export class Player extends Playback {
       run = 0,
       session = null,
       speed = null,
-      height = null,
       reducedMotion,
       views = null,
       onviews = () => {},
-      ask = null,
       bookmarks = [],
       onbookmarks = () => {},
     } = {},
@@ -60,7 +54,6 @@ export class Player extends Playback {
     );
     this.runNumber = run;
     this.bookmarks = new Bookmarks(this, bookmarks, onbookmarks);
-    this.questions = new Questions(this.film, ask, (answer) => port?.answer(answer));
     this.selected = null;
     this.ticked = new Set();
     this.splitting = false;
@@ -70,7 +63,7 @@ export class Player extends Playback {
     this.pending = new Pending();
     this.still = reducedMotion ?? matchMedia("(prefers-reduced-motion: reduce)").matches;
     this.disposals = [];
-    this._parts(height, views, onviews);
+    this._parts(views, onviews);
     const { palette, dispose } = keepFresh(root, () => this.refresh());
     this.palette = palette;
     this.disposals.push(
@@ -85,7 +78,7 @@ export class Player extends Playback {
     this.refresh();
   }
 
-  _parts(height, views, onviews) {
+  _parts(views, onviews) {
     const { trace } = this;
     const palette = () => this.palette();
     this.inspector = new Inspector(trace, {
@@ -131,7 +124,6 @@ export class Player extends Playback {
     this.alert = html("div", { class: "lk-alert", role: "alert", hidden: true });
     this.aloud = html("div", { class: "lk-aloud", "aria-live": "polite" });
     this.legend = html("div", { class: "lk-legend" });
-    if (height) this.root.style.setProperty("--lk-stage-height", `${height}px`);
     refill(
       this.root,
       html("div", { class: "lk-header" }, this.title, this.facts, this.pills, this.clock),
@@ -304,11 +296,6 @@ export class Player extends Playback {
   }
 
   _node(id) {
-    if (this.questions.open) {
-      this.questions.answer(id);
-      this.play();
-      return;
-    }
     if (this.splitting) {
       if (!this.ticked.delete(id)) this.ticked.add(id);
       this.refresh();
@@ -382,7 +369,6 @@ export class Player extends Playback {
       beat,
       film,
       causes: this.causes,
-      asking: Boolean(this.questions.open),
     };
     const turned = this._turned();
     if (!this.frame.draw(shown, emphasis, all || turned, stamp, this.comparison.moment(emphasis))) return;
@@ -401,10 +387,9 @@ export class Player extends Playback {
   }
 
   _drawTimeline() {
-    const hides = Boolean(this.port) || this.questions.any;
     this.timeline.draw(this.time, {
       now: this.trace.now,
-      seen: hides ? Math.max(this.seen, this.time) : Infinity,
+      seen: this.port ? Math.max(this.seen, this.time) : Infinity,
       open: Boolean(this.port),
     });
     this.timeline.flag(this.bookmarks.here);

@@ -60,11 +60,6 @@ export class KernelPort {
     this._send({ type: "fault", action, args, options });
   }
 
-  /** @param {{question: string, given: string, right: boolean}} answer */
-  answer(answer) {
-    this.model.send({ type: "answer", run: this.run, ...answer });
-  }
-
   settled() {
     this.model.send({ type: "settled", run: this.run, at: this.player.time });
   }

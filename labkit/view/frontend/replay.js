@@ -28,7 +28,7 @@ function followHost(root) {
  * events. */
 class RecordedTree extends RunTree {
   /** @param {HTMLElement} root @param {any} recording */
-  constructor(root, { events, speed, views, ask, bookmarks, runs, shown, ...header }) {
+  constructor(root, { events, speed, views, bookmarks, runs, shown, ...header }) {
     super(
       root,
       (runs ?? [{ run: 0, parent: null, at: 0, count: 0, what: "" }]).map(({ run, parent, at, count, what, now }) => ({
@@ -47,7 +47,7 @@ class RecordedTree extends RunTree {
     this.events = events;
     this.first = shown ?? 0;
     this.bookmarks = bookmarks ?? [];
-    this._open(this.first, { speed, views, ask });
+    this._open(this.first, { speed, views });
   }
 
   /** @param {number} run @override */
@@ -68,7 +68,7 @@ class RecordedTree extends RunTree {
 async function replay() {
   const holder = document.getElementById("labkit-run");
   const recording = await unpack(holder.textContent.trim());
-  const { at, run, language, other, ...header } = recording;
+  const { at, run, language, ...header } = recording;
   speak(language, document.documentElement.lang);
   const root = html("div", { class: "labkit-view" });
   document.body.classList.add("labkit-page");
@@ -76,13 +76,6 @@ async function replay() {
   (document.querySelector("main") ?? document.body).append(root);
   if (window.parent !== window) followHost(root);
   const tree = new RecordedTree(root, header);
-  const { player } = tree;
-  if (other) {
-    const second = new Trace({ ...header, ...other });
-    second.append(player.trace.columns(other.from), 0);
-    second.append(other.events, other.now);
-    player.compare(second, { ...other.names, shared: other.from });
-  }
   const open = () => {
     const asked = /^#t=(\d+(\.\d+)?(e-?\d+)?)$/.exec(location.hash);
     if (asked) tree.player.seek(Number(asked[1]));

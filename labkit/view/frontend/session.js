@@ -40,9 +40,7 @@ export class Session extends RunTree {
     return {
       port,
       onbookmarks: () => this._tellBookmarks(),
-      height: this.model.get("height"),
       views: this.model.get("views"),
-      ask: this.model.get("ask"),
       onviews: (names) => port.views(names),
     };
   }

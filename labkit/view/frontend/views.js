@@ -55,7 +55,6 @@ import { teach } from "./language.js";
  * @property {import("./film.js").Beat | undefined} beat  what is told now
  * @property {import("./film.js").Film} film  the whole story
  * @property {import("./causes.js").Cause[]} causes  what led to it, if the reader asked
- * @property {boolean} asking  a question waits for a click on a node
  * @property {boolean} still  nothing shall fly: the reader prefers reduced motion
  */
 

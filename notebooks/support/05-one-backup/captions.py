@@ -39,8 +39,7 @@ class Views(Narrator):
         words = "{} becomes the primary.", now
         if backup:
             words = "{} becomes the primary, {} its backup.", now, backup
-        ask = {"words": ["Who will be the primary?"], "answer": [now], "from": step.time}
-        return [Caption(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now), ask=ask)]
+        return [Caption(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now))]
 
 
 class Copies(Narrator):
@@ -86,7 +85,6 @@ ZH = {
     "{} hasn't heard from {} for {}.": "{1} 已有 {3} 没有收到 {2} 的消息。",
     "{} becomes the backup of {}.": "{} 成为 {} 的备份。",
     "{} becomes the primary, {} its backup.": "{} 成为主节点，{} 成为备份。",
-    "Who will be the primary?": "谁会成为主节点？",
     "do this": "执行这个",
     "{} passes it on to {}.": "{} 转给 {}。",
     "Only a backup that has everything can take over.": "只有拥有全部数据的备份才能接管。",

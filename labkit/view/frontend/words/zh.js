@@ -49,10 +49,6 @@ export const ZH = {
   "What if {}'s “{=}” is lost?": "如果 {} 的“{}”丢失了呢？",
   "Light up what led to this": "点亮导致它的原因",
   "Lose this message, and see what happens then": "丢弃这条消息，看看会怎样",
-  "Click the node. Then the film goes on, and you will see.": "请点击节点。然后影片继续，您就会看到结果。",
-  "You said {}: right": "您说是 {}：对了",
-  "You said {}. It was {}": "您说是 {}。结果是 {}",
-  "You say {}": "您说是 {}",
   "The cluster is slower than the picture, which waits for it.": "集群比画面慢，画面正在等它。",
   "A recording cannot try it. It knows what came after this message, and may have needed it:":
     "录像无法尝试。它知道此消息之后发生了什么，那些可能需要它：",
@@ -280,7 +276,6 @@ export const ZH = {
   /* runs side by side */
   "Runs": "运行",
   "the first run": "第一个运行",
-  "the second run": "第二个运行",
   "run {#}": "运行 {}",
   "run {#}: {*}": "运行 {}：{}",
   "From {#} s of {*}: {*}": "自{2}的 {1} s：{3}",
@@ -472,7 +467,6 @@ export const ZH = {
 /** What any story may say: a template and its translation. What the story of one concept says is in its folder.
  * @type {Object<string, string>} */
 export const STORY_ZH = {
-  "Who will lead?": "谁会成为领导者？",
   "{} leads.": "{} 是领导者。",
   "{} crashes.": "{} 崩溃。",
   "{} crash.": "{} 崩溃。",
