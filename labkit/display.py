@@ -73,13 +73,13 @@ def ink(**colours: str) -> str:
 
 def pictures() -> Any:
     """The package that draws. Values show themselves by it, so this is the place where what lies below looks up."""
-    import labkit.view.stills
+    import labkit.view.reprs
 
     return labkit.view
 
 
 class Displayable:
-    """What shows itself in a cell, as text and as HTML: by `labkit.view.stills`, or by methods `_as_text` and
+    """What shows itself in a cell, as text and as HTML: by `labkit.view.reprs`, or by methods `_as_text` and
     `_as_html` of its own."""
 
     __slots__ = ()
@@ -94,7 +94,7 @@ def bundle(thing: Any) -> dict[str, str]:
     for mime, form in (("text/plain", "text"), ("text/html", "html")):
         try:
             own = getattr(thing, f"_as_{form}", None)
-            made[mime] = own() if own is not None else getattr(pictures().stills, form)(thing)
+            made[mime] = own() if own is not None else getattr(pictures().reprs, form)(thing)
         except Exception:
             pass
     if "text/plain" not in made:

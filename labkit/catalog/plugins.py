@@ -6,10 +6,10 @@ This is how captions reach the animation, although `labkit.view` imports neither
 from __future__ import annotations
 
 import importlib
-import warnings
-from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType
+
+import msgspec
 
 from labkit.catalog.course import CourseError
 from labkit.catalog.importer import find_course, import_file
@@ -27,20 +27,21 @@ def protocol_modules(name: str) -> list[ModuleType]:
     return [importlib.import_module(f"labkit.protocols.{package}.{name}") for package in packages]
 
 
-def caption_modules() -> list[ModuleType]:
-    """Each `captions.py` of the current course, then those of the protocols. Warns of one that cannot be imported."""
-    return [*_course_captions(), *protocol_modules("captions")]
-
-
-def _course_captions() -> Iterator[ModuleType]:
+def caption_modules() -> tuple[list[ModuleType], list[str]]:
+    """Each `captions.py` of the current course, then those of the protocols; and why any others cannot be used."""
+    modules, problems = [], []
     try:
         course = find_course()
     except CourseError as error:
-        warnings.warn(f"The course's captions are not available. {error}", CaptionWarning, stacklevel=1)
-        return
+        return protocol_modules("captions"), [f"The course's captions are not available. {error}"]
     for owner in course.entries if course else ():
         if (owner.folder / "captions.py").is_file():
             try:
-                yield import_file(owner, "captions")
+                module = import_file(owner, "captions")
+                msgspec.convert(getattr(module, "ZH", {}), dict[str, str])
+                modules.append(module)
             except CourseError as error:
-                warnings.warn(str(error), CaptionWarning, stacklevel=1)
+                problems.append(str(error))
+            except msgspec.ValidationError:
+                problems.append(f"{owner.folder / 'captions.py'}: ZH must be a dict from English to Chinese templates.")
+    return [*modules, *protocol_modules("captions")], problems

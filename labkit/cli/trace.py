@@ -61,16 +61,16 @@ def trace(
 
 def _tell(file: Path) -> None:
     from labkit import Trace
-    from labkit.view.director import told
+    from labkit.view.director import transcript
 
-    click.echo(told(Trace.open(file)))
+    click.echo(transcript(Trace.open(file)))
 
 
 def _act(file: Path, target: Path | None, views: str | None, at: float | None, events: Any) -> None:
     # From the package: whoever saves a page needs to have loaded what writes it.
     from labkit import Trace
     from labkit.engine.descriptions import describe
-    from labkit.view.stills import trace_text
+    from labkit.view.reprs import trace_text
 
     run = Trace.open(file)
     if target is not None:

@@ -71,14 +71,18 @@ def linked(name: str, text: str) -> str:
     )
 
 
-@cache
 def script(entry: str, *, translated: bool = True) -> str:
-    """`entry` ("widget.js" or "replay.js") and all that it imports as one module, without comments and needless space.
+    """`entry` (such as "widget.js") and all that it imports as one module, without comments and needless space.
 
-    translated: with the words of other languages, which an English page has no use for.
+    translated: include the translations, among them those of the current course's captions.
     """
+    return _script(entry, _caption_translations() if translated else None)
+
+
+@cache
+def _script(entry: str, translations: str | None) -> str:
     texts = {name: source(name) for name in modules(entry)}
-    if not translated:
+    if translations is None:
         texts = {
             name: "export const ZH = {};\nexport const STORY_ZH = {};"
             if name == "words/zh.js"
@@ -86,15 +90,17 @@ def script(entry: str, *, translated: bool = True) -> str:
             for name, text in texts.items()
         }
     last = texts.pop(entry)
-    parts = [scoped(name, text) for name, text in texts.items()]
-    if translated and "language.js" in texts:
-        parts.append(f'$language.teachStory("zh", {json.dumps(_story_words(), ensure_ascii=False)});')
-    return _lean("\n".join([*parts, linked(entry, last)]))
+    parts = [_lean(scoped(name, text)) for name, text in texts.items()]
+    if translations and "language.js" in texts:
+        parts.append(f'$language.teachStory("zh", {translations});')
+    return "\n".join([*parts, _lean(linked(entry, last))])
 
 
-def _story_words() -> dict[str, str]:
-    """The Chinese for the templates of all captions: each `captions.py` may have a dictionary `ZH`."""
-    return {text: said for module in caption_modules() for text, said in getattr(module, "ZH", {}).items()}
+def _caption_translations() -> str:
+    """The dictionaries `ZH` of all `captions.py` as one JSON object, in which the course overrides the protocols."""
+    found, _ = caption_modules()  # the director reports the problems
+    merged = {english: chinese for one in reversed(found) for english, chinese in getattr(one, "ZH", {}).items()}
+    return json.dumps(merged, ensure_ascii=False)
 
 
 def pack(text: str) -> str:
@@ -102,10 +108,14 @@ def pack(text: str) -> str:
     return base64.b64encode(zlib.compress(text.encode(), 9)).decode()
 
 
-@cache
 def packed(entry: str, *, translated: bool = True) -> str:
-    """The style sheet and `script(entry)` for `loader.js`, deflated: a third of their size in a page."""
-    return pack(json.dumps([style(), script(entry, translated=translated)], ensure_ascii=False))
+    """The style sheet and `script(entry)` for `loader.js`, deflated to a third of their size."""
+    return _packed(script(entry, translated=translated))
+
+
+@cache
+def _packed(code: str) -> str:
+    return pack(json.dumps([style(), code], ensure_ascii=False))
 
 
 @cache

@@ -99,8 +99,8 @@ class LiveView(anywidget.AnyWidget):
         at = float(cluster.now if at is None else at)
         kept_events = last(cluster.trace, KEPT_EVENTS)
         story, since = self._story(self._shown), kept_events.get("left_out", {"until": -1.0})["until"]
-        beats = [beat for beat in story["beats"] if beat["to"] > since]
-        kept_events |= {"story": story | {"beats": beats}, "positions": self._positions()}
+        captions = [caption for caption in story["captions"] if caption["to"] > since]
+        kept_events |= {"story": story | {"captions": captions}, "positions": self._positions()}
         replay = Replay(kept_events, speed=self.speed, at=at, views=self.views, language=self.language or self._spoken)
         missing = replay.document.get("left_out", {"events": 0})["events"]
         kept = [mark | {"count": mark["count"] - missing} for mark in self._bookmarks if mark["count"] > missing]
@@ -123,7 +123,7 @@ class LiveView(anywidget.AnyWidget):
         kind = message.get("type")
         have = message.get("have") or 0
         run = message.get("run") or 0
-        beats = message.get("beats") or 0
+        captions = message.get("captions") or 0
         if not 0 <= run < len(self._runs):
             return  # of a page that was open before the kernel was restarted
         if kind == "hello":
@@ -136,13 +136,13 @@ class LiveView(anywidget.AnyWidget):
             self._send_events(run, "hello", have, runs=self._runs.described(), stay=self._stays, **more)
             self._open_at, self._stays = None, False
         elif kind == "pull":
-            self._send_events(run, "pull", have, beats=beats)
+            self._send_events(run, "pull", have, captions=captions)
         elif kind == "advance":
             error = self._try(self._advance, run, float(message["to"]))
-            self._send_events(run, "advance", have, beats=beats, error=error)
+            self._send_events(run, "advance", have, captions=captions, error=error)
         elif kind == "fault":
             error = self._try(self._runs.strike, run, *_deed(message))
-            self._send_events(run, "fault", have, beats=beats, error=error)
+            self._send_events(run, "fault", have, captions=captions, error=error)
         elif kind == "fork":
             self._fork(run, float(message["time"]), int(message["count"]), message)
         elif kind == "settled":
@@ -153,7 +153,7 @@ class LiveView(anywidget.AnyWidget):
             self._keep_soon(message.get("at"))
 
     def _story(self, run: int, have: int = 0) -> dict[str, Any]:
-        """What is to be told of a run to somebody who has its first beats."""
+        """What is to be told of a run to somebody who has its first captions."""
         if run not in self._directors:
             self._directors[run] = Director(self._runs[run].cluster.trace)
         return self._directors[run].since(have)
@@ -187,7 +187,7 @@ class LiveView(anywidget.AnyWidget):
             cluster.advance(min(to, cluster.now + max(part, 1e-6)))
 
     def _send_events(
-        self, run: int, answers: str, start: int, *, beats: int = 0, error: str | None = None, **more: Any
+        self, run: int, answers: str, start: int, *, captions: int = 0, error: str | None = None, **more: Any
     ) -> None:
         cluster = self._runs[run].cluster
         trace, faults = cluster.trace, cluster.faults
@@ -203,7 +203,7 @@ class LiveView(anywidget.AnyWidget):
             "answers": answers,
             "start": start,
             "columns": columns,
-            "story": self._story(run, beats),
+            "story": self._story(run, captions),
             "length": length,
             "now": cluster.now,
             "faults": str(faults),

@@ -140,7 +140,7 @@ class Replay:
             f"<title>{escape(self._name())}</title><style>{style}</style></head>"
             f'<body>{body}<script type="text/plain" id="labkit-run">{self._packed()}</script>'
             f'<script type="text/plain" id="labkit-player">{player}</script>'
-            f'<script type="module">{assets.script("loader.js")}</script></body></html>'
+            f'<script type="module">{assets.script("loader.js", translated=False)}</script></body></html>'
         )
 
     def _packed(self) -> str:
@@ -151,7 +151,7 @@ class Replay:
             document = document | {"runs": runs}
         document = document | {"events": _rounded(document["events"])}
         whole = document | {
-            "story": document.get("story") or story(document),  # of the rounded times: its beats begin with an event
+            "story": document.get("story") or story(document),  # of the rounded times: its captions begin with an event
             "positions": document.get("positions")
             or positions(document["nodes"], document.get("edges"), document["events"]),
             "at": at,

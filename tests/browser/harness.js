@@ -49,20 +49,20 @@ window.FakeModel = class {
   get events() { return this.docs[0]; }
   get now() { return this.known[0]; }
   set now(now) { this.known[0] = now; }
-  /** The beats that have begun; the last of them is not over. */
-  story({ run, beats: have = 0 }) {
-    const { beats, carries } = this.stories[run];
+  /** The captions that have begun; the last of them is not over. */
+  story({ run, captions: have = 0 }) {
+    const { captions, carries, problems } = this.stories[run];
     const now = Math.max(0, this.known[run]);
-    const told = beats.filter(({ from }) => from < now).map((beat) => (beat.to > now ? { ...beat, to: now } : beat));
+    const told = captions.filter(({ from }) => from < now).map((caption) => (caption.to > now ? { ...caption, to: now } : caption));
     const start = Math.max(0, Math.min(have, told.length) - 1);
-    return { start, beats: told.slice(start), carries };
+    return { start, captions: told.slice(start), carries, problems };
   }
-  answer({ type, have, beats, run = 0 }, more = {}) {
+  answer({ type, have, captions, run = 0 }, more = {}) {
     const length = this.length(run);
     const columns = Object.fromEntries(Object.entries(this.docs[run]).map(([name, values]) => [name, values.slice(have, Math.min(length, have + 5000))]));
     const openAt = type === "hello" ? { open_at: this.openAt, stay: this.stay } : {};
     const runs = type === "hello" ? { runs: this.runs } : {};
-    this.tell({ type: "events", run, answers: type, start: have, columns, story: this.story({ run, beats }), length, now: Math.max(0, this.known[run]), ...runs, faults: "Faults([])", fault_count: 1, error: null, ...openAt, ...more });
+    this.tell({ type: "events", run, answers: type, start: have, columns, story: this.story({ run, captions }), length, now: Math.max(0, this.known[run]), ...runs, faults: "Faults([])", fault_count: 1, error: null, ...openAt, ...more });
   }
   tell(message) { for (const listener of [...this.listeners]) listener(message); }
 };

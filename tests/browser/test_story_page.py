@@ -17,6 +17,7 @@ from labkit.view import Replay
 from labkit.view.director import story
 from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn
+from tests.view import test_course_captions as course
 
 
 def leader(cluster: Cluster) -> str:
@@ -235,7 +236,20 @@ def test_a_customers_request_can_be_followed_from_tier_to_tier(page: Page, tmp_p
         for id in ("crowd", "balancer", "s1", "s4")
     }
     assert left["crowd"] < left["balancer"] < left["s1"] == left["s4"]
-    told = story(cluster.trace)["beats"]
-    assert any("Request 1" in label for beat in told for _, label in beat.get("messages", []))
+    told = story(cluster.trace)["captions"]
+    assert any("Request 1" in label for caption in told for _, label in caption.get("messages", []))
     page.click(".lk-play")
     expect(page.locator(".lk-label", has_text="Request 1").first).to_be_visible()
+
+
+@pytest.mark.filterwarnings("ignore::labkit.view.director.CaptionWarning")
+@pytest.mark.parametrize("live", [True, False], ids=["live", "replay"])
+def test_an_error_in_a_narrator_is_shown_below_the_caption(page: Page, tmp_path, monkeypatch, live):
+    course.use_captions(tmp_path, monkeypatch, course.EXAMPLE.replace(course.CAPTION, "1 / 0"))
+    trace = course.played().trace
+    if live:
+        open_widget(page, trace.document(), known=0.5, openAt=0.5)
+    else:
+        page.goto(Replay(trace).save(tmp_path / "run.html").as_uri())
+    expect(page.locator(".lk-problems")).to_be_visible()
+    expect(page.locator(".lk-problems")).to_contain_text("TokenNarrator failed at 0.100 s with ZeroDivisionError")

@@ -112,8 +112,8 @@ def _know(facts: Facts, rumour: str) -> int:
     return sum(rumour in known for known in facts.all("rumours").values())
 
 
-def _suspect(facts: Facts, other: str, name: str = "suspects") -> int:
-    return sum(other in known for known in facts.all(name).values())
+def _suspect(facts: Facts, other: str) -> int:
+    return sum(other in known for known in facts.all("suspects").values())
 
 
 def _decided(decision: str) -> Callable[[Facts, str], bool]:
@@ -207,8 +207,6 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     ),
     "{} suspects that {} has crashed.": lambda facts, node, other: other in facts.of(node, "suspects"),
     "{} of {} suspect {}.": lambda facts, count, _, other: _suspect(facts, other) == count,
-    "{} of {} are sure that {} has crashed.": lambda facts, count, _, other: _suspect(facts, other, "faulty") == count,
-    "{} declares that {} has crashed.": lambda facts, node, other: other in facts.of(node, "faulty"),
     "{} trusts {} again.": lambda facts, node, others: not set(others) & set(facts.of(node, "suspects")),
     "{} is the first to know “{}”.": lambda facts, node, rumour: _know(facts, rumour) == 1,
     "Half of them know “{}”.": lambda facts, rumour: 2 * _know(facts, rumour) >= len(facts.trace.nodes),
@@ -234,10 +232,10 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     ),
     "{} stops at {}.": lambda facts, number, node: facts.of(node, "number") > number,
     "{}'s clock goes to {}.": lambda facts, node, said: all(
-        part in str(facts.of(node, "vt") or facts.of(node, "time")) for part in said.strip("[]").split(", ")
+        part in str(facts.of(node, "vt")) for part in said.strip("[]").split(", ")
     ),
     "{} holds {} back.": lambda facts, node, said: holds(
-        [facts.of(node, name) for name in ("delayed", "held", "waiting", "pending", "queue")], said
+        [facts.of(node, name) for name in ("delayed", "held", "waiting", "pending")], said
     ),
     "{} finds that {}'s clock is {} ahead.": lambda facts, node, _, span: _about(facts.of(node, "offset"), span),
     "{} finds that {}'s clock is {} behind.": lambda facts, node, _, span: _about(-facts.of(node, "offset"), span),
@@ -274,7 +272,6 @@ WHYS: dict[str, Callable[..., bool]] = {
     "It hasn't heard from {} for {}.": lambda facts, other, span: _about(facts.last_heard(facts.node, other), span),
     "It has never heard from {}.": lambda facts, other: facts.last_heard(facts.node, other) is None,
     "But {} is up: it is only slow, or can't be reached.": lambda facts, other: other in facts.state,
-    "But {} is up.": lambda facts, other: other in facts.state,
     "{} of {} logs have it: that is a majority.": lambda facts, count, size: count > size / 2,
     "Nobody is inside.": lambda facts: "critical" not in facts.all("phase").values(),
     "It is alone there.": lambda facts: list(facts.all("phase").values()).count("critical") == 1,
@@ -298,23 +295,23 @@ def _about(seconds: float | None, said: str) -> bool:
 
 def tell(trace: Trace) -> list[dict[str, Any]]:
     """The captions of a run."""
-    return story(trace)["beats"]
+    return story(trace)["captions"]
 
 
-def false_claims(trace: Trace, beats: Sequence[dict[str, Any]]) -> list[str]:
+def false_claims(trace: Trace, captions: Sequence[dict[str, Any]]) -> list[str]:
     """The sentences of a story that contradict its trace: that are true after none of the events of their instant."""
     return [
-        f"{beat['from']:.4f} s: {say(beat['words'])} {say(beat.get('why', ()))}"
-        for beat in beats
-        if not any(_is_true(beat, facts) for facts in _instant(trace, beat))
+        f"{caption['from']:.4f} s: {say(caption['words'])} {say(caption.get('why', ()))}"
+        for caption in captions
+        if not any(_is_true(caption, facts) for facts in _instant(trace, caption))
     ]
 
 
-def _instant(trace: Trace, beat: dict[str, Any]) -> Iterator[Facts]:
-    """The run after each event of the moment at which a beat happens, the last one first."""
-    time = beat.get("at", beat["from"])
+def _instant(trace: Trace, caption: dict[str, Any]) -> Iterator[Facts]:
+    """The run after each event of the moment at which a caption happens, the last one first."""
+    time = caption.get("at", caption["from"])
     last = trace.count(time) - 1
-    node = next(iter(beat.get("nodes", ())), "")
+    node = next(iter(caption.get("nodes", ())), "")
     yield Facts(trace, last, node)
     for seq in range(last - 1, -1, -1):
         if trace[seq].time < time - INSTANT:
@@ -322,6 +319,6 @@ def _instant(trace: Trace, beat: dict[str, Any]) -> Iterator[Facts]:
         yield Facts(trace, seq, node)
 
 
-def _is_true(beat: dict[str, Any], facts: Facts) -> bool:
-    both = (CAPTIONS, beat["words"]), (WHYS, beat.get("why", [""]))
+def _is_true(caption: dict[str, Any], facts: Facts) -> bool:
+    both = (CAPTIONS, caption["words"]), (WHYS, caption.get("why", [""]))
     return all(claims[words[0]](facts, *words[1:]) for claims, words in both if words[0] in claims)

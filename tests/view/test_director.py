@@ -1,4 +1,4 @@
-"""The director: how a run becomes beats, for programs that it knows and for those that it has never seen."""
+"""The director: how a run becomes captions, for programs that it knows and for those that it has never seen."""
 
 from itertools import pairwise
 
@@ -9,7 +9,7 @@ from labkit.errors import LabkitError
 from labkit.protocols.raft import Raft as Changeable
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Put
-from labkit.view.director import Director, Narrator, narrators, say, story, told
+from labkit.view.director import Director, say, story, transcript
 from tests.view import election
 from tests.view.story_runs import EVERY, leader, run
 
@@ -44,7 +44,9 @@ class Noting(Player):
 
 
 def sentences(cluster: Cluster) -> list[str]:
-    return [f"{say(beat['words'])} {say(beat.get('why', ()))}".strip() for beat in story(cluster.trace)["beats"]]
+    return [
+        f"{say(caption['words'])} {say(caption.get('why', ()))}".strip() for caption in story(cluster.trace)["captions"]
+    ]
 
 
 class Villager(Node):
@@ -116,54 +118,54 @@ def test_a_page_that_asks_now_and_then_gets_the_same_story():
         if tick == 30:
             cluster.crash(leader(cluster))
         new = director.since(len(page))
-        page[new["start"] :] = new["beats"]
-    assert page == story(cluster.trace)["beats"]
+        page[new["start"] :] = new["captions"]
+    assert page == story(cluster.trace)["captions"]
 
 
 @pytest.mark.parametrize("name", ["raft log", "load balancing", "bakery"])
-def test_beats_tile_the_run(name):
+def test_captions_tile_the_run(name):
     trace = run(name, 1).trace
-    captions = story(trace)["beats"]
+    captions = story(trace)["captions"]
     assert captions[0]["from"] == 0.0 and captions[-1]["to"] == pytest.approx(trace.now)
     assert all(one["to"] == other["from"] for one, other in pairwise(captions))
-    assert all(beat["from"] < beat["to"] for beat in captions)
+    assert all(caption["from"] < caption["to"] for caption in captions)
 
 
 @pytest.mark.parametrize("seed", [1, 4, 7])
 def test_two_elections_a_write_and_a_crash_take_twenty_seconds(seed):
     trace = elections(seed).trace
-    captions = story(trace)["beats"]
-    assert sum(beat["seconds"] for beat in captions) <= 20
-    assert all(beat["seconds"] >= 1.2 for beat in captions if beat["kind"] in ("step", "fault"))
+    captions = story(trace)["captions"]
+    assert sum(caption["seconds"] for caption in captions) <= 20
+    assert all(caption["seconds"] >= 1.2 for caption in captions if caption["kind"] in ("step", "fault"))
     sent = {event.id: event.time for event in trace.select("send")}
     arrived = {event.id: event.time for event in trace.select("deliver")}
-    votes = [id for beat in captions for id, label in beat.get("messages", ()) if label.startswith("yes,")]
+    votes = [id for caption in captions for id, label in caption.get("messages", ()) if label.startswith("yes,")]
     assert len(votes) >= 4
     for id in votes:
         shown = sum(
-            beat["seconds"] * max(0.0, min(arrived[id], beat["to"]) - max(sent[id], beat["from"]))
-            / (beat["to"] - beat["from"])
-            for beat in captions
+            caption["seconds"] * max(0.0, min(arrived[id], caption["to"]) - max(sent[id], caption["from"]))
+            / (caption["to"] - caption["from"])
+            for caption in captions
         )  # fmt: skip
         assert shown >= 0.79
 
 
 def test_an_election_is_a_chapter_that_ends_with_its_winner():
     cluster = elections(4)
-    text = told(cluster.trace)
+    text = transcript(cluster.trace)
     assert "\nn4 is elected\n" in text and "\nx = 7 is committed\n" in text and "\nn4 crashes\n" in text
 
 
-def test_a_violation_is_the_last_beat_of_a_run_that_stops_there():
+def test_a_violation_is_the_last_caption_of_a_run_that_stops_there():
     cluster = elections(4)
     cluster.trace.mark(len(cluster.trace) - 1, "n1 and n3 lead term 2")
-    last = story(cluster.trace)["beats"][-1]
+    last = story(cluster.trace)["captions"][-1]
     assert last["kind"] == "violation" and say(last["words"]) == "n1 and n3 lead term 2"
 
 
 def test_votes_are_counted_around_a_candidate():
-    captions = story(elections(4).trace)["beats"]
-    needs = next(beat for beat in captions if beat["words"][0] == "{} needs one more vote to lead.")
+    captions = story(elections(4).trace)["captions"]
+    needs = next(caption for caption in captions if caption["words"][0] == "{} needs one more vote to lead.")
     assert needs["votes"] == {"n4": {"from": ["n2", "n4"], "need": 3}}
 
 
@@ -179,7 +181,9 @@ def test_only_members_are_counted():
 
 def test_votes_are_counted_when_they_arrive():
     cluster = run("two-phase commit", 1)
-    asks = next(beat for beat in story(cluster.trace)["beats"] if beat["words"][0].startswith("{} asks all"))
+    asks = next(
+        caption for caption in story(cluster.trace)["captions"] if caption["words"][0].startswith("{} asks all")
+    )
     votes = asks["votes"]["n1"]
     assert votes["from"] == [] and votes["need"] == 4
     assert len(votes["later"]) == 3, "the fourth decides, and is told with the decision"
@@ -197,9 +201,9 @@ def test_what_nodes_carry_goes_by_the_names_that_they_have_for_it():
 @pytest.mark.parametrize("name", ["load balancing", "raft", "bakery"])
 def test_what_goes_on_for_long_is_folded(name):
     cluster = run(name, 1)
-    before = len(story(cluster.trace)["beats"])
+    before = len(story(cluster.trace)["captions"])
     cluster.run(30)
-    assert len(story(cluster.trace)["beats"]) < before + 250
+    assert len(story(cluster.trace)["captions"]) < before + 250
 
 
 def test_what_follows_a_fault_is_told_though_the_like_was_told_before():
@@ -212,19 +216,3 @@ def test_what_follows_a_fault_is_told_though_the_like_was_told_before():
         cluster.restart(old)
     text = " ".join(sentences(cluster))
     assert text.count("leads in term") >= 3 and text.count("stands for election") >= 3
-
-
-def test_a_narrator_that_stumbles_over_a_program_is_not_asked_again():
-    class Clumsy(Narrator):
-        names = {"role": ("role",)}
-        needs = ("role",)
-
-        def tell(self, step):
-            return [1 / 0]
-
-    cluster = Cluster(RaftLog, size=3, seed=1)
-    cluster.run(0.3)
-    director = Director(cluster.trace, [Clumsy, *narrators()])
-    text = " ".join(say(beat["words"]) for beat in director.since()["beats"])
-    assert [type(narrator) for narrator, _, _ in director.mistaken] == [Clumsy]
-    assert "stands for election." in text

@@ -52,11 +52,11 @@ async def test_every_answer_brings_the_story_as_far_as_it_has_come():
     view = view_of(cluster)
     view.answer({"type": "advance", "to": 0.4, "have": 0})
     told = view.sent[-1]["story"]
-    assert told["start"] == 0 and told["beats"][-1]["to"] == pytest.approx(0.4)
-    view.answer({"type": "advance", "to": 0.8, "have": 0, "beats": len(told["beats"])})
+    assert told["start"] == 0 and told["captions"][-1]["to"] == pytest.approx(0.4)
+    view.answer({"type": "advance", "to": 0.8, "have": 0, "captions": len(told["captions"])})
     more = view.sent[-1]["story"]
-    beats = told["beats"][: more["start"]] + more["beats"]
-    assert [beat["to"] for beat in beats[:-1]] == [beat["from"] for beat in beats[1:]]
+    captions = told["captions"][: more["start"]] + more["captions"]
+    assert [caption["to"] for caption in captions[:-1]] == [caption["from"] for caption in captions[1:]]
 
 
 @in_a_loop

@@ -1,41 +1,60 @@
-"""Programs whose attributes have familiar names and unfamiliar values: the picture must not break over them."""
+"""Programs that use familiar names for other things still get captions, and no narrator warns (warnings are errors)."""
 
 import random
 
+import pytest
+
 from labkit.engine.trace import Trace
-from labkit.view.director import Director, narrators, say
+from labkit.view.director import Narrator, narrators, say, story
 
 NAMES = sorted({name for kind in narrators() for names in kind.names.values() for name in names} | {"next", "result"})
-MESSAGES = ("RequestVote", "Vote", "Prepare", "Promise", "Accept", "Request", "Response", "Marker", "Store", "Value")
-FIELDS = ("term", "granted", "transaction", "yes", "key", "value", "number", "token", "snapshot", "tag", "n")
+MESSAGES = (
+    "RequestVote", "Vote", "Prepare", "Promise", "Accept", "Accepted", "Request", "Reply", "Response", "Marker",
+    "Store", "Value", "Update", "Copy", "Forward", "Write", "Push", "Garbage", "Decision", "Transact", "Result",
+)  # fmt: skip
+FIELDS = (
+    "term", "granted", "transaction", "yes", "key", "value", "number", "token", "snapshot", "tag", "n", "shard",
+    "amount", "command", "request",
+)  # fmt: skip
 VALUES = (
-    None, 0, -3, 2.5, True, "", "n1", "leader", "candidate", [], ["n1"], [1, [2]], {}, {"n1": 1}, {"1": ["n2"]},
+    None, 0, 2, -3, 2.5, True, "", "n1", "leader", "candidate", [], ["n1"], [1, [2]], {}, {"n1": 1}, {"1": ["n2"]},
     {"$": "Entry", "term": 1}, "x" * 300, float("inf"),
 )  # fmt: skip
 
 
-def odd_run(seed: int) -> Trace:
-    """Three nodes that set odd attributes and send one another odd messages."""
-    draw, trace, time = random.Random(seed), Trace(nodes=("n1", "n2", "n3")), 0.0
-    names = draw.sample(NAMES, 6)
+def odd_run(kind: type[Narrator], seed: int) -> Trace:
+    """Three nodes that have the attributes which this narrator looks for, with random values and random messages."""
+    rng, trace, time = random.Random(f"{kind.__name__}/{seed}"), Trace(nodes=("n1", "n2", "n3")), 0.0
+    names = [*(rng.choice(names) for names in kind.names.values()), *rng.sample(NAMES, 2)]
+    classes = {name: rng.sample(FIELDS, rng.randint(1, 4)) for name in rng.sample(MESSAGES, 3)}
+    like = {name: rng.choice(VALUES) for name in names}  # most attributes keep their type
+
+    def state() -> dict:
+        name = rng.choice(names)
+        similar = [value for value in VALUES if type(value) is type(like[name])]
+        return {name: rng.choice(similar if rng.random() < 0.9 else VALUES)}
+
     for node in trace.nodes:
         trace.record((0.0, "start", node, None, 1, None, None))
-    for id in range(1, 40):
+        trace.record((0.0, "state", node, None, None, None, dict(rng.sample([*like.items()], len(like) - seed % 2))))
+    for id in range(1, 20):
         time += 0.01
-        sender, receiver = draw.sample(trace.nodes, 2)
-        message = {"$": draw.choice(MESSAGES)} | {field: draw.choice(VALUES) for field in draw.sample(FIELDS, 3)}
+        (sender, receiver), name = rng.sample(trace.nodes, 2), rng.choice([*classes])
+        message = {"$": name} | {field: rng.choice(VALUES) for field in classes[name]}
         trace.record((time, "timer", sender, None, 1, None, "go"))
         trace.record((time, "send", sender, receiver, id, time + 0.005, message))
-        trace.record((time, "state", sender, None, None, None, {draw.choice(names): draw.choice(VALUES)}))
+        trace.record((time, "state", sender, None, None, None, state()))
         trace.record((time + 0.005, "deliver", receiver, sender, id, None, None))
-        trace.record((time + 0.005, "state", receiver, None, None, None, {draw.choice(names): draw.choice(VALUES)}))
+        trace.record((time + 0.005, "state", receiver, None, None, None, state()))
     trace.now = time + 0.1
     return trace
 
 
-def test_odd_values_leave_a_story_that_can_be_read():
-    for seed in range(150):
-        trace = odd_run(seed)
-        beats = Director(trace).since()["beats"]
-        assert beats and beats[-1]["to"] >= trace.now
-        assert all(say(beat["words"]) and isinstance(say(beat.get("why", ())), str) for beat in beats)
+@pytest.mark.parametrize("kind", narrators(), ids=lambda kind: kind.__name__)
+@pytest.mark.parametrize("seeds", [range(10), pytest.param(range(10, 100), marks=pytest.mark.slow)], ids=["10", "100"])
+def test_odd_values_leave_a_story_that_can_be_read(kind, seeds):
+    for seed in seeds:
+        trace = odd_run(kind, seed)
+        captions = story(trace)["captions"]
+        assert captions and captions[-1]["to"] >= trace.now
+        assert all(say(caption["words"]) and isinstance(say(caption.get("why", ())), str) for caption in captions)

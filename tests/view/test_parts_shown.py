@@ -2,7 +2,7 @@
 
 from labkit import Cluster, Node
 from labkit.protocols.raft import RaftElection
-from labkit.view.director import told
+from labkit.view.director import transcript
 from labkit.view.layout import positions
 from labkit.view.scene import moment
 
@@ -30,7 +30,7 @@ def run():
 def test_the_story_of_a_part_is_told_as_that_of_a_node():
     cluster = run()
     leader = next(id for id in SERVERS if cluster.nodes[id].raft.role == "leader")
-    story = told(cluster.trace)
+    story = transcript(cluster.trace)
     assert f"{leader} leads in term 1." in story
     assert "of 3 voted for it" in story, "others that run beside them have no vote"
     assert "raft." not in story

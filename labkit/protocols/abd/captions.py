@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Narrator, RunState, Step, Words, aside, short
+from labkit.view.director import Caption, Narrator, Phrase, RunState, Step, labels_only, short
 
 
-class Quorums(Narrator):
+class RegisterNarrator(Narrator):
     """Replicas that keep a value with a tag, and take over what has a higher one."""
 
     names = {"value": ("registers", "value"), "tag": ("registers", "tag", "timestamp")}
@@ -38,8 +38,8 @@ class Quorums(Narrator):
         node, message = step.node, others[0].message
         if "tag" not in message:
             labels = {flight.id: "what do you have?" for flight in others}
-            words: Words = "{} asks the others what they have.", node
-            why: Words = "{} of {} are enough: any two majorities share a node.", self.majority, len(self.members)
+            words: Phrase = "{} asks the others what they have.", node
+            why: Phrase = "{} of {} are enough: any two majorities share a node.", self.majority, len(self.members)
             return [Caption(words, why, [node], labels=labels)]
         said = self.said(message)
         labels = {flight.id: f"{said}!" for flight in others}
@@ -60,7 +60,7 @@ class Quorums(Narrator):
         to, message = step.data[0], step.sent[0].message
         self._reading[to] = "value" not in message
         place = short(message["key"], 10) if "key" in message else "the value"
-        words: Words = "{} asks {} to read {}.", step.node, to, place
+        words: Phrase = "{} asks {} to read {}.", step.node, to, place
         label = f"{place}?"
         if not self._reading[to]:
             label = self.said(message)
@@ -82,10 +82,10 @@ class Quorums(Narrator):
         for flight in step.sent:
             message = flight.message
             labels[flight.id] = short(message["value"], 12) if "value" in message else "got it"
-        return aside(labels)
+        return labels_only(labels)
 
 
-class Versions(Narrator):
+class QuorumClientNarrator(Narrator):
     """Clients that ask servers for their copies, and send them newer ones."""
 
     def wants(self, message: Mapping[str, Any]) -> bool:
@@ -107,8 +107,8 @@ class Versions(Narrator):
             said += f" = {short(message['value'], 12) or 'nothing'}"
         labels = {flight.id: said + "?" * self.is_question(message) for flight in flights}
         if message["$"] == "Copy" or step.kind == "timer":  # an answer; or it tries again
-            return aside(labels)
-        words: Words = "{} tells {}: {}.", step.node, servers, said
+            return labels_only(labels)
+        words: Phrase = "{} tells {}: {}.", step.node, servers, said
         if self.is_question(message):
             words = "{} asks {} for {}.", step.node, servers, said
         return [Caption(words, (), [step.node, *servers], labels=labels)]

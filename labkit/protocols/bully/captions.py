@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, duration
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, duration, labels_only
 
 _SAYS = {"election": "are you up?", "answer": "yes: leave it to me", "coordinator": "I lead"}
 
@@ -15,7 +15,7 @@ def rank(node: str) -> tuple[int, str]:
     return len(node), node
 
 
-class Bullies(Narrator):
+class BullyNarrator(Narrator):
     """Nodes that follow the highest one that is up."""
 
     names = {"role": ("role", "state"), "leader": ("leader", "coordinator")}
@@ -48,21 +48,21 @@ class Bullies(Narrator):
         leader = self.change(step, "leader")
         if leader and leader[1]:
             self._stood.pop(node, None)
-            return aside(labels)
-        return aside(labels) if labels else None
+            return labels_only(labels)
+        return labels_only(labels) if labels else None
 
     def crash(self, step: Step) -> Iterable[Caption] | None:
         if self.get(step.node, "role", step.before) != "leader":
             return None
-        why: Words = ("Nobody tells the others. They have to notice.",)
+        why: Phrase = ("Nobody tells the others. They have to notice.",)
         chapter = "{} crashes", step.node
         return [Caption(("{}, the leader, crashes.", step.node), why, [step.node], HEADLINE, "fault", chapter=chapter)]
 
     def stand(self, step: Step, labels: dict[int, str]) -> Caption:
         node, old = step.node, (self.change(step, "leader") or (None,))[0]
         asked = [flight.receiver for flight in step.sent if flight.name.lower() == "election"]
-        words: Words = "{} holds an election.", node
-        why: Words = ("It asks those with higher ids whether they are up: {}.", asked) if asked else ()
+        words: Phrase = "{} holds an election.", node
+        why: Phrase = ("It asks those with higher ids whether they are up: {}.", asked) if asked else ()
         heard = self.run.heard.get((node, old)) if old and old != node else None
         if asked and heard is not None and not step.flight:
             silence = duration(step.time - heard)
@@ -76,7 +76,7 @@ class Bullies(Narrator):
         higher = [other for other in self.run.nodes if rank(other) > rank(node)]
         up = [other for other in higher if self.run.heard.get((node, other), -1.0) > since]
         if not higher:
-            why: Words = ("It has the highest id of all.",)
+            why: Phrase = ("It has the highest id of all.",)
         elif not up:
             why = ("Nobody with a higher id has answered it.",)
         else:

@@ -5,21 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, InFlight, Narrator, Step, Words, aside, duration, short
+from labkit.view.director import HEADLINE, Caption, InFlight, Narrator, Phrase, Step, duration, labels_only, short
 
 
 def said(message: Mapping[str, Any]) -> str:
     """What an update does: "x = 7", or "y + 7" for an element that is appended."""
-    command = message.get("command", message)
+    command = message["command"] if isinstance(message.get("command"), Mapping) else message
     key, value = command.get("key"), short(command.get("value", command.get("new")), 8)
-    return f"{short(key, 8)} {'+' if command['$'].lower() == 'append' else '='} {value}"
+    return f"{short(key, 8)} {'+' if command.get('$', '').lower() == 'append' else '='} {value}"
 
 
-class Chain(Narrator):
+class ChainMasterNarrator(Narrator):
     """A master that knows the chain."""
 
     names = {"chain": ("chain",)}
     needs = ("chain",)
+    types = {"chain": list[str]}
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="chain")
@@ -28,11 +29,11 @@ class Chain(Narrator):
         change = self.change(step, "chain")
         if change is None or step.kind == "start":
             return None
-        old, new = change
+        old, new = change[0] or [], change[1]
         captions = []
         for server in [server for server in old if server not in new]:
             heard = self.run.heard.get((step.node, server))
-            why: Words = () if heard is None else ("{} hasn't heard from {} for {}.", step.node, server,
+            why: Phrase = () if heard is None else ("{} hasn't heard from {} for {}.", step.node, server,
                                                    duration(step.time - heard))  # fmt: skip
             chapter = ("{} leaves the chain", server)
             captions.append(Caption(("{} takes {} out of the chain.", step.node, server), why, [server], HEADLINE,
@@ -43,7 +44,7 @@ class Chain(Narrator):
         return captions
 
 
-class Links(Narrator):
+class ChainServerNarrator(Narrator):
     """The servers of a chain: each knows its neighbours."""
 
     names = {
@@ -51,6 +52,7 @@ class Links(Narrator):
         "number": ("number", "received"), "store": ("store", "data"),
     }  # fmt: skip
     needs = ("role", "predecessor", "successor", "number")
+    types = {"role": str}
     minor = ("predecessor", "successor", "sent")
 
     def carried(self, node: str) -> dict[str, Any] | None:
@@ -80,7 +82,7 @@ class Links(Narrator):
         if self.change(step, "number") and self.get(node, "successor") is None and step.flight is not None:
             words = ("{} has reached the tail, {}.", said(step.flight.message), node)
             return [Caption(words, ("Queries find it there.",), [node], labels=labels)]
-        return aside(labels) if labels else ()
+        return labels_only(labels) if labels else ()
 
     def new_place(self, step: Step, updates: list[InFlight]) -> Caption | None:
         """A server becomes the head or the tail, or gets another successor."""
@@ -93,7 +95,7 @@ class Links(Narrator):
         old, new = self.change(step, "successor") or (None, None)
         if old is None or new is None:
             return None
-        because: Words = ("It sends again what {} may have kept to itself.", old) if updates else ()
+        because: Phrase = ("It sends again what {} may have kept to itself.", old) if updates else ()
         return Caption(("{} is followed by {} now.", node, new), because, [node, new])
 
     def forward(self, node: str, update: InFlight, labels: dict[int, str]) -> Caption:

@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
 
 
-class Snapshots(Narrator):
+class SnapshotNarrator(Narrator):
     """Nodes that record their state when the first marker comes, and what comes before the others."""
 
     names = {"snapshots": ("snapshots",), "recorded": ("recorded",), "money": ("money", "balance", "value")}
     needs = ("snapshots",)
+    types = {"snapshots": dict}
     minor = ("channels",)
 
     def __init__(self, run: RunState):
@@ -33,7 +34,7 @@ class Snapshots(Narrator):
             return [self.finish(node, new[0], complete[1][new[0]])]
         markers = [flight for flight in step.sent if self.is_marker(flight.message)]
         labels = {flight.id: self.label(flight.message) for flight in step.sent}
-        name = markers[0].message["snapshot"] if markers else None
+        name = str(markers[0].message["snapshot"]) if markers else None
         if name is not None and node not in self._marked.setdefault(name, set()):
             return [self.record(step, name, labels)]
         heard = None if step.flight is None else step.flight.message
@@ -42,10 +43,10 @@ class Snapshots(Narrator):
         moved = self.change(step, "money")
         if moved and step.flight is None and "amount" in (step.sent[0].message if step.sent else {}):
             paid = step.sent[0]
-            words: Words = "{} sends {} to {}.", node, paid.message["amount"], paid.receiver
-            why: Words = ("While it is under way, neither of them has it.",)
+            words: Phrase = "{} sends {} to {}.", node, paid.message["amount"], paid.receiver
+            why: Phrase = ("While it is under way, neither of them has it.",)
             return [Caption(words, why, [node, paid.receiver], labels=labels)]
-        return aside(labels) if "amount" in (heard or {}) or not step.notes else None
+        return labels_only(labels) if "amount" in (heard or {}) or not step.notes else None
 
     def is_marker(self, message: Mapping[str, Any]) -> bool:
         return "snapshot" in message and "money" not in message and "channels" not in message
@@ -60,24 +61,28 @@ class Snapshots(Narrator):
         marked.add(node)
         has = short(self.get(node, "money"), 10)
         if first:
-            words: Words = "{} begins a snapshot: it has {}.", node, has
-            why: Words = ("What it sends after its markers doesn't belong to the snapshot.",)
+            words: Phrase = "{} begins a snapshot: it has {}.", node, has
+            why: Phrase = ("What it sends after its markers doesn't belong to the snapshot.",)
             return Caption(words, why, [node], HEADLINE, labels=labels, chapter=("{} takes a snapshot", node))
         arrived = {} if step.flight is None else {step.flight.id: "marker"}
         words = "A marker reaches {}: it records that it has {}.", node, has
         return Caption(
-            words, (), [node], labels=arrived | labels, chapter=("{} takes a snapshot", name.split("/")[0].split()[0])
+            words,
+            (),
+            [node],
+            labels=arrived | labels,
+            chapter=("{} takes a snapshot", name.split("/")[0].split(" ")[0]),
         )
 
     def finish(self, node: str, name: str, reports: Any) -> Caption:
         """Everybody has reported."""
-        why: Words = ()
+        why: Phrase = ()
         parts = list(reports.values()) if isinstance(reports, Mapping) else []
         if parts and all(isinstance(part, Mapping) and "money" in part and "channels" in part for part in parts):
             had = sum(part["money"] for part in parts)
             moving = sum(sum(map(sum, part["channels"].values())) for part in parts)
             why = "{} in the nodes and {} under way: {} in all.", had, moving, had + moving
-        words: Words = ("{}'s snapshot is complete.", node)
+        words: Phrase = ("{}'s snapshot is complete.", node)
         return Caption(words, why, [node], HEADLINE, chapter=("{} takes a snapshot", node))
 
 

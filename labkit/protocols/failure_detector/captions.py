@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Narrator, Step, Words, aside, duration
+from labkit.view.director import Caption, Narrator, Phrase, Step, duration, labels_only
 
 
-class Suspicions(Narrator):
+class FailureDetectorNarrator(Narrator):
     """Nodes that keep a list of those who seem to have crashed."""
 
-    names = {"suspects": ("suspects", "suspected", "dead"), "faulty": ("faulty", "failed", "confirmed")}
+    names = {"suspects": ("suspects", "suspected", "dead")}
     needs = ("suspects",)
-    minor = ("timeouts", "phi", "states", "incarnation")
+    types = {"suspects": list[str] | dict | None}
+    minor = ("timeouts", "states", "incarnation")
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return {"alive": "heartbeats", "heartbeat": "heartbeats", "ack": ""}.get(message["$"].lower())
@@ -24,16 +25,14 @@ class Suspicions(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
-        change, faulty = self.change(step, "suspects"), self.change(step, "faulty")
-        if faulty and (new := [other for other in faulty[1] if other not in (faulty[0] or ())]):
-            return [self.declare(step, new[0])]
+        change = self.change(step, "suspects")
         if change is None:
-            return aside({}) if step.changed else None
+            return labels_only({}) if step.changed else None
         old, now = (set(map(str, value or ())) for value in change)
         if gained := sorted(now - old):
             return [self.suspect(step, other) for other in gained[:2]]
         lost = sorted(old - now)
-        why: Words = ("{} has spoken up.", lost) if step.flight is not None and step.flight.sender in lost else ()
+        why: Phrase = ("{} has spoken up.", lost) if step.flight is not None and step.flight.sender in lost else ()
         return [Caption(("{} trusts {} again.", step.node, lost), why, [step.node, *lost])]
 
     def suspect(self, step: Step, other: str) -> Caption:
@@ -43,8 +42,8 @@ class Suspicions(Narrator):
         others = [one for one in self.run.state if other in (self.get(one, "suspects") or ())]
         chapter = "{} is suspected", other
         if told:
-            words: Words = "{} of {} suspect {}.", len(others), len(self.run.nodes), other
-            why: Words = ("{} has heard it from {}.", node, told)
+            words: Phrase = "{} of {} suspect {}.", len(others), len(self.run.nodes), other
+            why: Phrase = ("{} has heard it from {}.", node, told)
             return Caption(words, why, [node, other], chapter=chapter)
         if other in self.run.state:
             why = ("But {} is up: it is only slow, or can't be reached.", other)
@@ -54,30 +53,15 @@ class Suspicions(Narrator):
             why = ("It has never heard from {}.", other)
         return Caption(("{} suspects that {} has crashed.", node, other), why, [node, other], chapter=chapter)
 
-    def declare(self, step: Step, other: str) -> Caption:
-        """After a suspicion that nobody denied."""
-        who = [one for one in self.run.state if other in (self.get(one, "faulty") or ())]
-        words: Words = "{} declares that {} has crashed.", step.node, other
-        if len(who) > 1:
-            words = "{} of {} are sure that {} has crashed.", len(who), len(self.run.nodes), other
-        why: Words = () if len(who) > 1 else ("It has been suspected for long enough.",)
-        if other in self.run.state:
-            why = ("But {} is up.", other)
-        return Caption(words, why, [step.node, other], chapter=("{} is suspected", other))
-
 
 # The Chinese for each template above; {} stands for a value, in order or by number.
 ZH = {
     "{} is suspected": "{} 被怀疑",
-    "{} declares that {} has crashed.": "{} 宣布 {} 已崩溃。",
     "{} has spoken up.": "{} 已经出声。",
     "{} of {} suspect {}.": "{2} 个中有 {1} 个怀疑 {3}。",
     "{} has heard it from {}.": "{} 从 {} 那里听说。",
     "But {} is up: it is only slow, or can't be reached.": "但 {} 在线：它只是慢，或者联系不上。",
     "{} suspects that {} has crashed.": "{} 怀疑 {} 已崩溃。",
-    "{} of {} are sure that {} has crashed.": "{2} 个中有 {1} 个确信 {3} 已崩溃。",
-    "It has been suspected for long enough.": "对它的怀疑已持续足够久。",
-    "But {} is up.": "但 {} 在线。",
     "{} trusts {} again.": "{} 重新信任 {}。",
     "It hasn't heard from {} for {}.": "它已有 {2} 没有收到 {1} 的消息。",
     "It has never heard from {}.": "它从未收到 {} 的消息。",

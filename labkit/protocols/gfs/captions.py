@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, short
 
 NOT_THRICE = "Nobody has to send it more than once."
 
 
-class Chunks(Narrator):
+class ChunkServerNarrator(Narrator):
     """A server that has chunks of files."""
 
     names = {"chunks": ("chunks",), "versions": ("versions",)}
     needs = ("chunks", "versions")
+    types = {"chunks": dict}
+    fields = {"Push": ("data",), "Write": ("handle",), "Apply": ("handle",)}
     minor = ("versions",)
 
     def carried(self, node: str) -> dict[str, Any] | None:
@@ -24,9 +26,6 @@ class Chunks(Narrator):
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"] in ("Push", "Write", "Apply", "Clone", "Data", "Garbage")
 
-    def name_of(self, message: Mapping[str, Any]) -> str | None:
-        return {"HeartBeat": "signs of life"}.get(message["$"])
-
     def tell(self, step: Step) -> Iterable[Caption] | None:
         flight, node = step.flight, step.node
         if flight is None or flight.name not in ("Push", "Write", "Apply", "Data", "Garbage", "Advance"):
@@ -35,13 +34,14 @@ class Chunks(Narrator):
             return self.passed_on(step)
         if (change := self.change(step, "chunks")) is None:
             return ()
-        new, gone = (sorted(set(one) - set(other), key=int) for one, other in (reversed(change), change))
+        before, now = set(change[0] or ()), set(change[1])
+        new, gone = (sorted(handles, key=lambda one: (len(one), one)) for handles in (now - before, before - now))
         if flight.name == "Write":
             return self.written(step, flight.message["handle"])
         if flight.name == "Apply":
             return [Caption(("{} writes the same to chunk {}.", node, flight.message["handle"]), (), [node])]
-        if flight.name == "Garbage":
-            why: Words = ("It's out of date, or nobody needs it any more.",)
+        if flight.name == "Garbage" and gone:
+            why: Phrase = ("It's out of date, or nobody needs it any more.",)
             return [Caption(("{} throws away chunk {}.", node, gone[0]), why, [node])]
         if not new:
             return ()
@@ -70,11 +70,12 @@ class Chunks(Narrator):
         return [Caption(words, why, [step.node, *others], HEADLINE, chapter=chapter)]
 
 
-class Directory(Narrator):
+class MasterNarrator(Narrator):
     """The master: it knows which chunks a file has, and who has them."""
 
     names = {"files": ("files",), "replicas": ("replicas",)}
     needs = ("files", "replicas")
+    types = {"files": dict[str, list], "replicas": dict[str, list[str]]}
     minor = ("versions", "replicas")
 
     def carried(self, node: str) -> dict[str, Any] | None:
@@ -84,32 +85,33 @@ class Directory(Narrator):
         if step.kind == "start":
             return None
         before, now = self.change(step, "replicas") or ({}, {})
-        for handle, servers in before.items():
+        for handle, servers in (before or {}).items():
             for server in servers:
                 if step.flight is None and server not in now.get(handle, [server]):
                     chunks = [other for other, had in before.items() if server in had]
                     words = ("{} takes {} for lost.", step.node, server)
-                    why: Words = ("It had a copy of chunk {}.", chunks[0])
+                    why: Phrase = ("It had a copy of chunk {}.", chunks[0])
                     if len(chunks) > 1:
                         why = ("It had copies of {} chunks.", len(chunks))
                     return [Caption(words, why, [step.node, server], HEADLINE, chapter=("{} is lost", server))]
         old, new = self.change(step, "files") or ({}, {})
         for name in new:
-            if name not in old:
+            if name not in (old or {}):
                 return [Caption(("{} notes down a new file, {}.", step.node, short(name)), (), [step.node])]
             if len(new[name]) > len(old[name]):
                 return [Caption(("{} is given chunk {}.", short(name), new[name][-1]), (), [step.node])]
         return None
 
 
-class Jobs(Narrator):
+class MapReduceNarrator(Narrator):
     """The coordinator of MapReduce and its workers: which chunks are mapped, and where."""
 
     names = {"mapped": ("mapped",)}
     needs = ("mapped",)
+    types = {"mapped": list | dict}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        before, now = self.change(step, "mapped") or ({}, {})
+        before, now = (value or {} for value in self.change(step, "mapped") or ({}, {}))
         if step.kind == "start" or step.flight is None:
             return None
         node, new = step.node, [chunk for chunk in now if chunk not in before]
@@ -118,8 +120,8 @@ class Jobs(Narrator):
                 Caption(("{} maps chunk {}.", node, new[0]), ("It has the chunk: nothing is sent around.",), [node])
             ]
         gone = [chunk for chunk in before if chunk not in now]
-        if gone and now:
-            words: Words = ("{} has {} chunks mapped again.", node, len(gone))
+        if gone and now and isinstance(before, Mapping):
+            words: Phrase = ("{} has {} chunks mapped again.", node, len(gone))
             return [Caption(words, ("What {} had made of them is lost.", before[gone[0]]), [node], HEADLINE)]
         if step.flight.name == "Result":
             words = ("{} has reduced a part of the pairs.", step.flight.sender)
@@ -152,5 +154,4 @@ ZH = {
     "{} has {} chunks mapped again.": "{} 让 {} 个块重新执行 map。",
     "What {} had made of them is lost.": "{} 的中间结果已丢失。",
     "{} has reduced a part of the pairs.": "{} 归约了一部分键值对。",
-    "signs of life": "存活信号",
 }

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
 
 _FIRST = 3  # who hears it is told one by one, until so many know
 
 
-class Rumours(Narrator):
+class GossipNarrator(Narrator):
     """Nodes that pass on whatever they hear."""
 
     names = {"rumour": ("rumours", "rumors", "rumour", "rumor", "facts", "infected")}
@@ -48,7 +48,7 @@ class Rumours(Narrator):
         labels = {} if step.flight is None else {step.flight.id: said}
         chapter = "“{}” spreads", said
         if many == 1:
-            why: Words = ("Whoever knows it tells others, who tell others.",)
+            why: Phrase = ("Whoever knows it tells others, who tell others.",)
             return [Caption(("{} is the first to know “{}”.", node, said), why, [node], labels=labels, chapter=chapter)]
         before, self._said[rumour] = self._said.get(rumour, 1), many
         if many == size:
@@ -63,7 +63,7 @@ class Rumours(Narrator):
             why = "{} of {} know it now.", many, size
             both = [step.flight.sender, node]
             return [Caption(words, why, both, labels=labels, since=step.flight.time, chapter=chapter)]
-        return aside(labels, summary=("“{}” spreads: {} of {} know it.", said, many, size))
+        return labels_only(labels, summary=("“{}” spreads: {} of {} know it.", said, many, size))
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

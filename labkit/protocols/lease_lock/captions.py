@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
 
 
-class Leases(Narrator):
+class LeaseNarrator(Narrator):
     """The lock server, and the workers who want the lock."""
 
     names = {"holder": ("holder", "owner"), "holding": ("holding", "has_lock"), "token": ("token",)}
+    types = {"holder": str | None}
     minor = ("attempt", "request", "wish", "writing", "lease_timer", "patience_timer")
 
     def __init__(self, run: RunState):
@@ -38,16 +39,16 @@ class Leases(Narrator):
         if holder:
             return [self.hand_over(step, *holder, labels)]
         if holding and not holding[1] and step.kind == "timer":
-            why: Words = ("Somebody else may have the lock now, so it must not write any more.",)
+            why: Phrase = ("Somebody else may have the lock now, so it must not write any more.",)
             return [Caption(("{}'s lease is over.", step.node), why, [step.node])]
-        return aside(labels) if labels or holding or self.change(step, "token") else None
+        return labels_only(labels) if labels or holding or self.change(step, "token") else None
 
     def hand_over(self, step: Step, old: Any, new: Any, labels: dict[int, str]) -> Caption:
         if new:
-            words: Words = "{} gets the lock.", new
+            words: Phrase = "{} gets the lock.", new
             chapter = "{} has the lock", new
             return Caption(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter)
-        why: Words = ()
+        why: Phrase = ()
         if step.kind == "timer" and old != "unknown":
             why = ("The lease of {} is over. Maybe it crashed, maybe it is only slow.", old)
         elif step.flight is not None and step.flight.sender == old:
@@ -56,7 +57,7 @@ class Leases(Narrator):
             why = ("{} gave it back, but {} had it!", step.flight.sender, old)
         return Caption(("The lock is free.",), why, [step.node], labels=labels)
 
-    def compare(self, step: Step) -> Words:
+    def compare(self, step: Step) -> Phrase:
         """The new token, and those before it."""
         token = (self.change(step, "token") or (None, None))[1]
         if not isinstance(token, int):
@@ -70,7 +71,7 @@ class Leases(Narrator):
         return {"acquire": "the lock?", "granted": f"yours: token {token}", "release": "I'm done"}.get(name, name)
 
 
-class Fence(Narrator):
+class FencingNarrator(Narrator):
     """The storage: it ought to let nobody in who comes with an older token than it has seen."""
 
     names = {"accepted": ("accepted", "highest", "fence", "last_token"), "value": ("lines", "value", "data")}
@@ -94,18 +95,18 @@ class Fence(Narrator):
         message, sender = step.flight.message, step.flight.sender
         token = message.get("token")
         if not isinstance(token, int):
-            return aside({})
+            return labels_only({})
         seen, self._seen = self._seen, max(self._seen, token)
-        old: Words = ("Its token, {}, is older than one that has been here: {}.", token, seen)
+        old: Phrase = ("Its token, {}, is older than one that has been here: {}.", token, seen)
         labels = {step.flight.id: f"{message['$'].lower()}, token {token}"}
         both = [sender, step.node]
         if self.change(step, "value"):
-            why: Words = ("Its token, {}, is the newest that {} has seen.", token, step.node) if token >= seen else old
+            why: Phrase = ("Its token, {}, is the newest that {} has seen.", token, step.node) if token >= seen else old
             return [Caption(("{} writes to {}.", *both), why, both, labels=labels, since=step.flight.time)]
         if token < seen and not step.sent:
-            words: Words = "{} turns {} away.", step.node, sender
+            words: Phrase = "{} turns {} away.", step.node, sender
             return [Caption(words, old, both, HEADLINE, labels=labels, since=step.flight.time)]
-        return aside(labels)
+        return labels_only(labels)
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Narrator, RunState, Step, Words, aside, duration
+from labkit.view.director import Caption, Narrator, Phrase, RunState, Step, duration, labels_only
 
 FOLLOWED = 2  # requests that are followed all the way
 _ANSWERS = ("done", "response", "reply", "served")
@@ -14,10 +14,11 @@ _REFUSALS = ("busy", "refused", "rejected")
 
 def subject(message: Mapping[str, Any]) -> Any:
     """Which request a message is about."""
-    return next((message[name] for name in ("number", "request", "id", "n") if name in message), None)
+    found = next((message[name] for name in ("number", "request", "id", "n") if name in message), None)
+    return str(found) if isinstance(found, list | Mapping) else found
 
 
-class Queues(Narrator):
+class LoadBalancingNarrator(Narrator):
     """Customers, balancers, and servers with a queue each."""
 
     names = {
@@ -27,6 +28,7 @@ class Queues(Narrator):
         "asked": ("asked", "sent"),
         "served": ("served", "done"),
     }
+    types = {"queue": list | dict | int | None}
     minor = ("asked", "served", "refused", "failed", "done", "idle", "policy", "servers", "sent", "gave_up", "dropped")
 
     def __init__(self, run: RunState):
@@ -82,9 +84,9 @@ class Queues(Narrator):
         chapter = "Request {}", number
         if flight is None:
             if sent is None:
-                return aside(labels)
+                return labels_only(labels)
             if self.get(node, "asked") is not None:
-                words: Words = "Customer {} asks {}.", number, sent.receiver
+                words: Phrase = "Customer {} asks {}.", number, sent.receiver
                 return [Caption(words, (), [node, sent.receiver], labels=labels, chapter=chapter)]
             words = "{} has served customer {}.", node, number
             return [Caption(words, (), [node], labels=labels, chapter=chapter)]
@@ -93,7 +95,7 @@ class Queues(Narrator):
             return self.answer(step, number, labels)
         if node in self._balancers and sent is not None:
             counts = self.get(node, "open")
-            why: Words = (
+            why: Phrase = (
                 ("It has {} open request(s), this one included.", counts[sent.receiver])
                 if sent.receiver in counts
                 else ()
@@ -115,11 +117,11 @@ class Queues(Narrator):
         """The answer passes the balancer, or arrives."""
         assert step.flight is not None
         if step.node in self._balancers:
-            return aside(labels)
+            return labels_only(labels)
         took = duration(step.time - self._came.pop(number))
         self._over += 1
         name = step.flight.name.lower()
-        words: Words = (
+        words: Phrase = (
             ("Customer {} is served.", number) if name in _ANSWERS else ("Customer {} is turned away.", number)
         )
         chapter, why = ("Request {}", number), ("It took {}.", took)
@@ -133,14 +135,14 @@ class Queues(Narrator):
             others = {
                 one: self.length(one) for one in self.run.state if one != node and self.get(one, "active") is not None
             }
-            why: Words = ()
+            why: Phrase = ()
             if others and min(others.values()) == 0:
                 idle = [one for one, length in others.items() if length == 0]
                 why = ("Nobody waits at {}.", idle)
             return [Caption(("{} wait at {}.", self._longest, node), why, [node])]
         if not step.changed:
             return None
-        return aside({}, summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())))
+        return labels_only({}, summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())))
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

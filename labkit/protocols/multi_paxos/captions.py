@@ -6,14 +6,15 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.protocols.raft.captions import entry_words
-from labkit.view.director import HEADLINE, Caption, Narrator, Step, aside
+from labkit.view.director import HEADLINE, Caption, Narrator, Step, labels_only
 
 
-class Instances(Narrator):
+class MultiPaxosNarrator(Narrator):
     """A log of chosen commands, and a leader that proposes the next ones."""
 
     names = {"log": ("log",), "role": ("role",), "promised": ("promised",), "proposals": ("proposals",)}
     needs = ("log", "role", "promised", "proposals")
+    types = {"log": list}
     minor = ("accepted", "ahead", "promises", "proposals", "last", "sessions", "store", "n", "leader")
 
     def carried(self, node: str) -> dict[str, Any] | None:
@@ -36,7 +37,7 @@ class Instances(Narrator):
         if log and log[1] and self.get(node, "role") == "leader":
             said = entry_words(log[1][-1]) or "a no-op"
             return [Caption(("Command {} is chosen: {}.", len(log[1]), said), (), [node], HEADLINE)]
-        return aside({})
+        return labels_only({})
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

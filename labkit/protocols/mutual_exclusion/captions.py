@@ -6,10 +6,10 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, RUNNING, TRYING
-from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step
 
 
-class CriticalSection(Narrator):
+class CriticalSectionNarrator(Narrator):
     """Processes that want to be alone for a while."""
 
     names = {"phase": ("phase",)}
@@ -30,14 +30,14 @@ class CriticalSection(Narrator):
         node, (_, phase) = step.node, change
         inside = [other for other in self.run.state if self.get(other, "phase") == CRITICAL]
         if phase == TRYING:
-            why: Words = ("{} is inside.", inside) if inside else ("Nobody is inside.",)
+            why: Phrase = ("{} is inside.", inside) if inside else ("Nobody is inside.",)
             return [Caption(("{} wants to enter the critical section.", node), why, [node])]
         if phase == EXITING:
             return [Caption(("{} leaves the critical section.", node), (), [node])]
         if phase != CRITICAL:
             return None
         if len(inside) > 1:
-            words: Words = "{} are in the critical section together!", inside
+            words: Phrase = "{} are in the critical section together!", inside
             return [Caption(words, ("Only one may be there at a time.",), inside, HEADLINE, chapter=words)]
         words, chapter = ("{} enters the critical section.", node), ("{} is inside", node)
         return [Caption(words, ("It is alone there.",), [node], HEADLINE, chapter=chapter)]

@@ -5,18 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Narrator, Step, Words, aside, duration
+from labkit.view.director import Caption, Narrator, Phrase, Step, duration, labels_only
 
 
-class Offsets(Narrator):
+class ClockOffsetNarrator(Narrator):
     """Nodes that find out how far another clock is from theirs."""
 
     names = {"offset": ("offset", "theta"), "error": ("error", "uncertainty"), "delay": ("delay", "round_trip")}
     needs = ("offset",)
-    minor = ("samples", "attempts", "delay", "error")
+    types = dict.fromkeys(names, float | None)
+    minor = ("samples", "delay", "error")
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        return message["$"].lower() in ("timerequest", "timereply") or "t1" in message
+        return "t1" in message
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="offset")
@@ -28,9 +29,9 @@ class Offsets(Narrator):
         if step.flight is None or change is None or change[1] is None:
             labels = {flight.id: "what time is it?" for flight in step.sent}
             if not labels:
-                return aside({}) if step.changed else None
-            words: Words = "{} asks {} for the time.", node, step.sent[0].receiver
-            why: Words = ("When the answer comes, it will be out of date.",)
+                return labels_only({}) if step.changed else None
+            words: Phrase = "{} asks {} for the time.", node, step.sent[0].receiver
+            why: Phrase = ("When the answer comes, it will be out of date.",)
             return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
         other, offset = step.flight.sender, float(change[1])
         words = "{} finds that {}'s clock is {} ahead.", node, other, duration(offset)

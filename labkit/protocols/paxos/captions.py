@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
 
 
-class Ballots(Narrator):
+class PaxosNarrator(Narrator):
     """Proposers, acceptors and learners of a single value."""
 
     names = {
@@ -62,9 +62,9 @@ class Ballots(Narrator):
         number = next((flight.message.get("n") for flight in step.sent), None)
         if "prepare" in sent:
             self._asking[node] = number, []
-            words: Words = "{} asks for promises, with number {}.", node, short(number)
+            words: Phrase = "{} asks for promises, with number {}.", node, short(number)
             promises = any(self.name(other, "promised", has) for other, has in self.run.state.items())
-            why: Words = ("Whoever promises takes no proposal with a lower number any more.",) if promises else ()
+            why: Phrase = ("Whoever promises takes no proposal with a lower number any more.",) if promises else ()
             return [Caption(words, why, [node], labels=labels, chapter=("{} proposes", node), key="prepare")]
         heard = step.flight
         if heard is not None and heard.name.lower() == "promise" and node in self._asking:
@@ -77,7 +77,7 @@ class Ballots(Narrator):
             return None
         if step.kind != "start" and self.change(step, "accepted"):
             return self.accept(step, labels)
-        return aside(labels)
+        return labels_only(labels)
 
     def label(self, message: Mapping[str, Any]) -> str:
         """What a message says."""
@@ -91,7 +91,7 @@ class Ballots(Narrator):
         _, who = self._asking.pop(node, (None, []))
         value = short(message.get("value"))
         had = [other for other in who if self.get(other, "value") is not None]
-        why: Words = ("{} of {} have promised.", len(who), len(self.members)) if who else ()
+        why: Phrase = ("{} of {} have promised.", len(who), len(self.members)) if who else ()
         if had and all(self.get(other, "value") == message.get("value") for other in had):
             why = ("{} had accepted it before, so it must stay with that value.", had)
         return Caption(
@@ -105,25 +105,25 @@ class Ballots(Narrator):
         said = short(value)
         who = [other for other in self.run.state if self.accepts(other) and self.get(other, "accepted") == number]
         if value in self._chosen:
-            return aside(labels)
+            return labels_only(labels)
         if len(who) < self.majority:
             return [Caption(("{} accepts {}.", node, said), (), [node], labels=labels)]
         before = self._chosen[-1:]
         self._chosen.append(value)
         self._asking.clear()
         if before:
-            words: Words = "{} is chosen, and {} was chosen before!", said, short(before[0])
+            words: Phrase = "{} is chosen, and {} was chosen before!", said, short(before[0])
             return [Caption(words, (), who, HEADLINE, labels=labels, chapter=words)]
-        why: Words = (
+        why: Phrase = (
             "{} of {} have accepted it, so every majority includes one that has.",
             len(who),
             len(self.members),
         )
-        title: Words = ("{} is chosen", said)
+        title: Phrase = ("{} is chosen", said)
         return [Caption(("{} is chosen.", said), why, who, HEADLINE, labels=labels, chapter=title, title=title)]
 
 
-class Slots(Narrator):
+class SlotNarrator(Narrator):
     """Servers that agree on a value for each slot. What they keep is up to them, so their messages tell the story."""
 
     def __init__(self, run: RunState):
@@ -142,8 +142,8 @@ class Slots(Narrator):
         sent = {flight.name: flight.message for flight in step.sent if self.wants(flight.message)}
         labels = {flight.id: self.label(flight.message) for flight in step.sent if self.wants(flight.message)}
         if "Prepare" in sent:
-            why: Words = ("Whoever promises takes no proposal with a lower number any more.",)
-            words: Words = "{} asks for promises, with number {}.", step.node, sent["Prepare"]["n"]
+            why: Phrase = ("Whoever promises takes no proposal with a lower number any more.",)
+            words: Phrase = "{} asks for promises, with number {}.", step.node, sent["Prepare"]["n"]
             return [Caption(words, why, [step.node], labels=labels, key="prepare")]
         heard = step.flight
         if heard is not None and heard.name == "Promise" and self.wants(heard.message):
@@ -152,10 +152,10 @@ class Slots(Narrator):
                 place = step.node, old["slot"]
                 self._told[place] = max(self._told.get(place, latest), latest, key=lambda one: one[0])
         if "Accept" not in sent:
-            return aside(labels) if labels or (heard and self.wants(heard.message)) else None
+            return labels_only(labels) if labels or (heard and self.wants(heard.message)) else None
         proposal = sent["Accept"]
         if (proposal["slot"], proposal["n"]) in self._proposed:  # it asks again
-            return aside(labels)
+            return labels_only(labels)
         self._proposed.add((proposal["slot"], proposal["n"]))
         why = ()
         _, value, acceptor = self._told.get((step.node, proposal["slot"]), (None, None, ""))

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, duration, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, duration, labels_only, short
 
 _ASKS = re.compile(r"(request|ask|get).*vote|vote.*(request|req)$|^(candidacy|canvass)", re.IGNORECASE)
 _HEARTBEAT = re.compile(r"^(append.?entries|heart.?beat)(request|args)?$", re.IGNORECASE)
@@ -24,7 +24,7 @@ def granted(message: Mapping[str, Any]) -> bool | None:
     return next((bool(message[name]) for name in ("granted", "vote_granted", "voteGranted") if name in message), None)
 
 
-class Elections(Narrator):
+class ElectionNarrator(Narrator):
     """Raft's elections, and all that are like them: a candidate of a term needs the votes of a majority."""
 
     names = {
@@ -34,6 +34,7 @@ class Elections(Narrator):
         "members": ("members",),  # the servers that may vote, where that can change
     }
     needs = ("role", "term")
+    types = {"term": int}
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -78,9 +79,9 @@ class Elections(Narrator):
             self._voters.pop(node, None)
             return [self.give_up(step)] if role[0] == "leader" else ()
         if self.change(step, "vote") or (step.flight is not None and _ASKS.search(step.flight.name)):
-            return self.roles(step)
+            return self.cast_vote(step)
         if vote is not None and step.flight is not None:  # it comes too late
-            return aside({}, step.flight.time)
+            return labels_only({}, step.flight.time)
         return () if role or term else None
 
     def begin(self, step: Step) -> Iterable[Caption] | None:
@@ -97,8 +98,8 @@ class Elections(Narrator):
         self._voters.pop(step.node, None)
         if self.get(step.node, "role", step.before) != "leader":
             return None
-        words: Words = ("{}, the leader, crashes.", step.node)
-        why: Words = ("The others will notice that its heartbeats stop.",)
+        words: Phrase = ("{}, the leader, crashes.", step.node)
+        why: Phrase = ("The others will notice that its heartbeats stop.",)
         return [Caption(words, why, [step.node], HEADLINE, "fault", chapter=("{} crashes", step.node))]
 
     def stand(self, step: Step, again: bool) -> Caption:
@@ -108,7 +109,7 @@ class Elections(Narrator):
         self._voters[node] = [node] if self.get(node, "vote") in (node, None) else []
         heard = None if self._leader is None else self.run.heard.get((node, self._leader[1]))
         if again and self._leader is not None and self._leader[0] == term - 1:
-            why: Words = ("It hasn't heard that {} leads, so it asks again, in term {}.", self._leader[1], term)
+            why: Phrase = ("It hasn't heard that {} leads, so it asks again, in term {}.", self._leader[1], term)
         elif again:
             why = ("Nobody has won the term before, so it asks again, in term {}.", term)
         elif heard is None or self._leader is None:
@@ -118,21 +119,21 @@ class Elections(Narrator):
             why = ("It hasn't heard from {} for {}, so it asks for votes in term {}.", self._leader[1], silence, term)
         asks = {flight.id: "vote for me?" for flight in step.sent if _ASKS.search(flight.name)}
         standing = list(self._voters)
-        title: Words = ("{} ask for votes", standing) if len(standing) > 1 else ("{} asks for votes", node)
-        words: Words = "{} stands for election.", node
+        title: Phrase = ("{} ask for votes", standing) if len(standing) > 1 else ("{} asks for votes", node)
+        words: Phrase = "{} stands for election.", node
         return Caption(words, why, [node], labels=asks, chapter=self.chapter(), title=title)
 
-    def chapter(self) -> Words:
+    def chapter(self) -> Phrase:
         """An election is a chapter, from the first candidate to the winner."""
         return "An election", self._since
 
-    def roles(self, step: Step) -> Iterable[Caption]:
+    def cast_vote(self, step: Step) -> Iterable[Caption]:
         """A vote is given, or refused. It counts once it has arrived."""
         for flight in step.sent:
             vote = granted(flight.message)
             if vote is None:
                 continue
-            return aside({flight.id: f"yes, {flight.receiver}" if vote else "no"})
+            return labels_only({flight.id: f"yes, {flight.receiver}" if vote else "no"})
         return ()
 
     def count(self, step: Step) -> Caption:
@@ -140,8 +141,8 @@ class Elections(Narrator):
         node, voters = step.node, self._voters[step.node]
         missing = self.majority_for(node) - len(voters)
         others = [voter for voter in voters if voter != node]
-        why: Words = "{} voted for it, and its own vote counts too.", others
-        words: Words = "{} needs {} more votes to lead.", node, missing
+        why: Phrase = "{} voted for it, and its own vote counts too.", others
+        words: Phrase = "{} needs {} more votes to lead.", node, missing
         if missing == 1:
             words = "{} needs one more vote to lead.", node
         elif missing < 1:
@@ -153,7 +154,7 @@ class Elections(Narrator):
         voters = self._voters.pop(node, [])
         self._leader = max(self._leader or (term, node), (term, node))
         members = self.members_for(node)
-        why: Words = "{} of {} voted for it: {}.", len(voters), len(members), voters
+        why: Phrase = "{} of {} voted for it: {}.", len(voters), len(members), voters
         if len(voters) < self.majority_for(node):
             why = "Only {} of {} voted for it: that is no majority!", len(voters), len(members)
         if not voters:  # it never stood, so nobody has counted
@@ -165,7 +166,7 @@ class Elections(Narrator):
     def give_up(self, step: Step) -> Caption:
         """A leader follows again."""
         term = self.change(step, "term")
-        why: Words = ("It has heard of term {}.", term[1]) if term else ()
+        why: Phrase = ("It has heard of term {}.", term[1]) if term else ()
         return Caption(("{} doesn't lead any more.", step.node), why, [step.node])
 
 
@@ -186,7 +187,7 @@ def entry_words(entry: Any) -> str | None:
     return short(entry, 16) if held is entry else entry_words(held)
 
 
-class Log(Narrator):
+class LogNarrator(Narrator):
     """A log that a leader copies to the others. An entry is committed once a majority has it."""
 
     names = {
@@ -197,6 +198,7 @@ class Log(Narrator):
         "members": ("members",),  # the servers whose logs count, where that can change
     }
     needs = ("log", "commit")
+    types = {"log": list, "commit": int, "discarded": int}
     minor = (
         "next_index", "match_index", "nextIndex", "matchIndex", "last_applied", "lastApplied", "sessions", "store",
         "snapshot_sent", "discarded_term", "copies",
@@ -249,7 +251,7 @@ class Log(Narrator):
         if command is None or said is None or "value" not in command:
             return None
         labels = {flight.id: said for flight in step.sent}
-        words: Words = "{} asks {} to store {}.", step.node, to, said
+        words: Phrase = "{} asks {} to store {}.", step.node, to, said
         return [Caption(words, (), [step.node, to], labels=labels, chapter=("{} is to be stored", said))]
 
     def write(self, step: Step, before: list[Any] | None, log: list[Any]) -> Iterable[Caption]:
@@ -266,10 +268,10 @@ class Log(Narrator):
         labels = {flight.id: said for flight in step.sent if flight.message.get("entries")}
         if self.get(node, "role") == "leader":
             needed, members = self.majority_for(node), self.members_for(node)
-            why: Words = "It is committed once {} of {} logs have it.", needed, len(members)
-            words: Words = "{} writes {} into its log.", node, said
+            why: Phrase = "It is committed once {} of {} logs have it.", needed, len(members)
+            words: Phrase = "{} writes {} into its log.", node, said
             return [Caption(words, why, [node], labels=labels, chapter=("{} is to be stored", said))]
-        return aside({flight.id: "got it" for flight in step.sent})
+        return labels_only({flight.id: "got it" for flight in step.sent})
 
     def drop(self, step: Step, index: int, gone: str) -> Caption:
         """An entry has to go, with all that follow it."""
@@ -277,14 +279,14 @@ class Log(Narrator):
         if index < (self.upto(node) or 0):
             return Caption(("{} drops {}, which was committed!", node, gone), (), [node], HEADLINE)
         other = self.held(leader, index) is not None
-        why: Words = ("{}'s log has something else there.", leader) if other else ()
+        why: Phrase = ("{}'s log has something else there.", leader) if other else ()
         return Caption(("{} drops {} from its log.", node, gone), why, [node])
 
     def discard(self, step: Step, before: int, now: int) -> Iterable[Caption]:
         """A log gets shorter at the front, because a snapshot holds what that has led to."""
         node, flight = step.node, step.flight
         if flight is not None and flight.message.get("last_index") == now:
-            why: Words = ("It has everything up to index {} now.", now)
+            why: Phrase = ("It has everything up to index {} now.", now)
             return [Caption(("{} goes on from {}'s snapshot.", node, flight.sender), why, [node], HEADLINE)]
         return [Caption(("{} takes a snapshot, and discards {} entries.", node, now - before), (), [node])]
 
@@ -296,14 +298,14 @@ class Log(Narrator):
         if not new:
             return ()
         if self.get(node, "role") != "leader":
-            return aside({})
+            return labels_only({})
         members = self.members_for(node)
         holders = [holder for holder in self.holders(now - 1, entries[-1]) if holder in members]
-        why: Words = "{} of {} logs have it: that is a majority.", len(holders), len(members)
+        why: Phrase = "{} of {} logs have it: that is a majority.", len(holders), len(members)
         if len(holders) < self.majority_for(node):
             why = "It is in only {} of {} logs now.", len(holders), len(members)
         title = "{} is committed", new[-1]
-        words: Words = ("{} is committed.", new[-1])
+        words: Phrase = ("{} is committed.", new[-1])
         if len(new) > 1:
             words = "{} entries are committed, up to {}.", len(new), new[-1]
         answers = {flight.id: "done" for flight in step.sent if flight.receiver not in self.run.nodes}

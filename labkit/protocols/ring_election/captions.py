@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only
 
 
-class Ring(Narrator):
+class RingElectionNarrator(Narrator):
     """Nodes with a number each, which they send around."""
 
     names = {"role": ("role", "state"), "leader": ("leader",), "number": ("number", "uid")}
     needs = ("role", "leader", "number")
+    types = {"number": int | None}
     minor = ("participant", "replies", "furthest")
 
     def __init__(self, run: RunState):
@@ -34,11 +35,11 @@ class Ring(Narrator):
             return [Caption((sends, node), ("Only the highest will come home.",), [node], labels=labels, many=many)]
         number = step.flight.message.get("number")
         if number is None or step.flight.name.lower() in ("elected", "leader"):
-            return aside(labels)
+            return labels_only(labels)
         passed = any(flight.message.get("number") == number and flight.name == step.flight.name for flight in step.sent)
         arrived = {step.flight.id: str(number)}
-        if passed or number in self._stopped or not isinstance(number, int) or not mine > number:
-            return aside(arrived | labels)
+        if passed or not isinstance(number, int) or number in self._stopped or mine is None or mine <= number:
+            return labels_only(arrived | labels)
         self._stopped[number] = node
         words = "{} stops at {}.", number, node
         why = "{} has {}, which is higher.", node, mine
@@ -46,7 +47,7 @@ class Ring(Narrator):
 
     def lead(self, step: Step, mine: Any, labels: dict[int, str]) -> Caption:
         node, home = step.node, step.flight is not None and step.flight.message.get("number") == mine
-        why: Words = ("Its number, {}, has come all the way round: nobody has stopped it.", mine) if home else ()
+        why: Phrase = ("Its number, {}, has come all the way round: nobody has stopped it.", mine) if home else ()
         words, title = ("{} leads.", node), ("{} is elected", node)
         return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
 

@@ -3,17 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, TypedDict
 
 from labkit.protocols.sharded_store.nodes.group import group_of
-from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words, aside
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, labels_only
 
 
-class Decisions(Narrator):
+class Configuration(TypedDict):
+    """The fields of a configuration that the captions read."""
+
+    number: int
+    owners: dict[str, Any]
+
+
+class ControllerNarrator(Narrator):
     """The shard controller."""
 
     names = {"configurations": ("configurations",)}
     needs = ("configurations",)
+    types = {"configurations": list[Configuration]}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         change = self.change(step, "configurations")
@@ -24,16 +32,18 @@ class Decisions(Narrator):
             return ()
         old, new = change[1][-2:] if len(change[1]) > 1 else ({"owners": {}}, change[1][-1])
         moved = [shard for shard, group in new["owners"].items() if old["owners"].get(shard) != group]
-        words: Words = "Configuration {} is decided.", new["number"]
-        why: Words = ("{} of {} shards get a new owner.", len(moved), len(new["owners"]))
+        words: Phrase = "Configuration {} is decided.", new["number"]
+        why: Phrase = ("{} of {} shards get a new owner.", len(moved), len(new["owners"]))
         return [Caption(words, why, [step.node], HEADLINE, chapter=("Configuration {}", new["number"]))]
 
 
-class Shards(Narrator):
+class ShardGroupNarrator(Narrator):
     """Servers whose groups own shards."""
 
     names = {"owns": ("owns",), "config": ("config",)}
     needs = ("owns", "config")
+    types = {"owns": list[int]}
+    fields = {"Transact": ("commands",), "Prepare": ("transaction",), "Outcome": ("committed",)}
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "log", of="owns")
@@ -45,7 +55,7 @@ class Shards(Narrator):
         if step.kind in ("start", "crash"):
             return None
         labels = {flight.id: label for flight in step.sent if (label := said(flight.message))}
-        return self.moved(step, labels) or self.transaction(step, labels) or (aside(labels) if labels else ())
+        return self.moved(step, labels) or self.transaction(step, labels) or (labels_only(labels) if labels else ())
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].startswith("raft.") else None
@@ -58,8 +68,8 @@ class Shards(Narrator):
             return []
         old, new = set(change[0] or ()), set(change[1])
         if gone := [str(shard) for shard in sorted(old - new)]:
-            why: Words = ("Nobody answers until the new owner has everything.",)
-            words: Words = (
+            why: Phrase = ("Nobody answers until the new owner has everything.",)
+            words: Phrase = (
                 "Group {} gives up shard {}." if len(gone) == 1 else "Group {} gives up shards {}.",
                 group,
                 gone,
@@ -75,12 +85,12 @@ class Shards(Narrator):
         heard = step.flight.message if step.flight else {}
         for flight in step.sent:
             if flight.message["$"] == "Prepare" and heard.get("$") == "Transact" and len(heard["commands"]) > 1:
-                words: Words = (
+                words: Phrase = (
                     "{} coordinates a transaction of {}'s.",
                     step.node,
                     flight.message["transaction"]["client"],
                 )
-                why: Words = ("It asks the owner of each shard: can you do your part?",)
+                why: Phrase = ("It asks the owner of each shard: can you do your part?",)
                 return [Caption(words, why, [step.node, flight.receiver], labels=labels)]
             if flight.message["$"] == "Outcome" and heard.get("$") == "Done":
                 committed = flight.message["committed"]

@@ -7,12 +7,12 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.shared_memory.process import MEMORY
-from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, labels_only, short
 
 _STEP = re.compile(r"(?P<place>.+)\.(?P<op>\w+)\((?P<value>.*)\)$", re.DOTALL)
 
 
-class SharedMemory(Narrator):
+class SharedMemoryNarrator(Narrator):
     """The memory carries out one step at a time, and tells the process what came of it."""
 
     minor = ("next", "phase")
@@ -45,10 +45,10 @@ class SharedMemory(Narrator):
         doing = _STEP.match(str(self.run.state[to].get("next", "")))
         labels = {answers[0].id: short(value, 12) if answers[0].name == "Value" else "done"}
         if doing is None:  # it enters or leaves a critical section, which is told where that is known
-            return aside(labels)
+            return labels_only(labels)
         place, op = doing["place"], doing["op"]
         if op == "write":
-            words: Words = "{} sets {} to {}.", to, place, doing["value"]
+            words: Phrase = "{} sets {} to {}.", to, place, doing["value"]
         elif op == "read":
             words = "{} reads {}: {}.", to, place, short(value)
         else:
@@ -65,7 +65,7 @@ class SharedMemory(Narrator):
         node, result = step.node, step.changed["result"]
         others = [self.run.state[one].get("result") for one in self.run.state if one not in (node, MEMORY)]
         known = [other for other in others if other is not None]
-        why: Words = ("So has each one before.",) if known and all(other == result for other in known) else ()
+        why: Phrase = ("So has each one before.",) if known and all(other == result for other in known) else ()
         if known and not why:
             why = ("Others have returned {}.", short(known[0]))
         return [Caption(("{} returns {}.", node, short(result)), why, [node], HEADLINE)]

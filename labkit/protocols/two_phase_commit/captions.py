@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
 
 
 def fresh(change: tuple[Any, Any] | None) -> dict[str, Any]:
@@ -31,7 +31,7 @@ class Ballot:
     no: list[str] = field(default_factory=list)
 
 
-class Transactions(Narrator):
+class TwoPhaseCommitNarrator(Narrator):
     """A coordinator that asks for votes, and participants that wait for its decision."""
 
     names = {"log": ("log", "records"), "decision": ("decision", "decisions", "outcome"), "votes": ("votes",)}
@@ -75,7 +75,7 @@ class Transactions(Narrator):
         if requests:
             return [self.begin(step, requests[0].message, len(requests), labels)]
         heard = step.flight.message if step.flight else {}
-        if step.flight is not None and "yes" in heard:
+        if step.flight is not None and "yes" in heard and "transaction" in heard:
             ballot = self._ballots.get(str(heard["transaction"]))
             voters = [] if ballot is None else ballot.yes if heard["yes"] else ballot.no
             if step.flight.sender not in voters:
@@ -86,8 +86,8 @@ class Transactions(Narrator):
         asks = [flight for flight in step.sent if flight.name.lower() == "decisionrequest"]
         if asks:
             self._asked.add(node)
-            words: Words = "{} asks the others what was decided.", node
-            why: Words = ("It has voted yes, so it can neither commit nor abort by itself.",)
+            words: Phrase = "{} asks the others what was decided.", node
+            why: Phrase = ("It has voted yes, so it can neither commit nor abort by itself.",)
             return [Caption(words, why, [node], labels=labels)]
         if decided and node in self._asked and step.flight is not None:
             self._asked.discard(node)
@@ -97,7 +97,7 @@ class Transactions(Narrator):
             return [
                 Caption(words, ("{} knew it.", step.flight.sender), [node, step.flight.sender], labels=told | labels)
             ]
-        return aside(labels)
+        return labels_only(labels)
 
     def label(self, message: Mapping[str, Any]) -> str:
         if "yes" in message:
@@ -109,21 +109,21 @@ class Transactions(Narrator):
     def begin(self, step: Step, message: Mapping[str, Any], asked: int, labels: dict[int, str]) -> Caption:
         node, said = step.node, self.label(message).removesuffix("?")
         self._ballots[str(message["transaction"])] = Ballot(node, said, asked)
-        words: Words = "{} asks all: can you write {}?", node, said
-        why: Words = ("One no is enough to abort. Whoever says yes must wait for the decision.",)
+        words: Phrase = "{} asks all: can you write {}?", node, said
+        why: Phrase = ("One no is enough to abort. Whoever says yes must wait for the decision.",)
         return Caption(words, why, [node], labels=labels, chapter=("{}", said))
 
     def decide(self, step: Step, number: str, decision: str, labels: dict[int, str]) -> Caption:
         ballot = self._ballots.pop(number, Ballot(step.node, number, 0))
         commits = "commit" in str(decision)
-        why: Words = ()
+        why: Phrase = ()
         if commits and len(ballot.yes) == ballot.asked:
             why = ("All {} have voted yes.", ballot.asked)
         elif not commits and ballot.no:
             why = ("{} said no.", ballot.no)
         elif not commits and len(ballot.yes) < ballot.asked:
             why = ("Not all votes have come in time.",)
-        words: Words = ("Transaction {} commits." if commits else "Transaction {} aborts.", number)
+        words: Phrase = ("Transaction {} commits." if commits else "Transaction {} aborts.", number)
         title = ("{} is committed" if commits else "{} is aborted", ballot.said)
         nodes = [step.node, *ballot.yes]
         return Caption(words, why, nodes, HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title)
@@ -135,16 +135,20 @@ class Transactions(Narrator):
             return None
         logs = {node: self.get(node, "log") for node in self.run.state}
         doubt = [node for node, log in logs.items() if isinstance(log, Mapping) and "yes" in log.values()]
-        why: Words = ("{} have voted yes, and can't decide without it.", doubt) if len(doubt) > 1 else ()
+        why: Phrase = ("{} have voted yes, and can't decide without it.", doubt) if len(doubt) > 1 else ()
         words, chapter = ("{}, the coordinator, crashes.", step.node), ("{} crashes", step.node)
         return [Caption(words, why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
 
 
-class Promises(Narrator):
+class BankTransferNarrator(Narrator):
     """Banks that promise their part of a transfer, and the coordinator that asks them."""
 
     names = {"accounts": ("accounts",), "in_doubt": ("in_doubt",)}
     needs = ("accounts", "in_doubt")
+    fields = {
+        "Prepare": ("transaction", "changes"), "Vote": ("transaction", "yes"), "Decision": ("transaction", "commit"),
+        "DecisionRequest": ("transaction",), "Outcome": ("committed",),
+    }  # fmt: skip
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -171,7 +175,7 @@ class Promises(Narrator):
             return self.crash(step) if node == COORDINATOR else None
         if step.kind == "invoke" and "Transfer" in sent:
             said = said_of(sent["Transfer"].message)
-            words: Words = "{} wants to move {}.", node, said
+            words: Phrase = "{} wants to move {}.", node, said
             return [Caption(words, (), [node, COORDINATOR], labels=labels, chapter=("{}", said))]
         if step.kind == "ok" and heard.get("$") == "Outcome":
             words = ("{} hears that it's done." if heard["committed"] else "{} hears that it's off.", node)
@@ -192,34 +196,34 @@ class Promises(Narrator):
         if "Vote" in sent and not sent["Vote"].message["yes"]:
             words = "{} votes no on transaction {}.", node, sent["Vote"].message["transaction"]
             return [Caption(words, (), [node], labels=labels)]
-        return aside(labels)
+        return labels_only(labels)
 
     def begin(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
         name, said, banks = str(message["transaction"]), said_of(message), list(message["changes"])
         self._ballots[name] = Ballot(step.node, said, len(banks))
-        words: Words = "{} asks {}: can you do your part of transaction {}?", step.node, banks, name
-        why: Words = ("One no is enough to call it off. Whoever says yes must wait for the decision.",)
+        words: Phrase = "{} asks {}: can you do your part of transaction {}?", step.node, banks, name
+        why: Phrase = ("One no is enough to call it off. Whoever says yes must wait for the decision.",)
         return Caption(words, why, [step.node, *banks], labels=labels, chapter=("{}", said))
 
     def decide(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
         name, commit = str(message["transaction"]), message["commit"]
         ballot = self._ballots.pop(name)
-        why: Words = ()
+        why: Phrase = ()
         if commit and len(set(ballot.yes)) == ballot.asked:
             why = ("All banks have voted yes.",)
         elif not commit and ballot.no:
             why = ("{} said no.", ballot.no[0])
         elif not commit and len(set(ballot.yes)) < ballot.asked:
             why = ("Not all votes have come in time.",)
-        words: Words = ("Transaction {} is committed." if commit else "Transaction {} is off.", name)
+        words: Phrase = ("Transaction {} is committed." if commit else "Transaction {} is off.", name)
         title = ("{} moved" if commit else "{} not moved", ballot.said)
         return Caption(words, why, [step.node], HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title)
 
     def doubt(self, step: Step, name: str, labels: dict[int, str]) -> Iterable[Caption]:
         if (step.node, name) in self._asked:
-            return aside(labels)
+            return labels_only(labels)
         self._asked.add((step.node, name))
-        words: Words = "{} asks what became of transaction {}.", step.node, name
+        words: Phrase = "{} asks what became of transaction {}.", step.node, name
         return [Caption(words, ("It has voted yes, so it can't decide by itself.",), [step.node], labels=labels)]
 
     def crash(self, step: Step) -> Iterable[Caption] | None:
@@ -228,7 +232,7 @@ class Promises(Narrator):
         doubt = [node for node in self.run.state if self.get(node, "in_doubt")]
         if not doubt:
             return None
-        why: Words = ("{} have promised something, and don't know what was decided.", doubt)
+        why: Phrase = ("{} have promised something, and don't know what was decided.", doubt)
         if len(doubt) == 1:
             why = ("{} has promised something, and doesn't know what was decided.", doubt[0])
         chapter = ("{} crashes", step.node)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Narrator, Step, Words, short
+from labkit.view.director import Caption, Narrator, Phrase, Step, short
 
 
 def numbers(clock: Any) -> str:
@@ -13,16 +13,17 @@ def numbers(clock: Any) -> str:
     return f"[{', '.join(str(count) for count in clock.values())}]" if isinstance(clock, Mapping) else str(clock)
 
 
-class Clocks(Narrator):
-    """Lamport's clocks and vector clocks, and messages that carry their time."""
+class VectorClockNarrator(Narrator):
+    """Nodes with vector clocks, and messages that carry a timestamp."""
 
-    names = {"clock": ("vt", "vector", "vector_clock", "clock", "time", "lamport")}
+    names = {"clock": ("vt", "vector", "vector_clock", "clock")}
     needs = ("clock",)
+    types = {"clock": dict[str, int]}
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         clock = self.get(node, "clock", attributes)
         vector = isinstance(clock, Mapping) and set(clock) <= set(self.run.nodes)
-        return (vector or isinstance(clock, int)) and not {"delivered", "queue", "shown"} & attributes.keys()
+        return vector and not {"delivered", "shown"} & attributes.keys()
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="clock")
@@ -36,18 +37,16 @@ class Clocks(Narrator):
         if step.flight is None:
             if not step.sent:
                 return [Caption(("{}'s clock goes to {}.", node, numbers(new)), ("Each event counts.",), [node])]
-            words: Words = "{} sends {} to {}.", node, self.text(step.sent[0].message), step.sent[0].receiver
-            why: Words = ("The message carries its clock: {}.", numbers(new))
+            words: Phrase = "{} sends {} to {}.", node, self.text(step.sent[0].message), step.sent[0].receiver
+            why: Phrase = ("The message carries its clock: {}.", numbers(new))
             return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
         stamp = self.get(node, "clock", step.flight.message)
         labels[step.flight.id] = self.label(step.flight.message)
         words = "{}'s clock goes to {}.", node, numbers(new)
         return [Caption(words, self.because(node, old, stamp, new), [node, step.flight.sender], labels=labels)]
 
-    def because(self, node: str, old: Any, stamp: Any, new: Any) -> Words:
+    def because(self, node: str, old: Any, stamp: Any, new: Any) -> Phrase:
         """How the new time comes about, where it follows the rule."""
-        if isinstance(old, int) and isinstance(stamp, int) and isinstance(new, int) and new > max(old, stamp):
-            return "It was {}, the message says {}: it must be greater than both.", old, stamp
         if not isinstance(old, Mapping) or not isinstance(stamp, Mapping):
             return ()
         higher = {one: max(old.get(one, 0), stamp.get(one, 0)) for one in new}
@@ -77,7 +76,6 @@ ZH = {
         "它在每一位上取 {} 与 {} 中较大的数，并计入此事件。"
     ),
     "The message carries its clock: {}.": "消息带着它的时钟：{}。",
-    "It was {}, the message says {}: it must be greater than both.": "它原是 {}，消息说 {}：新值必须比两者都大。",
     "Each event counts.": "每个事件都计数。",
     "a message": "一条消息",
 }

@@ -1,43 +1,44 @@
-"""The director turns a trace into a story: what happens, in sentences, at a pace at which one can follow.
+"""The director turns a trace into a story: captions with their timing, grouped into chapters (docs/captions.md).
 
-It reads a run step by step and asks narrators what to say. They are found in the `captions.py` of each
-reference protocol and of the current course's units and labs; `DefaultNarrator` speaks for all other programs.
-The cut decides what is told, and how long it stays on the screen. Captions, chapters, pace and steps all read the same
-beats.
+It reads a run step by step and asks the narrators for captions. They are found in the `captions.py` of each reference
+protocol and of the current course's units and labs; `DefaultNarrator` covers all other programs.
 """
 
+from labkit.catalog.plugins import CaptionWarning
 from labkit.view.director.caption import (
-    ASIDE,
     DETAIL,
     HEADLINE,
+    LABELS_ONLY,
     STEP,
     Caption,
     InFlight,
     Narrator,
     RunState,
     Step,
-    aside,
+    labels_only,
 )
-from labkit.view.director.stories import Director, narrators, story, told
-from labkit.view.director.templates import Words, duration, say, short
+from labkit.view.director.narrator_set import narrators
+from labkit.view.director.stories import Director, story, transcript
+from labkit.view.director.templates import Phrase, duration, say, short
 
 __all__ = [
-    "ASIDE",
     "DETAIL",
     "HEADLINE",
+    "LABELS_ONLY",
     "STEP",
     "Caption",
+    "CaptionWarning",
     "Director",
     "InFlight",
     "Narrator",
+    "Phrase",
     "RunState",
     "Step",
-    "Words",
-    "aside",
     "duration",
+    "labels_only",
     "narrators",
     "say",
     "short",
     "story",
-    "told",
+    "transcript",
 ]

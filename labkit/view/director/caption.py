@@ -1,4 +1,4 @@
-"""What narrators see, a step at a time, and what they say of it: beats."""
+"""The narrator interface: the steps that a narrator reads, and the captions that it returns."""
 
 from __future__ import annotations
 
@@ -7,39 +7,37 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from labkit.engine.values import plain
-from labkit.view.director.templates import Words
+from labkit.view.director.templates import Phrase
 
-ASIDE, DETAIL, STEP, HEADLINE = 0, 1, 2, 3  # weights; an aside has no caption, it only says what its messages say
+LABELS_ONLY, DETAIL, STEP, HEADLINE = 0, 1, 2, 3  # weights of captions, in order of importance
 
 
 @dataclass(slots=True)
 class Caption:
-    """One sentence of a story. `words` and `why` are a template and its values (see `words.say`).
+    """One sentence of the animation, with an optional reason. Each `Phrase` is a template and its values (see `say`).
 
-    `nodes` are those that it is about, the main one first. `labels` are messages that matter, by id, with what each
-    says. A beat begins when it happens, or at `since` if that is given: when the message left that brings it about.
-    `chapter` says which chapter it belongs to, and begins it unless it is open; `title` is what to call that chapter
-    now that its outcome is known.
+    nodes: the nodes that it is about, the main one first. labels: text for important messages, by message id. since:
+    when it begins, if before its step, such as when the causing message was sent. chapter: the chapter that it belongs
+    to, which it begins unless that is already open. title: a new name for that chapter, now that the outcome is known.
     """
 
-    words: Words
-    why: Words = ()
+    words: Phrase
+    why: Phrase = ()
     nodes: Sequence[str] = ()
     weight: int = STEP
     kind: str = "step"
     labels: dict[int, str] = field(default_factory=dict)
     since: float | None = None
-    chapter: Words = ()
-    title: Words = ()
-    many: str = ""  # the template where several nodes do the same at the same instant: it takes their names as a list
-    key: str = ""  # of what counts as the same when it is told again; the template, if none is given
+    chapter: Phrase = ()
+    title: Phrase = ()
+    many: str = ""  # the template for several nodes that do the same at the same instant; it takes a list of ids
+    key: str = ""  # captions with the same key count as repetitions; by default the template
 
 
-def aside(labels: dict[int, str], since: float | None = None, summary: Words = ()) -> list[Caption]:
-    """What messages say, for the beat that is on the screen meanwhile: it gets no sentence of its own. `since`: when
-    the message left that has arrived now, if one ought to see it fly. `summary`: how things stand now, for the caption
-    where many such steps are shown together."""
-    return [Caption(summary or ("",), weight=ASIDE, labels=labels, since=since)]
+def labels_only(labels: dict[int, str], since: float | None = None, summary: Phrase = ()) -> list[Caption]:
+    """Label messages without showing a sentence. since: when the message that just arrived was sent, if its flight
+    should be visible. summary: the current situation, shown when many such steps are summarized."""
+    return [Caption(summary or ("",), weight=LABELS_ONLY, labels=labels, since=since)]
 
 
 class InFlight(NamedTuple):
@@ -65,7 +63,7 @@ class InFlight(NamedTuple):
 
 
 class Step(NamedTuple):
-    """One cause, and what a node did about it at that instant."""
+    """One event at a node, and everything that the node did in response at that instant."""
 
     time: float
     kind: str  # of the event that caused it: "deliver", "timer", "start", "crash", "invoke", ...
@@ -79,7 +77,7 @@ class Step(NamedTuple):
 
 
 class RunState:
-    """The cluster as it stands after the latest step, for narrators to look at."""
+    """The state of the cluster after the latest step."""
 
     def __init__(self, nodes: Iterable[str], drawn: Mapping[str, Mapping[str, Any]]):
         self.nodes = tuple(nodes)
@@ -90,20 +88,23 @@ class RunState:
 
 
 class Narrator:
-    """Tells what happens in one kind of protocol. Subclass it in the `captions.py` of a protocol, a unit or a lab.
+    """Writes the captions for one kind of protocol. Subclass it in the `captions.py` of a protocol, a unit or a lab.
 
-    It recognises a program by its public attributes: `names` lists, for each thing that it wants to know of a node, the
-    names under which programs have it, and `needs` says which of them a node must have. A program with other names says
-    so: `drawn = {"term": "era"}`.
+    It recognizes a node by its public attributes. `names` maps each item that it reads to the attribute names that
+    programs use for it, and `needs` lists the items that a node must have. A program can supply its own name with
+    `drawn = {"term": "era"}`. `types` and `fields` rule out programs that use the same names for something else.
     """
 
     names: ClassVar[dict[str, tuple[str, ...]]] = {}
     needs: ClassVar[tuple[str, ...]] = ()
-    minor: ClassVar[tuple[str, ...]] = ()  # attributes that need no words when they change
+    types: ClassVar[dict[str, Any]] = {}  # by item, such as `list[str] | None`; a node with another value is ignored
+    fields: ClassVar[dict[str, tuple[str, ...]]] = {}  # by message class; a run in which it lacks one is ignored
+    minor: ClassVar[tuple[str, ...]] = ()  # attributes whose changes get no default caption
 
     def __init__(self, run: RunState):
         self.run = run
-        self.known: set[str] = set()  # the nodes that turned out to be of this kind; the director keeps it
+        self.known: set[str] = set()  # the nodes that it recognizes; the director updates this
+        self.ignored: set[str] = set()  # the nodes that `types` has ruled out; likewise
 
     @property
     def members(self) -> list[str]:
@@ -112,12 +113,11 @@ class Narrator:
 
     @property
     def majority(self) -> int:
-        """How many of them are one."""
+        """The size of a majority of the members."""
         return len(self.members) // 2 + 1
 
     def members_for(self, node: str) -> list[str]:
-        """The members that a node knows of, if it keeps a list of them, or lists with the latest last; else all nodes
-        of this kind."""
+        """The members according to a node: its own list (the last, if it has several), or else `members`."""
         listed = self.get(node, "members")
         if not listed or not isinstance(listed, list):
             return self.members
@@ -131,7 +131,7 @@ class Narrator:
         return all(self.name(node, what, attributes) is not None for what in self.needs)
 
     def name(self, node: str, what: str, attributes: Mapping[str, Any]) -> str | None:
-        """Under which name a node has something."""
+        """The name of the attribute that holds an item, or None if there is none."""
         own = self.run.drawn.get(node)
         if own and what in own:
             return str(own[what]) if own[what] in attributes else None
@@ -141,31 +141,33 @@ class Narrator:
         return None
 
     def get(self, node: str, what: str, attributes: Mapping[str, Any] | None = None) -> Any:
-        """What a node has: `self.get("n1", "term")`; None if it has no such attribute, or is down."""
+        """The value of an item, such as `self.get("n1", "term")`. None if the node lacks it, is down or is ignored."""
+        if node in self.ignored:
+            return None
         if attributes is None:
             attributes = self.run.state.get(node, {})
         name = self.name(node, what, attributes)
         return None if name is None else attributes[name]
 
     def change(self, step: Step, what: str) -> tuple[Any, Any] | None:
-        """What a step made of something that a node has, from what to what; None if it stayed the same."""
+        """The values of an item before and after a step, or None if the step did not change it."""
         name = self.name(step.node, what, step.changed)
-        if name is None or step.before.get(name) == step.changed[name]:
+        if name is None or step.node in self.ignored or step.before.get(name) == step.changed[name]:
             return None
+        if name != self.name(step.node, what, self.run.state.get(step.node, step.changed)):
+            return None  # another attribute holds this item, and this one only has one of its usual names
         return step.before.get(name), step.changed[name]
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        """What to say of a step. None: it is not mine, and others may say something; no beats: it is mine, and does not
-        matter."""
+        """The captions for a step. None leaves the step to other narrators; an empty list suppresses the default."""
         return None
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        """Whether to be told when a message of this class is sent, and when it arrives, even if no public attribute
-        changes. It is asked once for each class."""
+        """Whether `tell` should also see steps that only send or receive this class of message. Asked once a class."""
         return False
 
     def votes(self) -> dict[str, tuple[list[str], int]]:
-        """The ballots that are open now: for each node that collects votes, whose it has, and how many it needs."""
+        """The open votes: for each node that collects votes, the voters so far and the number that it needs."""
         return {}
 
     def carried(self, node: str) -> dict[str, Any] | None:
@@ -174,11 +176,11 @@ class Narrator:
         return None
 
     def shows(self, node: str, kind: str, **what: str) -> dict[str, Any] | None:
-        """A way to draw what a node has, with the names that it has for it; None if it lacks the first."""
+        """A result for `carried`, with the node's own attribute names. None if the node lacks the item `of`."""
         state = self.run.state.get(node, {})
         names = {key: self.name(node, thing, state) for key, thing in what.items()}
         return {"kind": kind} | {key: name for key, name in names.items() if name} if names["of"] else None
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        """What to call messages of this class where they only repeat themselves: "heartbeats"; "" not to name them."""
+        """The name for this class of message in summaries, such as "heartbeats"; "" to omit it, None if unknown."""
         return None

@@ -1,4 +1,4 @@
-"""What to say of any program: which public attribute changed, and why; and what was done to the cluster."""
+"""Captions for any program: which public attribute changed and why, faults, and client operations."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from typing import Any
 
 from labkit.engine.descriptions import sides
 from labkit.view.director.caption import DETAIL, HEADLINE, STEP, Caption, Narrator, RunState, Step
-from labkit.view.director.templates import Words, duration, short
+from labkit.view.director.templates import Phrase, duration, short
 
 _SAYING = ("text", "value", "amount", "key", "name", "number")  # fields that tell what a message is about
 
 
 class DefaultNarrator(Narrator):
-    """Speaks where no other narrator does. Of attributes that are minor to those who know a node it says nothing."""
+    """Captions the steps that no other narrator takes. It skips attributes that an active narrator calls `minor`."""
 
     def __init__(self, run: RunState, others: Collection[Narrator]):
         super().__init__(run)
@@ -30,36 +30,38 @@ class DefaultNarrator(Narrator):
             return [Caption(("{}: {}", step.node, _ended(note)), because, [step.node]) for note in step.notes]
         if not step.changed or step.kind == "start":
             return ()
-        name = self.telling(step)
+        name = self.main_attribute(step)
         if name is None:
             return ()
         words = change(step.node, name, step.before.get(name), step.changed[name])
-        return [self.brought(step, Caption(words, self.because(step), [step.node], DETAIL, key=f"{name} {words[0]}"))]
+        return [
+            self.with_cause(step, Caption(words, self.because(step), [step.node], DETAIL, key=f"{name} {words[0]}"))
+        ]
 
-    def speaks(self, step: Step) -> bool:
-        """Whether the program has its own words for this: `drawn = {"says": {"rallies": "{} won {} rallies."}}`."""
+    def has_own_caption(self, step: Step) -> bool:
+        """Whether the program has a template for this step: `drawn = {"says": {"rallies": "{} won {} rallies."}}`."""
         own = self.run.drawn.get(step.node, {}).get("says", {})
         return bool(own) and step.kind not in ("start", "crash") and any(name in own for name in step.changed)
 
-    def say(self, step: Step) -> list[Caption]:
-        """What happened, in the program's words."""
+    def own_captions(self, step: Step) -> list[Caption]:
+        """The captions from the program's own templates."""
         own = self.run.drawn[step.node]["says"]
         captions = []
         for name in [name for name in step.changed if name in own]:
             words = (own[name], *(step.node, short(step.changed[name]))[: own[name].count("{}")])
-            captions.append(self.brought(step, Caption(words, (), [step.node])))
+            captions.append(self.with_cause(step, Caption(words, (), [step.node])))
         return captions
 
     def carried(self, node: str) -> dict[str, Any] | None:
-        """The attribute that the class wants to have shown, or the first."""
+        """The attribute that the class names as its label or badge, or else the first one."""
         state = self.run.state.get(node, {})
         shown = [name for what, name in self.run.drawn.get(node, {}).items() if what in ("label", "badge")]
         name = next((name for name in [*shown, *state] if name in state and name != "role"), None)
         return {"kind": "text", "of": name} if name else None
 
-    def telling(self, step: Step) -> str | None:
-        """Of the attributes that changed, the one that matters most: the one that the class wants to have shown, else
-        the first that is no counter; None if all are minor."""
+    def main_attribute(self, step: Step) -> str | None:
+        """The changed attribute to caption: one that the class names in `drawn`, else the first that is not a number,
+        else the first. None if all are minor."""
         shown = self.run.drawn.get(step.node, {})
         minor = {name for narrator in self._others if narrator.known for name in narrator.minor}
         for what in ("label", "badge", "role"):
@@ -68,20 +70,20 @@ class DefaultNarrator(Narrator):
         names = [name for name in step.changed if name not in minor]
         return next((name for name in names if not is_number(step.changed[name])), names[0] if names else None)
 
-    def because(self, step: Step) -> Words:
-        """What made the node do it."""
+    def because(self, step: Step) -> Phrase:
+        """The cause of a step: a message or a timer."""
         if step.flight is not None:
             return "{} sent it {}.", step.flight.sender, says(step.flight.message)
         if step.kind == "timer" and isinstance(step.data, str):
             return "Its timer {} went off.", step.data
         return ()
 
-    def brought(self, step: Step, beat: Caption) -> Caption:
-        """The beat begins when the message left that brings it about."""
+    def with_cause(self, step: Step, caption: Caption) -> Caption:
+        """Make the caption begin when the message that caused the step was sent, and label that message."""
         if step.flight is not None:
-            beat.since = step.flight.time
-            beat.labels = {step.flight.id: says(step.flight.message)}
-        return beat
+            caption.since = step.flight.time
+            caption.labels = {step.flight.id: says(step.flight.message)}
+        return caption
 
 
 def is_number(value: Any) -> bool:
@@ -89,7 +91,7 @@ def is_number(value: Any) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool)
 
 
-def change(node: str, name: str, old: Any, new: Any) -> Words:
+def change(node: str, name: str, old: Any, new: Any) -> Phrase:
     """A change of a public attribute in words."""
     if isinstance(old, list) and isinstance(new, list):
         longer, shorter = (new, old) if len(new) > len(old) else (old, new)
@@ -139,7 +141,7 @@ def _crash(step: Step) -> Sequence[Caption]:
     if step.data == "removed":
         return ()  # the next event says so
     if step.data == "error":
-        words: Words = ("{} crashes with an error.", step.node)
+        words: Phrase = ("{} crashes with an error.", step.node)
     else:
         words = ("{} crashes.", step.node)
     why = ("Whatever was in memory is lost.",)
@@ -178,7 +180,7 @@ def _link(step: Step) -> Sequence[Caption]:
         said = [f"{value:.0%}"] if is_number(value) else []
     what = _LINKS[name] if name else "messages travel as usual"
     if one and other:
-        words: Words = (f"From {{}} to {{}}, {what}.", one, other, *said)
+        words: Phrase = (f"From {{}} to {{}}, {what}.", one, other, *said)
     elif one or other:
         words = (f"To and from {{}}, {what}.", one or other, *said)
     else:
@@ -212,7 +214,7 @@ def _slow(step: Step) -> Sequence[Caption]:
 
 def _clock(step: Step) -> Sequence[Caption]:
     node, jump, rate = step.node, float(step.data.get("jump") or 0.0), step.data.get("rate", 1)
-    words: Words = ("{}'s clock is right again.", node)
+    words: Phrase = ("{}'s clock is right again.", node)
     if rate != 1:
         words = "{}'s clock runs {} times as fast.", node, short(rate)
     elif offset := float(step.data.get("offset") or 0.0):

@@ -1,4 +1,4 @@
-"""The cut: which beats are told, how long each stays on the screen, and where chapters begin."""
+"""Decides which captions are shown, how long each stays on the screen, and where chapters begin."""
 
 from __future__ import annotations
 
@@ -7,108 +7,108 @@ from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from labkit.view.director.caption import ASIDE, Caption
-from labkit.view.director.reader import Arrivals
-from labkit.view.director.templates import Words, duration, say
+from labkit.view.director.caption import LABELS_ONLY, Caption
+from labkit.view.director.step_reader import Arrivals
+from labkit.view.director.templates import Phrase, duration, say
 
-CAPTION = 1.2  # real seconds that a caption stays, at least
+SHORTEST = 1.2  # real seconds that a caption stays, at least
 LONGEST = 3.7  # and at most
-READ = 0.003  # real seconds that a letter adds when something is told for the first time
-FLIGHT = 0.8  # real seconds that a message which matters is on the screen, at least
-QUIET = 0.7  # real seconds that a quiet stretch takes, at most
-MOMENT = 1e-5  # virtual seconds between two beats of the same instant
-HELD = 0.1  # virtual seconds that a beat waits, at most, for what it has sent to arrive
-NEWS = 4  # faults of one kind that make news of what follows
-AT_ONCE = {1: 2, 2: 4, 3: 8}  # by weight: how often the same is told without a break
-BREAK = {1: 15.0, 2: 2.0, 3: 3.0}  # real seconds of the first break; each further one is so much longer
-LABELS = 12  # messages with a label in one beat, at most
-FOLDED = 8  # untold beats that the first fold holds; each further one holds so many more
+READ = 0.003  # real seconds added per character when a template is shown for the first time
+FLIGHT = 0.8  # real seconds that an important message is on the screen, at least
+QUIET = 0.7  # real seconds that a quiet period takes, at most
+MOMENT = 1e-5  # virtual seconds between two captions of the same instant
+HELD = 0.1  # virtual seconds that a caption waits, at most, for the messages of its step to arrive
+FRESH_FAULTS = 4  # the first so many faults of a kind reset the repetition counts
+AT_ONCE = {1: 2, 2: 4, 3: 8}  # by weight: how often a caption is repeated without a break
+BREAK = {1: 15.0, 2: 2.0, 3: 3.0}  # by weight: real seconds of the first break; each further one is that much longer
+LABELS = 12  # labelled messages in one caption, at most
+FOLDED = 8  # skipped captions in the first summary; each further one holds that many more
 
-Told = dict[str, Any]  # a beat as the frontend reads it
+CaptionData = dict[str, Any]  # a caption as the frontend reads it
 Votes = dict[str, tuple[list[str], int]]  # for each node that collects votes, whose it has, and how many it needs
 
 
-class Heard:
-    """What the audience has heard already: the same is not told again and again without a break."""
+class RepetitionLimit:
+    """Limits how often the same caption is shown without a break."""
 
     def __init__(self) -> None:
-        self._times: Counter[str] = Counter()  # how often each kind of beat was told
-        self._last: dict[str, float] = {}  # and when in the film it was told last
-        self._faults: set[str] = set()  # the kinds that somebody did to the cluster
+        self._times: Counter[str] = Counter()  # how often each kind of caption was shown
+        self._last: dict[str, float] = {}  # and the playing time at which it was last shown
+        self._faults: set[str] = set()  # the keys of captions about faults
 
-    def enough(self, key: str, weight: int, film: float) -> bool:
-        """Whether to leave this out for now. Breaks get longer each time."""
+    def reached(self, key: str, weight: int, playing_time: float) -> bool:
+        """Whether to skip this caption for now. Each break is longer than the one before."""
         spare = self._times[key] - AT_ONCE[weight]
-        return spare >= 0 and film - self._last[key] < BREAK[weight] * (spare + 1)
+        return spare >= 0 and playing_time - self._last[key] < BREAK[weight] * (spare + 1)
 
-    def tell(self, key: str, film: float, fault: bool) -> bool:
-        """Take note that it is told. Returns whether the like was never told before."""
+    def record(self, key: str, playing_time: float, fault: bool) -> bool:
+        """Count a caption as shown. Returns whether this is the first time."""
         self._times[key] += 1
-        self._last[key] = film
+        self._last[key] = playing_time
         if fault:
             self._faults.add(key)
-            if self._times[key] <= NEWS:  # what comes of it is news, also if the like has been seen before
+            if self._times[key] <= FRESH_FAULTS:  # show its consequences, even if they were shown before
                 for other in self._times.keys() - self._faults:
                     self._times[other] = min(self._times[other], 1)
         return self._times[key] == 1
 
 
 class Pacing:
-    """Takes what narrators say, in order, and makes a film of it: beats that tile the run, as the frontend reads them.
+    """Turns the narrators' captions into a sequence that covers the run without gaps, as JSON data.
 
-    What is told again and again gets breaks, longer each time, and what happens in a break is folded into one beat.
+    A caption that repeats is skipped for longer and longer, and each skipped period gets one summary.
     """
 
     def __init__(self, arrivals: Arrivals, names: dict[Any, str], votes: Callable[[], Votes]) -> None:
-        self.captions: list[Told] = []  # they tile the run up to `_edge`
-        self.stirred = -1.0  # when a public attribute changed last
+        self.captions: list[CaptionData] = []  # they cover the run up to `_edge`
+        self.last_change = -1.0  # when a public attribute changed last
         self._edge = 0.0
-        self._open: Told | None = None  # the beat that begins there, if one does
-        self._latest = "", -1.0  # what the open beat is of, and when it happened
-        self._new = False  # whether the likes of it were never told before
+        self._open: CaptionData | None = None  # the caption that begins there, if one does
+        self._latest = "", -1.0  # what the open caption is of, and when it happened
+        self._new = False  # whether its template is shown for the first time
         self._rest = 0.0  # when what it has sent will have arrived
         self._arrivals, self._names, self._votes = arrivals, names, votes
-        self._film = 0.0  # real seconds so far
-        self._heard = Heard()
-        self._summaries: deque[tuple[float, Words]] = deque(maxlen=50)  # of things that are not told one by one
-        self._untold = self._folds = 0  # beats that were left out since the last one, and how often they were folded
+        self._playing_time = 0.0  # real seconds so far
+        self._repetitions = RepetitionLimit()
+        self._summaries: deque[tuple[float, Phrase]] = deque(maxlen=50)  # of things that are not told one by one
+        self._skipped = self._folds = 0  # captions skipped since the last one shown; summaries so far
         self._landed: list[tuple[float, float]] = []  # the latest flights that matter: when they were sent, and arrived
-        self._usual = 0.0  # virtual seconds that such flights take, about
-        self._chapter: Words = ()
+        self._typical_latency = 0.0  # virtual seconds that such flights take, about
+        self._chapter: Phrase = ()
 
-    def add(self, beat: Caption, time: float, sent: float | None, rest: float) -> None:
-        """Tell what happens at a time, or fold it. `sent`: when the message left that brought it about; `rest`: when
-        the messages that come of it will have arrived."""
-        if sent is not None and (beat.weight > ASIDE or beat.since is not None):
+    def add(self, caption: Caption, time: float, sent: float | None, rest: float) -> None:
+        """Show or skip a caption for a step at `time`. sent: when the message that caused the step was sent. rest: when
+        the messages that the step sent will have arrived."""
+        if sent is not None and (caption.weight > LABELS_ONLY or caption.since is not None):
             self._landed = [*self._landed[-7:], (sent, time)]
-        if beat.weight == ASIDE:
+        if caption.weight == LABELS_ONLY:
             self._count(time)
-            if beat.words[0]:
-                self._summaries.append((time, beat.words))
-            if not self._join(beat, time, rest):
+            if caption.words[0]:
+                self._summaries.append((time, caption.words))
+            if not self._join(caption, time, rest):
                 self._leave_out(time)
             return
-        key = beat.key or beat.words[0]
-        if beat.many and self._open is not None and (key, time) == self._latest:
-            self._merge(beat)
+        key = caption.key or caption.words[0]
+        if caption.many and self._open is not None and (key, time) == self._latest:
+            self._merge(caption)
             return
-        if self._heard.enough(key, beat.weight, self._film):
-            self._join(beat, time, rest)
+        if self._repetitions.reached(key, caption.weight, self._playing_time):
+            self._join(caption, time, rest)
             self._leave_out(time)
             return
-        since = self._begin(beat, time, sent)
+        since = self._begin(caption, time, sent)
         gap = self._settle(since)
         self._latest = key, time
-        self._new = self._heard.tell(key, self._film, beat.kind == "fault")
-        self._open = self._shape(beat, since, time, gap)
+        self._new = self._repetitions.record(key, self._playing_time, caption.kind == "fault")
+        self._open = self._as_data(caption, since, time, gap)
         if votes := self._votes():
             self._open["votes"] = {node: {"from": list(who), "need": need} for node, (who, need) in votes.items()}
         self._rest = max(since, time, min(rest, time + HELD))
-        if not self.captions and not beat.labels and rest <= time:
+        if not self.captions and not caption.labels and rest <= time:
             self._rest = math.inf  # an opening stays until something happens
 
     def _count(self, time: float) -> None:
-        """Votes that have come while a beat is on the screen are counted when they arrive."""
+        """Add the votes that arrive while the open caption is on the screen."""
         shown = {} if self._open is None else self._open.get("votes", {})
         for node, (who, _) in self._votes().items() if shown else ():
             if node in shown:
@@ -116,140 +116,142 @@ class Pacing:
                 if new := [[one, time] for one in who if one not in known]:
                     shown[node].setdefault("later", []).extend(new)
 
-    def _begin(self, beat: Caption, time: float, sent: float | None) -> float:
-        """When a beat begins. The one before stays as long as something that matters is under way."""
-        since = max(time if beat.since is None else beat.since, self._earliest())
+    def _begin(self, caption: Caption, time: float, sent: float | None) -> float:
+        """When a caption begins. The previous one stays while an important message is in flight."""
+        since = max(time if caption.since is None else caption.since, self._earliest())
         if sent is not None:
-            self._usual += (time - sent - self._usual) / 8 if self._usual else time - sent
-            if since - self._rest <= 2 * self._usual:  # something that matters was under way, or nearly so
+            self._typical_latency += (time - sent - self._typical_latency) / 8 if self._typical_latency else time - sent
+            if since - self._rest <= 2 * self._typical_latency:  # something that matters was under way, or nearly so
                 self._rest = since
             elif self._open is not None:  # show it fly
                 since = max(min(sent, since), self._earliest())
         return since
 
     def _leave_out(self, time: float) -> None:
-        """Fold what is not told; a long fold is ended here and there, so that one sees it go on."""
-        self._untold += 1
-        if self._untold >= FOLDED * (self._folds + 1):
+        """Skip a caption. A long skipped period is split now and then, so that it shows progress."""
+        self._skipped += 1
+        if self._skipped >= FOLDED * (self._folds + 1):
             self._folds += 1
             self._settle(max(time, self._earliest()) + MOMENT)
 
-    def _join(self, beat: Caption, time: float, rest: float) -> bool:
-        """An untold beat lends its messages to the one that is on the screen, if it is close to it."""
-        if self._open is None or time > self._rest + 2 * self._usual:
+    def _join(self, caption: Caption, time: float, rest: float) -> bool:
+        """Add a skipped caption's labels to the open one, if that is recent. Returns whether it is."""
+        if self._open is None or time > self._rest + 2 * self._typical_latency:
             return False
         self._rest = max(self._rest, min(rest, self._open["from"] + 2 * HELD))
-        if beat.labels and len(self._open.get("messages", ())) < LABELS:
-            self._open.setdefault("messages", []).extend([id, label] for id, label in beat.labels.items())
+        if caption.labels and len(self._open.get("messages", ())) < LABELS:
+            self._open.setdefault("messages", []).extend([id, label] for id, label in caption.labels.items())
         return True
 
-    def _merge(self, beat: Caption) -> None:
-        """Another node does the same at the same instant."""
-        told = self._open
-        assert told is not None
-        nodes = told["words"][1] if isinstance(told["words"][1], list) else [told["words"][1]]
-        told["words"] = [beat.many, [*nodes, beat.words[1]], *beat.words[2:]]
-        told["nodes"] = list(dict.fromkeys([*told.get("nodes", ()), *beat.nodes]))
-        told["messages"] = [*told.get("messages", ()), *([id, label] for id, label in beat.labels.items())][:LABELS]
-        if told.get("why") != list(beat.why):
-            told.pop("why", None)
-        if "chapter" in told:
-            told["chapter"] = _heading(told["words"])
+    def _merge(self, caption: Caption) -> None:
+        """Extend the open caption to another node that does the same at the same instant."""
+        shown = self._open
+        assert shown is not None
+        nodes = shown["words"][1] if isinstance(shown["words"][1], list) else [shown["words"][1]]
+        shown["words"] = [caption.many, [*nodes, caption.words[1]], *caption.words[2:]]
+        shown["nodes"] = list(dict.fromkeys([*shown.get("nodes", ()), *caption.nodes]))
+        labels = [[id, label] for id, label in caption.labels.items()]
+        shown["messages"] = [*shown.get("messages", ()), *labels][:LABELS]
+        if shown.get("why") != list(caption.why):
+            shown.pop("why", None)
+        if "chapter" in shown:
+            shown["chapter"] = _heading(shown["words"])
 
-    def tail(self, now: float) -> list[Told]:
-        """The beats that are not settled yet, as they are if nothing more happens."""
-        return self._tiles(max(now, self._earliest())) if now > self._edge or self._open else []
+    def tail(self, now: float) -> list[CaptionData]:
+        """The captions that are not final yet, as they would be if nothing more happened."""
+        return self._segments(max(now, self._earliest())) if now > self._edge or self._open else []
 
     def _earliest(self) -> float:
-        """When the next beat may begin: the last one must have happened."""
+        """The earliest time at which the next caption may begin."""
         if self._open is None:
             return self._edge
         return float(max(self._edge, self._open.get("at", 0.0))) + MOMENT
 
     def _settle(self, end: float) -> bool:
-        """Nothing that is still to come will change the beats up to here. Returns whether the last one is a gap."""
-        tiles = self._tiles(end)
-        self.captions += tiles
-        self._film += sum(tile["seconds"] for tile in tiles)
-        self._edge, self._open, self._untold = end, None, 0
+        """Make the captions up to `end` final. Returns whether the last one is a gap."""
+        segments = self._segments(end)
+        self.captions += segments
+        self._playing_time += sum(segment["seconds"] for segment in segments)
+        self._edge, self._open, self._skipped = end, None, 0
         self._arrivals.forget(end)
-        return bool(tiles) and tiles[-1]["kind"] in ("quiet", "same")
+        return bool(segments) and segments[-1]["kind"] in ("quiet", "same")
 
-    def _tiles(self, end: float) -> list[Told]:
-        """The beats from the edge to a time: the one that is open, and what was between it and there."""
-        tiles, start = [], self._edge
+    def _segments(self, end: float) -> list[CaptionData]:
+        """The captions from `_edge` to `end`: the open one, and the gap after it."""
+        segments, start = [], self._edge
         if self._open is not None:
             rest = min(max(self._rest, self._earliest()), end)
-            if end - rest <= max((rest - start) / 2, 3 * self._usual):
+            if end - rest <= max((rest - start) / 2, 3 * self._typical_latency):
                 rest = end
-            tiles.append(self._open | {"to": rest, "seconds": self._seconds(self._open, start, rest)})
+            segments.append(self._open | {"to": rest, "seconds": self._seconds(self._open, start, rest)})
             start = rest
         if start < end:
-            tiles.append(self._gap(start, end))
-        return tiles
+            segments.append(self._gap(start, end))
+        return segments
 
-    def _seconds(self, beat: Told, start: float, end: float) -> float:
-        """How long a beat stays on the screen: long enough to be read, and to see the messages that matter fly."""
-        seconds = CAPTION
+    def _seconds(self, caption: CaptionData, start: float, end: float) -> float:
+        """How long a caption stays: long enough to read it, and to see its messages travel."""
+        seconds = SHORTEST
         if self._new:
-            seconds += READ * len(say(beat["words"]) + say(beat.get("why", ())))
+            seconds += READ * len(say(caption["words"]) + say(caption.get("why", ())))
         for sent, arrived in self._landed:
             part = (min(arrived, end) - max(sent, start)) / (end - start)
             if part > 0 and arrived <= end + MOMENT:
                 seen = sum(
-                    tile["seconds"]
-                    * max(0.0, min(arrived, tile["to"]) - max(sent, tile["from"]))
-                    / (tile["to"] - tile["from"])
-                    for tile in self.captions[-4:]
+                    segment["seconds"]
+                    * max(0.0, min(arrived, segment["to"]) - max(sent, segment["from"]))
+                    / (segment["to"] - segment["from"])
+                    for segment in self.captions[-4:]
                 )
                 seconds = max(seconds, (FLIGHT - seen) / part)
         return round(min(seconds, LONGEST), 2)
 
-    def _gap(self, start: float, end: float) -> Told:
-        """What is between two beats: silence, messages that bring nothing new, or what was left out."""
+    def _gap(self, start: float, end: float) -> CaptionData:
+        """The caption for a period of silence, of messages that change nothing, or of skipped captions."""
         arrived = self._arrivals.between(start, end)
         counts: Counter[str] = Counter()
-        for sort, count in arrived.items():
-            counts[self._names.get(sort, "message")] += count
+        for message_type, count in arrived.items():
+            counts[self._names.get(message_type, "message")] += count
         del counts[""]
         common = [f"{name} ×{count}" for name, count in counts.most_common(2)]
-        stirred, span = self.stirred > start, duration(end - start)
+        changed, span = self.last_change > start, duration(end - start)
         seconds = min(QUIET, 0.2 + end - start)
-        if self._untold:
-            seconds = min(QUIET + 0.1 * self._untold, 2 * CAPTION)
+        if self._skipped:
+            seconds = min(QUIET + 0.1 * self._skipped, 2 * SHORTEST)
         time, summary = next((one for one in reversed(self._summaries) if one[0] < end), (start, ()))
         if time > start:
-            told = {"from": start, "to": end, "at": time, "weight": 1, "kind": "same", "words": list(summary)}
-            return told | {"seconds": round(max(seconds, CAPTION), 2)}
+            shown = {"from": start, "to": end, "at": time, "weight": 1, "kind": "same", "words": list(summary)}
+            return shown | {"seconds": round(max(seconds, SHORTEST), 2)}
         if common:
-            words = ["Meanwhile: {}." if stirred else "Nothing new: {}.", common]
-        elif stirred:
+            words = ["Meanwhile: {}." if changed else "Nothing new: {}.", common]
+        elif changed:
             words = ["{} pass.", span]
         else:
             words = ["Nothing new for {}." if arrived else "{} of silence.", span]
-        kind = "same" if stirred or common else "quiet"
+        kind = "same" if changed or common else "quiet"
         return {"from": start, "to": end, "weight": 1, "kind": kind, "seconds": round(seconds, 2), "words": words}
 
-    def _shape(self, beat: Caption, since: float, time: float, gap: bool) -> Told:
-        """A beat as the frontend reads it. It begins a chapter if it says so, or after a gap."""
-        told: Told = {"from": since, "kind": beat.kind, "weight": beat.weight, "words": list(beat.words)}
+    def _as_data(self, caption: Caption, since: float, time: float, gap: bool) -> CaptionData:
+        """A caption as the frontend reads it. It begins a chapter if it says so, or after a gap."""
+        shown: CaptionData = {"from": since, "kind": caption.kind, "weight": caption.weight}
+        shown["words"] = list(caption.words)
         if time > since:
-            told["at"] = time
-        if beat.why:
-            told["why"] = list(beat.why)
-        if beat.nodes:
-            told["nodes"] = list(beat.nodes)
-        if beat.labels:
-            told["messages"] = [[id, label] for id, label in beat.labels.items()]
-        chapter = beat.chapter or (beat.words if gap or not self.captions else ())
+            shown["at"] = time
+        if caption.why:
+            shown["why"] = list(caption.why)
+        if caption.nodes:
+            shown["nodes"] = list(caption.nodes)
+        if caption.labels:
+            shown["messages"] = [[id, label] for id, label in caption.labels.items()]
+        chapter = caption.chapter or (caption.words if gap or not self.captions else ())
         if chapter and chapter != self._chapter:
             if gap:
                 self.captions[-1]["chapter"] = _heading(self.captions[-1]["words"])
-            told["chapter"] = _heading(beat.title or chapter)
+            shown["chapter"] = _heading(caption.title or chapter)
             self._chapter = chapter
-        elif beat.title:
-            told["title"] = list(beat.title)
-        return told
+        elif caption.title:
+            shown["title"] = list(caption.title)
+        return shown
 
 
 def _heading(words: Sequence[Any]) -> list[Any]:

@@ -1,73 +1,57 @@
-"""Stories: what the narrators say of a run, cut into a film."""
+"""The story of a run: its captions, and how the state of each node is drawn."""
 
 from __future__ import annotations
 
 import math
-import sys
-import traceback
-import warnings
-from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
-from labkit.catalog.plugins import CaptionWarning, caption_modules
 from labkit.engine.state import ClusterState
 from labkit.engine.trace import Trace
-from labkit.view.director.caption import HEADLINE, Caption, InFlight, Narrator, RunState, Step
+from labkit.view.director.caption import HEADLINE, Caption, InFlight, RunState, Step
 from labkit.view.director.default_captions import DefaultNarrator
-from labkit.view.director.pacing import Pacing
-from labkit.view.director.reader import Reader
+from labkit.view.director.narrator_set import NarratorSet
+from labkit.view.director.pacing import Pacing, Votes
+from labkit.view.director.step_reader import StepReader
 from labkit.view.director.templates import say
-
-Result = TypeVar("Result")
-
-
-def narrators() -> list[type[Narrator]]:
-    """The subclasses of `Narrator` in each `captions.py` of the current course and of the reference protocols."""
-    return [
-        kind
-        for one in caption_modules()
-        for kind in vars(one).values()
-        if isinstance(kind, type) and issubclass(kind, Narrator) and kind.__module__ == one.__name__
-    ]
 
 
 class Director:
-    """Tells the story of one run, as far as it has come."""
+    """Produces the story of one run incrementally, as its trace grows."""
 
-    def __init__(self, trace: Trace, kinds: Iterable[type[Narrator]] | None = None):
+    def __init__(self, trace: Trace):
         self._trace = trace
         self._run = RunState(trace.members(ClusterState()), trace.drawn)
-        self._narrators: list[Narrator] = []
-        for kind in narrators() if kinds is None else kinds:
-            try:
-                self._narrators.append(kind(self._run))
-            except Exception as error:
-                _report(kind, error, 0.0)
-        self._general = DefaultNarrator(self._run, self._narrators)
+        self._narrators = NarratorSet(self._run)
+        self._default = DefaultNarrator(self._run, self._narrators.active)
         self._carries: dict[str, dict[str, Any]] = {}
-        self._marks = 0  # how many of the trace's were told
-        self._matching: dict[str, tuple[int, list[Narrator]]] = {}  # for each node, those who know its kind
+        self._marks = 0  # how many of the trace's marks have been handled
         self._names: dict[Any, str] = {}  # of messages, by class
-        self._reader = Reader(trace, self._run, self._wanted)
-        self._cut = Pacing(self._reader.arrivals, self._names, self._votes)
+        self._reader = StepReader(trace, self._run, self._wanted)
+        self._pacing = Pacing(self._reader.arrivals, self._names, self._votes)
 
     def since(self, have: int = 0) -> dict[str, Any]:
-        """The story for somebody who has its first `have` beats: from beat `start` on it may be another."""
+        """The update for a player that has the first `have` captions.
+
+        "captions" replace those from index "start" on. "carries" is `carries()`, and "problems" lists the errors in
+        narrators so far.
+        """
         for step in self._reader.steps():
             self._tell_marks(step.time)
             self._run.time = step.time
+            self._narrators.check_types(step)
             self._tell(step)
             if step.changed:
-                self._cut.stirred = step.time
+                self._pacing.last_change = step.time
                 if step.node not in self._carries:
-                    self._carry(step.node)  # it may crash before anybody asks
+                    self._carry(step.node)  # it may crash before the next call of `carries`
         self._tell_marks(math.inf)
-        tail = self._cut.tail(max(self._trace.now, self._run.time))
-        start = min(max(0, have - 3), len(self._cut.captions))
-        return {"start": start, "beats": self._cut.captions[start:] + tail, "carries": self.carries()}
+        tail = self._pacing.tail(max(self._trace.now, self._run.time))
+        start = min(max(0, have - 3), len(self._pacing.captions))
+        captions, carries = self._pacing.captions[start:] + tail, self.carries()
+        return {"start": start, "captions": captions, "carries": carries, "problems": list(self._narrators.problems)}
 
     def _tell_marks(self, before: float) -> None:
-        """Violations and other marks are beats, each when it happened. One that is put on the past comes too late."""
+        """Add a caption for each violation or other mark, unless it lies before a step that is already captioned."""
         while self._marks < len(self._trace.marks) and self._trace.marks[self._marks]["time"] < before:
             mark = self._trace.marks[self._marks]
             self._marks += 1
@@ -75,124 +59,79 @@ class Director:
                 words = ("{}", mark["label"])
                 nodes = mark.get("nodes", ())
                 kind = "violation" if mark["kind"] == "violation" else "step"
-                self._cut.add(Caption(words, (), nodes, HEADLINE, kind, chapter=words), mark["time"], None, 0.0)
+                self._pacing.add(Caption(words, (), nodes, HEADLINE, kind, chapter=words), mark["time"], None, 0.0)
 
     def carries(self) -> dict[str, Any]:
-        """What each node carries: what the narrator says who knows it, else the attribute that matters most."""
+        """How to draw the state of each node (see `Narrator.carried`)."""
         for node in self._run.state:
             self._carry(node)
         return {node: one for node, one in self._carries.items() if one}
 
     def _carry(self, node: str) -> None:
-        said = (self._guarded(one, one.carried, node) for one in [*self._who_knows(node), self._general])
-        self._carries[node] = next((one for one in said if one), {})
+        offered = (self._narrators.call(one, one.carried, node) for one in self._narrators.of(node))
+        self._carries[node] = next((one for one in offered if one), None) or self._default.carried(node) or {}
 
-    def _wanted(self, sort: Any, flight: InFlight) -> bool:
-        """Called once for each class of messages, with the first of them."""
-        message = flight.message
-        named = (self._guarded(narrator, narrator.name_of, message) for narrator in list(self._narrators))
-        self._names[sort] = next((name for name in named if name is not None), message["$"])
-        return any(self._guarded(narrator, narrator.wants, message) for narrator in list(self._narrators))
+    def _wanted(self, message_type: Any, flight: InFlight) -> bool:
+        """Called once for each class of message, with its first instance."""
+        message, narrators = flight.message, self._narrators
+        narrators.check_fields(message)
+        names = (narrators.call(one, one.name_of, message) for one in list(narrators.active))
+        self._names[message_type] = next((name for name in names if name is not None), message["$"])
+        return any(narrators.call(one, one.wants, message) for one in list(narrators.active))
 
     def _tell(self, step: Step) -> None:
-        if self._general.speaks(step):
-            self._cut_in(step, self._general.say(step))
+        if self._default.has_own_caption(step):
+            self._add(step, self._default.own_captions(step))
             return
-        captions: list[Caption] | None = None
+        best: list[Caption] | None = None
         node = step.node
-        if step.kind == "invoke":  # of what a client wants, the node knows more
+        if step.kind == "invoke":  # a client's step goes to the narrators of the node that it talks to
             node = step.data[0]
         elif step.kind == "ok" and step.flight is not None:
             node = step.flight.sender
-        for narrator in list(self._who_knows(node)):
-            said = self._guarded(narrator, _captions, narrator, step)
-            if _weight(said) > _weight(captions):
-                captions = said
-        self._cut_in(step, list(self._general.tell(step)) if captions is None else captions)
+        for narrator in self._narrators.of(node):
+            captions = self._narrators.captions(narrator, step)
+            if _weight(captions) > _weight(best):
+                best = captions
+        self._add(step, list(self._default.tell(step)) if best is None else best)
 
-    def _guarded(self, narrator: Narrator, method: Callable[..., Result], *arguments: Any) -> Result | None:
-        """Call a narrator's code. If it raises an exception, report that and do not use the narrator again."""
-        try:
-            return method(*arguments)
-        except Exception as error:
-            if narrator in self._narrators:
-                self._narrators.remove(narrator)
-                self._matching.clear()
-            _report(type(narrator), error, self._run.time)
-            return None
-
-    def _cut_in(self, step: Step, captions: list[Caption]) -> None:
+    def _add(self, step: Step, captions: list[Caption]) -> None:
         if not captions:
             return
         rest = max((flight.due or step.time for flight in step.sent), default=step.time)
         sent = None if step.flight is None else step.flight.time
-        for beat in captions:
-            self._cut.add(beat, step.time, sent, rest)
+        for caption in captions:
+            self._pacing.add(caption, step.time, sent, rest)
 
-    def _votes(self) -> dict[str, tuple[list[str], int]]:
-        return {
-            node: held for one in list(self._narrators) for node, held in (self._guarded(one, one.votes) or {}).items()
-        }
-
-    def _who_knows(self, node: str | None) -> list[Narrator]:
-        """Those who know this kind of node, by its public attributes."""
-        if node is None:
-            return []
-        state = self._run.state.get(node)
-        size, matching = self._matching.get(node, (-1, []))
-        if state is not None and len(state) != size:
-            matching = [one for one in list(self._narrators) if self._guarded(one, one.knows, node, state)]
-            for narrator in matching:
-                narrator.known.add(node)
-            self._matching[node] = len(state), matching
-        return matching
-
-
-def _captions(narrator: Narrator, step: Step) -> list[Caption] | None:
-    """What a narrator says about a step. Each template is tried here, so that one that does not fit is reported."""
-    said = narrator.tell(step)
-    captions = None if said is None else list(said)
-    for caption in captions or ():
-        say(caption.words), say(caption.why)
-    return captions
-
-
-def _report(kind: type[Narrator], error: Exception, time: float) -> None:
-    """Warn of an exception in a narrator, at the last line of the narrator's own module that was running."""
-    own = [
-        (frame.f_code.co_filename, line)
-        for frame, line in traceback.walk_tb(error.__traceback__)
-        if frame.f_globals.get("__name__") == kind.__module__
-    ]
-    file, line = own[-1] if own else (getattr(sys.modules.get(kind.__module__), "__file__", kind.__module__), 0)
-    warnings.warn_explicit(
-        f"the narrator {kind.__name__} failed at {time:.3f} s with {type(error).__name__}: {error}. The run is not "
-        "affected, and the animation goes on with the default captions.",
-        CaptionWarning, file, line,
-    )  # fmt: skip
+    def _votes(self) -> Votes:
+        votes: Votes = {}
+        for narrator in list(self._narrators.active):
+            votes |= self._narrators.call(narrator, narrator.votes) or {}
+        return votes
 
 
 def _weight(captions: list[Caption] | None) -> int:
-    """What there is to say of a step: nothing, not even that it doesn't matter; that it doesn't; or something."""
-    return -2 if captions is None else max((beat.weight for beat in captions), default=-1)
+    """The rank of a narrator's result: None is lowest, then an empty list, then the highest weight among captions."""
+    return -2 if captions is None else max((caption.weight for caption in captions), default=-1)
 
 
 def story(trace: Trace | dict[str, Any]) -> dict[str, Any]:
-    """The whole story of a recording, or of its document."""
+    """The whole story of a trace or of its document: "captions", "carries" and "problems", as in `Director.since`."""
     run = trace if isinstance(trace, Trace) else Trace.from_document(trace)
     whole = Director(run).since()
-    return {"beats": whole["beats"], "carries": whole["carries"]}
+    del whole["start"]
+    return whole
 
 
-def told(trace: Trace | dict[str, Any]) -> str:
-    """The story as text: a line for each beat, under the names of its chapters."""
+def transcript(trace: Trace | dict[str, Any]) -> str:
+    """The story as text: a line for each caption, under the names of the chapters."""
     lines: list[str] = []
     heading = 0
-    for beat in story(trace)["beats"]:
-        if "chapter" in beat:
-            lines += ["", say(beat["chapter"])]
+    for caption in story(trace)["captions"]:
+        if "chapter" in caption:
+            lines += ["", say(caption["chapter"])]
             heading = len(lines) - 1
-        if "title" in beat:
-            lines[heading] = say(beat["title"])
-        lines.append(f"{beat['from']:10.3f} s  {say(beat['words'])} {say(beat.get('why', ()))}".rstrip())
+        if "title" in caption:
+            lines[heading] = say(caption["title"])
+        lines.append(f"{caption['from']:10.3f} s  {say(caption['words'])} {say(caption.get('why', ()))}".rstrip())
     return "\n".join(lines).strip("\n")

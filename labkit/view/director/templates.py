@@ -1,4 +1,4 @@
-"""What a story says: a template and the values that go into it, so that a page can say it in another language."""
+"""Phrases: a template and its values, kept apart so that the frontend can translate the template."""
 
 from __future__ import annotations
 
@@ -8,32 +8,35 @@ from typing import Any
 
 from labkit.engine.descriptions import brief
 
-Words = tuple[Any, ...]  # the template, then its values: strings, numbers, or lists of strings
+Phrase = tuple[Any, ...]  # the template, then its values: strings, numbers, or lists of strings
 _HOLE = re.compile(r"\{\}|\(s\)")
 NAMED = 5  # of a longer list, the first ones are named and the others counted
 
 
 def say(words: Sequence[Any]) -> str:
-    """The words in English: `say(("{} needs {} more vote(s).", "n1", 2))` is "n1 needs 2 more votes."
+    """A phrase in English: `say(("{} needs {} more vote(s).", "n1", 2))` is "n1 needs 2 more votes."
 
-    "{}" takes the next value, and "(s)" is an s unless the number before it is 1.
+    "{}" takes the next value, and "(s)" is an s unless the number before it is 1. Raises ValueError if there are too
+    few values.
     """
     if not words:
         return ""
-    values = iter(words[1:])
+    values = list(words[1:])
     last: Any = None
 
     def next_value(hole: re.Match[str]) -> str:
         nonlocal last
         if hole[0] == "(s)":
             return "" if last == 1 else "s"
-        last = next(values)
-        return together(last) if isinstance(last, list | tuple) else str(last)
+        if not values:
+            raise ValueError(f"the template {words[0]!r} has more placeholders than values")
+        last = values.pop(0)
+        return join_names(last) if isinstance(last, list | tuple) else str(last)
 
     return _HOLE.sub(next_value, words[0])
 
 
-def together(names: Sequence[str]) -> str:
+def join_names(names: Sequence[str]) -> str:
     """Several names: "n1, n2 and n3"."""
     names = list(map(str, names))
     if len(names) > NAMED + 1:
@@ -47,7 +50,7 @@ def duration(seconds: float) -> str:
 
 
 def short(value: Any, length: int = 24) -> str:
-    """A value as a caption or a label can hold it."""
+    """A value as text for a caption or a label, shortened to about `length` characters."""
     if value is None:
         return "None"
     if isinstance(value, float):

@@ -6,7 +6,7 @@ import { button, html, refill, setText } from "./dom.js";
 import { label, say } from "./language.js";
 import { seconds } from "./words.js";
 
-export class Caption {
+export class CaptionPanel {
   /** @param {import("./player.js").Player} player */
   constructor(player) {
     this.player = player;
@@ -26,6 +26,7 @@ export class Caption {
       onclick: () => player.lose(this._message()),
     });
     this.more = html("ol", { class: "lk-causes-list", hidden: true });
+    this.problems = html("p", { class: "lk-problems", role: "alert", translate: "no", hidden: true });
     this.element = html(
       "div",
       { class: "lk-caption" },
@@ -34,15 +35,16 @@ export class Caption {
       this.why,
       html("div", { class: "lk-asks" }, this.because, this.lost),
       this.more,
+      this.problems,
     );
   }
 
   /** What is told at the cursor. While nothing new happens, what was told last stays. @returns
-   * {import("./film.js").Beat | undefined} */
-  get beat() {
+   * {import("./film.js").Caption | undefined} */
+  get caption() {
     const { film, time } = this.player;
     const index = film.indexAt(time);
-    return film.beats.slice(0, index + 1).findLast((beat) => !isGap(beat)) ?? film.beats[index];
+    return film.captions.slice(0, index + 1).findLast((caption) => !isGap(caption)) ?? film.captions[index];
   }
 
   /** The message that brings about what is told next, or else the first to arrive of those that the story is about;
@@ -52,27 +54,29 @@ export class Caption {
     const { trace, count, film } = this.player;
     const told = [...trace.world(count).flying].filter((seq) => film.labels.has(trace.id[seq]));
     const arrives = (seq) => (trace.match[seq] >= 0 ? trace.time[trace.match[seq]] : trace.due[seq] ?? Infinity);
-    const next = film.beats.slice(film.indexAt(this.player.time) + 1).find((beat) => !isGap(beat));
+    const next = film.captions.slice(film.indexAt(this.player.time) + 1).find((caption) => !isGap(caption));
     const brings = told.find((seq) => next && Math.abs(arrives(seq) - (next.at ?? next.from)) < TOGETHER);
     return brings ?? told.reduce((first, seq) => (first < 0 || arrives(seq) < arrives(first) ? seq : first), -1);
   }
 
   draw() {
     const { film, time, trace, waiting } = this.player;
-    const here = film.beats[film.indexAt(time)];
+    const here = film.captions[film.indexAt(time)];
     const message = this._message();
     const key = [film.version, film.indexAt(time), message, waiting].join();
     if (key === this.key) return;
     this.key = key;
-    const { beat } = this;
+    const { caption } = this;
     setText(this.when, this._when(here));
-    this.element.classList.toggle("lk-violated", beat?.kind === "violation");
-    const [words, why] = beat
-      ? [say(beat.words), beat.why ? say(beat.why) : ""]
+    this.element.classList.toggle("lk-violated", caption?.kind === "violation");
+    const [words, why] = caption
+      ? [say(caption.words), caption.why ? say(caption.why) : ""]
       : ["Nothing has happened yet", this._hint()];
     setText(this.words, words.replaceAll(" = ", "\u00a0=\u00a0")); /* no line breaks within "x = 7" */
     setText(this.why, waiting ? "The cluster is slower than the picture, which waits for it." : why);
-    this.because.hidden = !beat || eventOf(trace, beat) < 0;
+    this.because.hidden = !caption || eventOf(trace, caption) < 0;
+    this.problems.hidden = !film.problems.length;
+    setText(this.problems, film.problems.join("\n"));
     this.lost.hidden = message < 0;
     if (message >= 0) {
       setText(
@@ -80,11 +84,11 @@ export class Caption {
         `What if ${trace.node[message]}'s “${label(film.labels.get(trace.id[message]))}” is lost?`,
       );
     }
-    if (this.told !== beat) {
+    if (this.told !== caption) {
       this.player.causes = [];
       this.explain([]);
     }
-    this.told = beat;
+    this.told = caption;
   }
 
   _hint() {
@@ -92,11 +96,11 @@ export class Caption {
   }
 
   /** The line above the sentence: that nothing new happens, or the chapter.
-   * @param {import("./film.js").Beat | undefined} here */
+   * @param {import("./film.js").Caption | undefined} here */
   _when(here) {
     const { film, time } = this.player;
     if (!here) return "";
-    if (isGap(here)) return here === this.beat ? "" : say(here.words);
+    if (isGap(here)) return here === this.caption ? "" : say(here.words);
     const name = say(film.chapters(time).findLast(({ from }) => from <= time)?.name ?? [""]);
     return name === say(here.words).replace(/[.。]$/, "") ? "" : name;
   }
@@ -122,8 +126,8 @@ export class Caption {
   without(seq) {
     const { trace, film } = this.player;
     const light = lightUp(trace, seq);
-    const came = film.beats.filter((beat) => {
-      const event = beat.kind === "step" ? eventOf(trace, beat) : -1;
+    const came = film.captions.filter((caption) => {
+      const event = caption.kind === "step" ? eventOf(trace, caption) : -1;
       return event > seq && relation(trace, light, event) === "future";
     });
     this.more.hidden = false;
@@ -134,13 +138,13 @@ export class Caption {
         { class: "lk-note" },
         "A recording cannot try it. It knows what came after this message, and may have needed it:",
       ),
-      came.slice(0, 4).map((beat) => html("li", {}, say(beat.words))),
+      came.slice(0, 4).map((caption) => html("li", {}, say(caption.words))),
     );
   }
 
-  /** What led to this beat. */
+  /** What led to this caption. */
   causes() {
-    const seq = this.beat ? eventOf(this.player.trace, this.beat) : -1;
+    const seq = this.caption ? eventOf(this.player.trace, this.caption) : -1;
     return seq < 0 ? [] : causesOf(this.player.trace, seq);
   }
 }

@@ -8,9 +8,9 @@ const LINKS_AT_MOST = 6;
 
 export const TOGETHER = 1e-4; /* seconds: the director tells what happens at one instant one after the other */
 
-/** The event that a beat tells of: the last change then, at its main node if it has one. @param
+/** The event that a caption tells of: the last change then, at its main node if it has one. @param
  * {import("./trace.js").Trace} trace
- * @param {import("./film.js").Beat} beat @returns {number} -1 if there is none */
+ * @param {import("./film.js").Caption} caption @returns {number} -1 if there is none */
 export function eventOf(trace, { at, from, nodes = [] }) {
   const time = at ?? from;
   let best = -1;
@@ -29,10 +29,14 @@ export function eventOf(trace, { at, from, nodes = [] }) {
 export function momentOf(trace, seq) {
   const time = trace.time[seq];
   const { film } = trace;
-  for (let i = film.indexAt(time); i >= 0 && i < film.beats.length && film.beats[i].from < time + TOGETHER; i += 1) {
-    const beat = film.beats[i];
-    const moment = beat.at ?? beat.from;
-    if (moment >= time && moment < time + TOGETHER && trace.stepEnd(eventOf(trace, beat)) === trace.stepEnd(seq)) {
+  for (
+    let i = film.indexAt(time);
+    i >= 0 && i < film.captions.length && film.captions[i].from < time + TOGETHER;
+    i += 1
+  ) {
+    const caption = film.captions[i];
+    const moment = caption.at ?? caption.from;
+    if (moment >= time && moment < time + TOGETHER && trace.stepEnd(eventOf(trace, caption)) === trace.stepEnd(seq)) {
       return moment;
     }
   }

@@ -22,7 +22,7 @@ const KNOWN_AFTER = 40; /* messages: then it is known who talks to whom, and lin
  * @property {Set<number>} markedFlights  seqs of sends
  * @property {boolean} still  draw each flight as an arrow that does not move
  * @property {Map<string, import("./glyphs.js").Glyph>} glyphs
- * @property {import("./film.js").Beat | undefined} beat  what is told now
+ * @property {import("./film.js").Caption | undefined} caption  what is told now
  * @property {import("./film.js").Film} film
  * @property {import("./causes.js").Cause[]} causes  what led to it, if the reader asked
  */
@@ -135,7 +135,7 @@ export class Picture {
     if (!this.size.width) return;
     if (this.trace.clients.length !== this.clientCount || this.trace.positions !== this.positions) this._place();
     const crossing = this._hulls(scene);
-    const votes = votesAt(emphasis.beat, scene.time);
+    const votes = votesAt(emphasis.caption, scene.time);
     const voted = new Map(
       Object.entries(votes).flatMap(([id, { from }]) => from.filter((one) => one !== id).map((one) => [one, id])),
     );

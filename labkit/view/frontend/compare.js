@@ -76,7 +76,7 @@ export class Comparison {
         ticked: new Set(),
         marked: marked(other, shown),
         film: other.film,
-        beat: other.film.beats[other.film.indexAt(time)],
+        caption: other.film.captions[other.film.indexAt(time)],
         causes: [],
       },
     };

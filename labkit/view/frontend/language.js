@@ -45,7 +45,7 @@ export function teach(language, words) {
   Object.assign(LANGUAGES.get(language), words);
 }
 
-/** Adds what the stories of concepts say. @param {string} language @param {Object<string, string>} words */
+/** Adds translations of caption templates. @param {string} language @param {Object<string, string>} words */
 export function teachStory(language, words) {
   STORIES.set(language, { ...STORIES.get(language), ...words });
 }

@@ -152,7 +152,7 @@ export class Playback extends Steps {
     if (this.version !== film.version) this.position = undefined;
   }
 
-  /** How far time flows. A beat may take real time and no virtual time, so it is the film's position that goes on.
+  /** How far time flows. A caption may take real time and no virtual time, so it is the film's position that goes on.
    * @param {number} elapsed real seconds @returns {number} virtual seconds */
   _flow(elapsed) {
     const { film } = this;
@@ -167,7 +167,7 @@ export class Playback extends Steps {
   /** Where nothing shall move, the picture stands still at one thing that happens after the other. @param {number}
    * time */
   _stop(time) {
-    const moments = this.film.beats.filter((beat) => !isGap(beat)).map(({ at, from }) => at ?? from);
+    const moments = this.film.captions.filter((caption) => !isGap(caption)).map(({ at, from }) => at ?? from);
     return moments.findLast((moment) => moment <= time) ?? 0;
   }
 

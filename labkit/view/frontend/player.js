@@ -1,7 +1,7 @@
 /* The player: one time cursor that drives the picture, its caption, the chapters and all views. */
 import { Banner, marked } from "./banner.js";
 import { Bookmarks } from "./bookmarks.js";
-import { Caption } from "./caption.js";
+import { CaptionPanel } from "./caption.js";
 import { Comparison } from "./compare.js";
 import { Controls } from "./controls.js";
 import { html, refill, set, setText } from "./dom.js";
@@ -57,7 +57,7 @@ export class Player extends Playback {
     this.selected = null;
     this.ticked = new Set();
     this.splitting = false;
-    /** @type {import("./causes.js").Cause[]} what led to the beat at the cursor, if the reader asked */
+    /** @type {import("./causes.js").Cause[]} what led to the caption at the cursor, if the reader asked */
     this.causes = [];
     this.turn = this.index = -1; /* what the last drawing showed: see _turned */
     this.pending = new Pending();
@@ -93,7 +93,7 @@ export class Player extends Playback {
       onmessage: (seq) => this.select({ type: "message", id: seq }),
     });
     this.timeline = new Timeline(this.film, { onseek: (time) => this.seek(time) });
-    this.caption = new Caption(this);
+    this.captionPanel = new CaptionPanel(this);
     this.controls = new Controls(this);
     this.comparison = new Comparison(this);
     this.runs = this.session ? new RunStrip(this.session) : null;
@@ -109,7 +109,7 @@ export class Player extends Playback {
       stepBy: (unit, direction) => this.stepBy(unit, direction),
     }, {
       names: views,
-      beside: [this.caption.element, this.inspector.element, this.controls.faultRow],
+      beside: [this.captionPanel.element, this.inspector.element, this.controls.faultRow],
       onchange: onviews,
     });
     this.title = html(
@@ -238,12 +238,12 @@ export class Player extends Playback {
 
   /* --- what a reader asks --- */
 
-  /** Lights up what led to this beat, or no longer. @param {import("./causes.js").Cause[]} [causes] */
-  explain(causes = this.causes.length ? [] : this.caption.causes()) {
+  /** Lights up what led to this caption, or no longer. @param {import("./causes.js").Cause[]} [causes] */
+  explain(causes = this.causes.length ? [] : this.captionPanel.causes()) {
     if (!causes.length && !this.causes.length) return;
     if (causes.length) this.pause();
     this.causes = causes;
-    this.caption.explain(causes);
+    this.captionPanel.explain(causes);
     if (causes.length) this.tell([...causes].reverse().map(({ words }) => words).join("; "));
     this.refresh();
   }
@@ -254,7 +254,7 @@ export class Player extends Playback {
     if (seq < 0) return;
     this.pause();
     if (this.port) this.fork("drop", [this.trace.id[seq]], {}, true);
-    else this.caption.without(seq);
+    else this.captionPanel.without(seq);
   }
 
   /** A sentence for the reader, above the picture. @param {string | null} text @override */
@@ -354,8 +354,8 @@ export class Player extends Playback {
       this.glyphCount = types.size;
       this.glyphs = glyphs(types.keys());
     }
-    const beat = film.beats[film.indexAt(this.time)];
-    this.caption.draw();
+    const caption = film.captions[film.indexAt(this.time)];
+    this.captionPanel.draw();
     this._drawTimeline();
     setText(this.clock, seconds(this.time));
     const emphasis = {
@@ -366,7 +366,7 @@ export class Player extends Playback {
       playing: this.playing,
       glyphs: this.glyphs,
       marked: marked(trace, shown),
-      beat,
+      caption,
       film,
       causes: this.causes,
     };
@@ -380,9 +380,9 @@ export class Player extends Playback {
     this.legend.hidden = this.frame.names.every((name) => name === "cluster");
     if (!this.legend.hidden) legend(this.legend, trace, this.glyphs, shown);
     this.banner.draw(shown);
-    if (this.playing && turned && beat && beat !== this.told) {
-      this.told = beat;
-      this.tell(say(beat.words));
+    if (this.playing && turned && caption && caption !== this.told) {
+      this.told = caption;
+      this.tell(say(caption.words));
     }
   }
 

@@ -43,7 +43,7 @@ export class KernelPort {
 
   _send(message) {
     const { trace } = this.player;
-    this.model.send({ run: this.run, have: trace.length, beats: trace.film.beats.length, ...message });
+    this.model.send({ run: this.run, have: trace.length, captions: trace.film.captions.length, ...message });
     clearTimeout(this.timer);
     this.timer = setTimeout(() => this._alive(false), PATIENCE);
   }

@@ -129,10 +129,10 @@ export class Steps {
   /** Jumps to where the film tells something, or to a violation. @param {1 | -1} direction */
   jump(direction) {
     const { trace } = this;
-    const told = trace.film.beats.filter((beat) => !isGap(beat)).map((beat) => ({
-      seq: eventOf(trace, beat),
-      time: beat.at ?? beat.from,
-      words: say(beat.words),
+    const told = trace.film.captions.filter((caption) => !isGap(caption)).map((caption) => ({
+      seq: eventOf(trace, caption),
+      time: caption.at ?? caption.from,
+      words: say(caption.words),
     }));
     const marked = trace.marks.map(({ seq, time, label }) => ({ seq, time, words: label }));
     const stops = [...told, ...marked].filter(({ seq }) => seq >= 0 && seq < trace.length).sort((a, b) =>

@@ -73,7 +73,7 @@ export class Timeline {
    *   shown, and whether it can go on */
   draw(time, { now, seen, open }) {
     const { film } = this;
-    const key = `${film.beats.length} ${now} ${seen} ${open} ${film.indexAt(time)}`;
+    const key = `${film.captions.length} ${now} ${seen} ${open} ${film.indexAt(time)}`;
     if (key !== this.key) {
       this.key = key;
       this._chapters(time, seen, open);
@@ -109,9 +109,9 @@ export class Timeline {
     }
     this.chapters.forEach((chapter, i) => {
       const block = /** @type {HTMLElement} */ (this.line.children[i]);
-      const { kind } = film.beats[chapter.first];
+      const { kind } = film.captions[chapter.first];
       const name = say(chapter.name).replace(/[.。]$/, "");
-      const gap = isGap(film.beats[chapter.first]);
+      const gap = isGap(film.captions[chapter.first]);
       set(block, "class", `lk-chapter lk-chapter-${kind}`);
       block.style.flexGrow = chapter.seconds.toFixed(2);
       setText(block.children[0], gap ? say(["{}", chapter.name[1] ?? ""]) : name);

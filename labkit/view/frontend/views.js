@@ -52,7 +52,7 @@ import { teach } from "./language.js";
  * @property {Map<string, string>} pending  node -> the word for what was asked of it
  * @property {Set<string>} ticked  nodes chosen for one side of a partition
  * @property {boolean} playing
- * @property {import("./film.js").Beat | undefined} beat  what is told now
+ * @property {import("./film.js").Caption | undefined} caption  what is told now
  * @property {import("./film.js").Film} film  the whole story
  * @property {import("./causes.js").Cause[]} causes  what led to it, if the reader asked
  * @property {boolean} still  nothing shall fly: the reader prefers reduced motion

@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
 
 
-class Calls(Narrator):
+class RpcNarrator(Narrator):
     """Clients that ask until they have an answer, and a server that must not do the same thing twice."""
 
     names = {"data": ("store.data",)}
     needs = ("data",)
+    fields = {"Request": ("number",)}
     minor = ("store.answers", "store.done", "number", "waiting")
 
     def __init__(self, run: RunState):
@@ -23,7 +24,7 @@ class Calls(Narrator):
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         """A server by its store; and whoever runs beside one."""
         return super().knows(node, attributes) or any(
-            super(Calls, self).knows(*each) for each in self.run.state.items()
+            super(RpcNarrator, self).knows(*each) for each in self.run.state.items()
         )
 
     def wants(self, message: Mapping[str, Any]) -> bool:
@@ -49,36 +50,36 @@ class Calls(Narrator):
         if not asks:
             return [] if heard is not None and heard.name == "Reply" else None
         request = asks[0]
-        call = node, request.message["number"]
+        call = node, str(request.message["number"])
         self._asked[call] = self._asked.get(call, 0) + 1
         labels = {request.id: self.said(request.message)}
         if self._asked[call] == 1:
-            words: Words = "{} asks {}: {}.", node, request.receiver, self.said(request.message)
+            words: Phrase = "{} asks {}: {}.", node, request.receiver, self.said(request.message)
             return [Caption(words, (), [node, request.receiver], labels=labels)]
-        why: Words = ("It has no answer yet: the request or the reply is lost, or only late.",)
+        why: Phrase = ("It has no answer yet: the request or the reply is lost, or only late.",)
         return [Caption(("{} asks again.", node), why, [node, request.receiver], labels=labels)]
 
     def serve(self, step: Step) -> Caption:
         """A request has arrived, maybe not for the first time."""
         node, flight = step.node, step.flight
         assert flight is not None
-        call, said = (node, flight.sender, flight.message["number"]), self.said(flight.message)
+        call, said = (node, flight.sender, str(flight.message["number"])), self.said(flight.message)
         labels = {flight.id: said} | {answer.id: "done" for answer in step.sent}
         before = call in self._done
         if step.sent or self.change(step, "data"):
             self._done.add(call)
         if self.change(step, "data"):
             if before:
-                words: Words = "{} does it again: {}!", node, said
+                words: Phrase = "{} does it again: {}!", node, said
                 return Caption(words, ("It has done the same request before.",), [node], HEADLINE, labels=labels)
             return Caption(("{} does it: {}.", node, said), (), [node, flight.sender], labels=labels)
         if before:
             words = "{} doesn't do it again.", node
-            why: Words = ("It has seen this request before.",)
+            why: Phrase = ("It has seen this request before.",)
             if step.sent:
                 why = ("It has seen this request before. It only repeats its answer.",)
             return Caption(words, why, [node, flight.sender], labels=labels)
-        return aside(labels)[0]
+        return labels_only(labels)[0]
 
 
 # The Chinese for each template above; {} stands for a value, in order or by number.

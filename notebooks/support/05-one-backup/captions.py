@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, duration, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, duration, labels_only, short
 
 
-class Views(Narrator):
+class ViewServiceNarrator(Narrator):
     """A service that decides who is the primary and who the backup."""
 
     names = {"primary": ("primary",), "backup": ("backup",), "number": ("number", "view", "view_number")}
     needs = ("primary", "backup", "number")
+    types = {"primary": str | None, "backup": str | None}
     minor = ("acknowledged", "members", "boots", "heard", "asked", "boot", "number")
 
     def carried(self, node: str) -> dict[str, Any] | None:
@@ -29,12 +30,12 @@ class Views(Narrator):
         old = primary[0] if primary else None
         if now is None:
             return [Caption(("Nobody is the primary now.",), (), [node], HEADLINE)]
-        why: Words = ("{} decides who serves.", node)
+        why: Phrase = ("{} decides who serves.", node)
         heard = self.run.heard.get((node, old)) if old else None
         if heard is not None and heard < step.time:
             why = ("{} hasn't heard from {} for {}.", node, old, duration(step.time - heard))
         if not primary:
-            words: Words = "{} becomes the backup of {}.", backup, now
+            words: Phrase = "{} becomes the backup of {}.", backup, now
             return [Caption(words if backup else ("{} has no backup now.", now), why, [now, backup or now])]
         words = "{} becomes the primary.", now
         if backup:
@@ -42,7 +43,7 @@ class Views(Narrator):
         return [Caption(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now))]
 
 
-class Copies(Narrator):
+class PrimaryBackupNarrator(Narrator):
     """The servers: the primary answers only what its backup has done too."""
 
     names = {"role": ("role",), "backup": ("backup",), "view": ("view",), "store": ("store", "data", "value")}
@@ -50,7 +51,7 @@ class Copies(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._asked: Words = ()
+        self._asked: Phrase = ()
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="store")
@@ -68,13 +69,16 @@ class Copies(Narrator):
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"})]
         if "forward" in sent:
             copy = sent["forward"]
-            command = copy.message.get("request", {}).get("command", {})
-            said = f"{command['key']} = {short(command['value'], 8)}" if "value" in command else "do this"
+            match copy.message:
+                case {"request": {"command": {"key": key, "value": value}}}:
+                    said = f"{key} = {short(value, 8)}"
+                case _:
+                    said = "do this"
             words = "{} passes it on to {}.", node, copy.receiver
             why = ("Only a backup that has everything can take over.",)
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: said})]
         if "done" in sent:
-            return aside({sent["done"].id: "done"})
+            return labels_only({sent["done"].id: "done"})
         return () if self.change(step, "role") or self.change(step, "view") or self.change(step, "store") else None
 
 

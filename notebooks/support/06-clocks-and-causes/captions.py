@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Narrator, Step, Words, aside, short
+from labkit.view.director import Caption, Narrator, Phrase, Step, labels_only, short
 
 
 def said(message: Any) -> str:
@@ -27,21 +27,22 @@ def first_new(change: tuple[Any, Any] | None) -> list[Any]:
     return [item for item in new if item not in old]
 
 
-class Ordered(Narrator):
+class CausalDeliveryNarrator(Narrator):
     """A group in which everybody delivers messages in an order that makes sense."""
 
     names = {
         "delivered": ("delivered", "shown", "log"),
-        "delayed": ("delayed", "held", "pending", "buffer", "waiting", "queue"),
+        "delayed": ("delayed", "held", "pending", "buffer", "waiting"),
     }
     needs = ("delivered",)
-    minor = ("vt", "store", "numbered", "heard", "time", "relations")
+    types = dict.fromkeys(names, list | dict | None)
+    minor = ("vt", "store", "relations")
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return ("delivered" in attributes or "shown" in attributes) and "role" not in attributes
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        return {"have": "“I have this much”", "acknowledge": "acknowledgements"}.get(message["$"].lower())
+        return {"have": "“I have this much”"}.get(message["$"].lower())
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "log", of="delivered")
@@ -60,13 +61,9 @@ class Ordered(Narrator):
             return [Caption(said_so, ("It tells all others.",), [node], labels=arrived | labels)]
         if not delivered:
             if not held:
-                return aside(labels) if step.changed else None
-            why: Words = (
-                ("It hasn't seen yet what comes before.",)
-                if self.name(node, "delayed", step.changed) != "queue"
-                else ()
-            )
-            words: Words = "{} holds {} back.", node, texts[0]
+                return labels_only(labels) if step.changed else None
+            why: Phrase = ("It hasn't seen yet what comes before.",)
+            words: Phrase = "{} holds {} back.", node, texts[0]
             return [Caption(words, why, [node], labels=arrived | labels)]
         words = "{} delivers {}.", node, texts
         late = len(texts) > 1

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Annotated, Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Step, Words, aside
+from msgspec import Meta
+
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, labels_only
 
 
 def owners_of(configurations: Any) -> list[list[str | None]]:
@@ -14,11 +16,12 @@ def owners_of(configurations: Any) -> list[list[str | None]]:
     return [one["owners"] for one in found if isinstance(one, Mapping) and isinstance(one.get("owners"), list)]
 
 
-class Configurations(Narrator):
+class ShardControllerNarrator(Narrator):
     """A shard controller, which decides who owns what."""
 
     names = {"configs": ("configs", "configurations", "history")}
     needs = ("configs",)
+    types = {"configs": list | dict}
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         found = self.get(node, "configs", attributes)
@@ -34,7 +37,7 @@ class Configurations(Narrator):
         number, old, now = len(new) - 1, new[-2], new[-1]
         moving = [shard for shard, owner in enumerate(now) if owner != old[shard] is not None]
         to = list(dict.fromkeys(str(now[shard]) for shard in moving))
-        words: Words = "Configuration {} begins.", number
+        words: Phrase = "Configuration {} begins.", number
         if moving:
             words = "Configuration {}: {} shards go to {}.", number, len(moving), to
             if len(moving) == 1:
@@ -46,16 +49,13 @@ class Configurations(Narrator):
         return [Caption(words, (), [step.node, *to], HEADLINE, chapter=("Configuration {}", number))]
 
 
-class Shards(Narrator):
+class ShardServerNarrator(Narrator):
     """Servers that hold shards, and give them to each other."""
 
     names = {"stores": ("stores", "shards"), "config": ("config",)}
     needs = ("stores",)
+    types = {"stores": dict[Annotated[str, Meta(pattern=r"^\d+$")], Any]}  # by the number of the shard
     minor = ("config", "state", "before", "copies", "thanks", "asked")
-
-    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        found = self.get(node, "stores", attributes)
-        return isinstance(found, Mapping) and all(str(shard).isdigit() for shard in found)
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="stores")
@@ -73,8 +73,8 @@ class Shards(Narrator):
         labels = {flight.id: f"shard {flight.message['shard']}" for flight in sent}
         before, now = self.change(step, "stores") or ({}, {})
         if gained := sorted(int(shard) for shard in now if shard not in (before or {})):
-            words: Words = "{} has shards {} now." if len(gained) > 1 else "{} has shard {} now.", step.node, gained
-            why: Words = (
+            words: Phrase = "{} has shards {} now." if len(gained) > 1 else "{} has shard {} now.", step.node, gained
+            why: Phrase = (
                 ("{} sent it.", step.flight.sender) if step.flight and step.flight.sender in self.members else ()
             )
             return [Caption(words, why, [step.node], labels=labels)]
@@ -93,7 +93,7 @@ class Shards(Narrator):
                 to,
             )
             return [Caption(words, (), [step.node, *to], labels=labels)]
-        return aside(labels) if self.change(step, "config") else None
+        return labels_only(labels) if self.change(step, "config") else None
 
     def _has(self, node: str, shard: int) -> bool:
         return str(shard) in (self.get(node, "stores") or {})

@@ -174,7 +174,7 @@ def test_a_saved_trace_knows_who_joined_and_left(tmp_path):
 def test_the_story_says_who_joins_and_who_is_removed():
     cluster = joined()
     cluster.remove("n2")
-    told = [beat["words"] for beat in Director(cluster.trace).since()["beats"]]
+    told = [caption["words"] for caption in Director(cluster.trace).since()["captions"]]
     assert ["{} joins the cluster.", "n4"] in map(list, told)
     assert ["{} is removed from the cluster.", "n2"] in map(list, told)
     assert ["{} crashes.", "n2"] not in map(list, told)

@@ -464,7 +464,7 @@ export const ZH = {
   "× crashed: {#}": "× 已崩溃：{}",
 };
 
-/** What any story may say: a template and its translation. What the story of one concept says is in its folder.
+/** Translations of the default captions and of shared templates. The others are in `ZH` of each `captions.py`.
  * @type {Object<string, string>} */
 export const STORY_ZH = {
   "{} leads.": "{} 是领导者。",

@@ -1,4 +1,4 @@
-"""Reads a trace as steps: what happened to a node, and what it did about it at that instant."""
+"""Groups the events of a trace into steps: a cause, and what the node did in response at that instant."""
 
 from __future__ import annotations
 
@@ -16,35 +16,35 @@ _SILENT = frozenset({"set", "cancel", "disk", "wait", "retime"})  # nobody sees 
 
 
 class Arrivals:
-    """When messages arrived, and of which class they were."""
+    """The arrival time and the class of each delivered message."""
 
     def __init__(self) -> None:
         self.times: list[float] = []
-        self.sorts: list[Any] = []
+        self.types: list[Any] = []
         self._counted: tuple[float, int, Counter[Any]] = (-1.0, 0, Counter())  # since when, up to which, and how many
 
     def between(self, start: float, end: float) -> Counter[Any]:
-        """How many there were of each class. A span that only grows is not counted anew."""
+        """The number of arrivals of each class. If only `end` has grown, it continues the previous count."""
         since, first, counts = self._counted
         if since != start:
             first, counts = bisect_left(self.times, start), Counter()
         last = bisect_left(self.times, end, first)
-        counts.update(self.sorts[first:last])
+        counts.update(self.types[first:last])
         self._counted = start, last, counts
         return counts
 
     def forget(self, end: float) -> None:
-        """Those before a time will not be asked for any more."""
+        """Discard the arrivals before `end`."""
         last = bisect_left(self.times, end)
-        del self.times[:last], self.sorts[:last]
+        del self.times[:last], self.types[:last]
         self._counted = (-1.0, 0, Counter())
 
 
-class Reader:
-    """Gives the steps of a trace that matter, once each, as the trace grows.
+class StepReader:
+    """Yields each relevant step of a growing trace once.
 
-    A step matters if a public attribute changed, if somebody did something to the cluster, or if a narrator wants to
-    hear of it (`wanted` is asked once for each class of messages).
+    A step is relevant if it changes a public attribute, makes a note, is a fault or a client operation, or involves a
+    message for which `wanted` is true. `wanted` is called once for each class of message.
     """
 
     def __init__(self, trace: Trace, run: RunState, wanted: Callable[[Any, InFlight], bool]):
@@ -87,12 +87,12 @@ class Reader:
                 if kind == "send":
                     flights[id] = flight = (id, time, node, peer, due, data)
                     sent.append(flight)
-                    sort = data.__class__
-                    if sort is dict:
-                        sort = data.get("$")
-                    if sort not in wants:
-                        wants[sort] = self._wanted(sort, self._flight(flight))
-                    matters = matters or wants[sort]
+                    message_type = data.__class__
+                    if message_type is dict:
+                        message_type = data.get("$")
+                    if message_type not in wants:
+                        wants[message_type] = self._wanted(message_type, self._flight(flight))
+                    matters = matters or wants[message_type]
                     continue
                 matters = True
                 if kind == "note":
@@ -126,12 +126,12 @@ class Reader:
                 if arrived is None:
                     continue
                 heard[node, peer] = time
-                sort = arrived[5].__class__
-                if sort is dict:
-                    sort = arrived[5].get("$")
+                message_type = arrived[5].__class__
+                if message_type is dict:
+                    message_type = arrived[5].get("$")
                 arrivals.times.append(time)
-                arrivals.sorts.append(sort)
-                matters = wants.get(sort, False)
+                arrivals.types.append(message_type)
+                matters = wants.get(message_type, False)
             elif kind != "timer":
                 matters = True
                 if kind == "start":

@@ -9,7 +9,7 @@ import pytest
 from labkit import Cluster, Fault, Faults, Message, Node, Trace, on
 from labkit.check import History, consistency, linearizable
 from labkit.engine.state import ClusterState
-from labkit.view import stills
+from labkit.view import reprs
 from labkit.view.scene import moment
 from tests.view.election import Raft
 
@@ -103,9 +103,9 @@ def test_a_cluster_tells_who_leads_who_is_down_and_each_nodes_state(cluster):
 
 
 def test_a_long_trace_is_summarised_by_its_end(monkeypatch, cluster):
-    whole = moment(stills.recent(cluster.trace))
-    monkeypatch.setattr(stills, "RECENT", 60)
-    document = stills.recent(cluster.trace)
+    whole = moment(reprs.recent(cluster.trace))
+    monkeypatch.setattr(reprs, "RECENT", 60)
+    document = reprs.recent(cluster.trace)
     assert len(document["events"]["time"]) <= 60 + 4 * 5
     short = moment(document)
     for node, same in zip(short.nodes, whole.nodes, strict=True):

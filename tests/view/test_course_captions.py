@@ -1,0 +1,104 @@
+"""A course brings captions of its own, and an error in them is reported without stopping the animation."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from labkit import Cluster, Node
+from labkit.protocols.raft import RaftElection
+from labkit.view import Replay, assets
+from labkit.view.director import CaptionWarning, narrators, story, transcript
+from tests.view.story_runs import run
+from tests.view.test_live import view_of
+
+DOCS = (Path(__file__).parents[2] / "docs" / "captions.md").read_text(encoding="utf-8")
+EXAMPLE = DOCS.split("```python\n")[2].split("```")[0]  # a captions.py
+CAPTION = 'Caption(("{} has the token.", step.node), why, [step.node])'
+
+
+class Holder(Node):
+    def start(self):
+        self.token = False
+        self.after(0.1, setattr, self, "token", True)
+
+
+def played(program: type[Node] = Holder) -> Cluster:
+    cluster = Cluster(program, size=3, seed=1)
+    cluster.run(0.5)
+    return cluster
+
+
+def use_captions(root: Path, monkeypatch: pytest.MonkeyPatch, source: str) -> None:
+    """Make a course with one unit and this `captions.py` the current course."""
+    folder = root / "notebooks" / "support" / "01-tokens"
+    folder.mkdir(parents=True)
+    (folder / "captions.py").write_text(source, encoding="utf-8")
+    (root / "course.toml").write_text('title = "Tokens"\n[[units]]\nname = "tokens"\nnumber = 1\n', encoding="utf-8")
+    monkeypatch.setenv("LABKIT_COURSE", str(root))
+
+
+def test_a_course_brings_its_own_narrator(tmp_path, monkeypatch):
+    assert "n1 has the token." not in transcript(played().trace)
+    use_captions(tmp_path, monkeypatch, EXAMPLE)
+    assert "n1 has the token." in transcript(played().trace)
+    assert "RpcNarrator" not in [kind.__name__ for kind in narrators()], "that one belongs to the stock course"
+
+
+def test_its_translations_reach_the_player_although_one_was_built_before(tmp_path, monkeypatch):
+    before = assets.packed("replay.js")
+    assert "持有令牌" not in assets.script("widget.js")
+    use_captions(tmp_path, monkeypatch, EXAMPLE + 'ZH["{} of {}."] = "/* ours */"\n')
+    assert "持有令牌" in assets.script("widget.js") and assets.packed("replay.js") != before
+    assert '"{} of {}.": "/* ours */"' in assets.script("widget.js"), "it overrides a protocol's translation"
+
+
+def test_the_narrator_that_needs_more_attributes_takes_precedence():
+    text = transcript(run("primary and backup", 1).trace)
+    assert "passes it on to" in text and "does it:" not in text
+
+
+@pytest.mark.parametrize(
+    ("wrong", "reported"),
+    [
+        ("1 / 0", r"01-tokens/captions.py, line \d+: the narrator TokenNarrator failed at 0.100 s with ZeroDivision"),
+        ('Caption("It has the token.")', "a phrase is a tuple"),
+        ('Caption(("{} has {}.", step.node))', "more placeholders than values"),
+        ('Caption(("{} has it.", {step.node}))', "not JSON serializable"),
+        ('Caption(("It has it.",), weight=9)', "a weight from"),
+    ],
+)
+def test_a_failing_narrator_is_reported_once_and_default_captions_take_over(tmp_path, monkeypatch, wrong, reported):
+    use_captions(tmp_path, monkeypatch, EXAMPLE.replace(CAPTION, wrong))
+    with pytest.warns(CaptionWarning, match=reported) as warned:
+        text = transcript(played().trace)
+    assert len(warned) == 1 and "n1 sets token to True." in text
+
+
+@pytest.mark.parametrize(
+    ("source", "reported"), [("def tell(:", "captions.py, line 1: SyntaxError"), ("ZH = {'a': 1}", "ZH must be a dict")]
+)
+def test_a_file_that_cannot_be_used_is_reported_and_the_protocols_still_speak(tmp_path, monkeypatch, source, reported):
+    use_captions(tmp_path, monkeypatch, source)
+    trace = played(RaftElection).trace
+    with pytest.warns(CaptionWarning, match=reported):
+        assert "stands for election." in transcript(trace) and Replay(trace, language="zh").html()
+
+
+def test_a_broken_course_file_is_reported(tmp_path, monkeypatch):
+    use_captions(tmp_path, monkeypatch, EXAMPLE)
+    (tmp_path / "course.toml").write_text("title =")
+    with pytest.warns(CaptionWarning, match="course.toml"):
+        assert story(played().trace)["captions"]
+
+
+@pytest.mark.filterwarnings("ignore::labkit.view.director.CaptionWarning")
+def test_the_live_view_sends_the_error_to_the_page(tmp_path, monkeypatch):
+    async def advance() -> dict:
+        view = view_of(Cluster(Holder, size=3, seed=1))
+        view.answer({"type": "advance", "to": 0.4, "have": 0})
+        return view.sent[-1]
+
+    use_captions(tmp_path, monkeypatch, EXAMPLE.replace(CAPTION, "1 / 0"))
+    (problem,) = asyncio.run(advance())["story"]["problems"]
+    assert "ZeroDivisionError" in problem
