@@ -12,18 +12,18 @@ from labkit.check import no_errors
 from labkit.protocols.raft.invariants import (
     elected_by_majority,
     election_safety,
-    heartbeats_in_measure,
-    leader_stays,
     leader_within,
     one_vote_per_term,
-    someone_led,
     terms_only_grow,
 )
 
 from .rules import (
     candidates_give_way,
+    heartbeats_in_measure,
+    leader_stays,
     leaders_do_not_stand,
     leaders_speak_up,
+    someone_led,
     stands_in_a_new_term,
     steps_down,
     waits_differ,
@@ -188,6 +188,9 @@ STANDING = (
     waits_for_the_leader,
     leaders_do_not_stand,
     candidates_give_way,
+    heartbeats_in_measure,
+    leader_stays,
+    someone_led,
     leaders_speak_up,
     stands_in_a_new_term,
     steps_down,

@@ -3,15 +3,18 @@ section 5.2). Each speaks up as soon as a server goes wrong, long before the clu
 
 from __future__ import annotations
 
+from collections import defaultdict, deque
 from collections.abc import Iterator
 from typing import Any
 
 from labkit import Event, Trace
-from labkit.check import Violation, events
+from labkit.check import Violation, events, moments_of
+from labkit.protocols.raft.invariants import DISTURBANCES
 
 SHORT = 0.1  # seconds: no election timer runs out so soon, as the exercise asks for 0.150 to 0.300
 SILENT = 0.2  # seconds without a heartbeat, which comes every 0.050
 AT_ONCE = 0.01  # seconds
+STEADY = 0.5  # seconds: a leader that has led for so long is known to all who can hear it
 TOGETHER = 3  # elections in a row in which the same servers stood at the same moment
 
 
@@ -160,3 +163,62 @@ def waits_differ(trace: Trace) -> Violation | None:
             hint = "Wait for a random time, drawn anew each time"
             return Violation("Waits differ", what, seq, time, tuple(last), hint=hint)
     return None
+
+
+def leader_stays(trace: Trace) -> Violation | None:
+    """A leader that works stays: once it has led for a while and nothing goes wrong, it does not give up, and nobody
+    who can hear it begins another term (section 5.2: a follower remains one as long as it receives heartbeats).
+
+    For networks on which no message of an earlier time is still on its way by then.
+    """
+    stable_from = 0.0
+    led: dict[str, tuple[int, float]] = {}  # who leads, in which term, since when
+    for event, moment in moments_of(trace, "state", *DISTURBANCES):
+        node = str(event.node)
+        if event.kind != "state":
+            stable_from = event.time
+            led.pop(node if event.kind in ("start", "crash") else "", None)
+            continue
+        majority, state = moment.majority(trace.nodes), moment.state[node]
+        term = state["term"] if isinstance(state.get("term"), int) else 0
+        leads = state.get("role") == "leader"
+        for leader, (its, since) in led.items() if moment.clean and node in majority else ():
+            gone = term > its or (node == leader and not leads)
+            if gone and leader in majority and event.time > max(stable_from, since) + STEADY:
+                did = f"goes on to term {term}" if term > its else "gives up"
+                what = (
+                    f"{node} {did} at {event.time:.3f} s, though {leader} has led term {its} since {since:.3f} s, and "
+                    f"nothing has gone wrong for {event.time - stable_from:.1f} s. A leader that works stays"
+                )
+                hint = "As long as the leader's heartbeats arrive, nobody stands for election"
+                return Violation.at(event, "The leader stays", what, node, leader, hint=hint)
+        if not leads:
+            led.pop(node, None)
+        elif led.get(node, (None,))[0] != term:
+            led[node] = (term, event.time)
+    return None
+
+
+def heartbeats_in_measure(trace: Trace, most: int = 15, seconds: float = 0.5) -> Violation | None:
+    """A leader sends nobody more than so many heartbeats in so many seconds; at one every 0.050 s it sends 10."""
+    sent: dict[tuple[str, str], deque[float]] = defaultdict(lambda: deque(maxlen=most + 1))
+    for event in events(trace, "send"):
+        if event.data.get("$") != "AppendEntries":
+            continue
+        times = sent[str(event.node), str(event.peer)]
+        times.append(event.time)
+        if len(times) > most and event.time < times[0] + seconds:
+            what = (
+                f"{event.node} sent {event.peer} {len(times)} heartbeats within {event.time - times[0]:.2f} s; "
+                "one every 0.050 s is enough"
+            )
+            hint = "Does a timer of an earlier election still run?"
+            return Violation.at(event, "Heartbeats in measure", what, event.node, event.peer, hint=hint)
+    return None
+
+
+def someone_led(trace: Trace) -> Violation | None:
+    """Not a safety property, but a guard: a run in which nobody ever leads says nothing about elections."""
+    if any(event.data.get("role") == "leader" for event in events(trace, "state")):
+        return None
+    return Violation.at_end(trace, "Somebody leads", "nobody became leader in the whole run")

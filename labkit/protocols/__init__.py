@@ -1,7 +1,6 @@
 """Reference protocols, written to be read beside their papers. Each is a package with the same file names:
 
-- `nodes`: the nodes and their messages, which the package exports. A protocol with several algorithms or layers has a
-  module for each in `nodes/`.
+- `nodes`: the nodes and their messages. A protocol with several algorithms or layers has a module for each in `nodes/`.
 - `invariants.py`: the properties of its traces, where it has any of its own.
 - `captions.py`: what the animation says about its nodes, where the default captions are not enough.
 

@@ -1,4 +1,4 @@
-"""The live picture of a cluster, and replays of what was recorded. Both play the same trace with the same frontend."""
+"""The live animation of a cluster, and replays of recorded runs. Both play a trace with the same frontend."""
 
 from labkit.view.languages import language
 from labkit.view.live import show

@@ -1,4 +1,4 @@
-"""The frontend as one piece: joins its modules into the single ES module that a widget or a page can carry."""
+"""Bundles the frontend's modules into the single ES module that a widget or a page needs."""
 
 import base64
 import json

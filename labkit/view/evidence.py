@@ -1,4 +1,4 @@
-"""A checker's verdict as plain data of a trace: its operations are the numbers of the events that invoked them."""
+"""Converts a checker's verdict to JSON data for the history view."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def evidence(verdict: Verdict, document: dict[str, Any]) -> dict[str, Any]:
 
 
 def violation(found: dict[str, Any], document: dict[str, Any]) -> list[dict[str, Any]]:
-    """The mark for the answer that cannot be explained; none if the history is as it should be."""
+    """A list with the mark for the reply that cannot be explained; empty if the verdict has none."""
     if found["wrong"] is None or found["outcome"] != "violated":
         return []
     events, seq = document["events"], found["wrong"]

@@ -56,7 +56,7 @@ Bob:     R(x)nil  R(x)1
 
 
 class HistoryEditor(anywidget.AnyWidget):
-    """A history that can be changed by mouse, by keys, and as text. `text` is what it is now."""
+    """A widget for editing a history by mouse, by keyboard or as text. `text` is the current history."""
 
     _esm = traitlets.Unicode().tag(sync=True)
     _css = traitlets.Unicode().tag(sync=True)
@@ -92,7 +92,7 @@ def verdicts(text: str) -> list[dict[str, Any]]:
 
 
 def still(text: str) -> str:
-    """The same for a page without a kernel, as HTML."""
+    """A static HTML version of the editor, for a page without a kernel."""
     rows = "".join(
         f"<tr><td>{one['sign']}</td><th>{escape(one['model'])}</th><td>{escape(one['why'])}</td></tr>"
         for one in verdicts(text)

@@ -11,14 +11,14 @@ _usual = ""
 def language(name: str | None) -> None:
     """Choose the language of the views made from now on: "en" or "zh"; None for that of the page they stand in.
 
-    Raises LabkitError for a language that there is not.
+    Raises LabkitError for an unknown language.
     """
     global _usual
     _usual = checked(name or "")
 
 
 def chosen_language(asked: str | None) -> str:
-    """The language asked for, or the usual one; "" for that of the page. Raises LabkitError if there is none such."""
+    """The language asked for, or the usual one; "" for that of the page. Raises LabkitError if it is unknown."""
     return _usual if asked is None else checked(asked)
 
 

@@ -1,4 +1,4 @@
-"""Where nodes stand in the picture: as their links ask for, in tiers by who talks to whom, or else on rings."""
+"""Places the nodes in the picture: by their topology, in tiers by who talks to whom, or else on rings."""
 
 import math
 from bisect import bisect_left

@@ -69,7 +69,7 @@ class LiveView(anywidget.AnyWidget):
         self._shown = 0  # the run that was looked at last
         self._bookmarks: list[dict[str, Any]] = []
         self._spoken = ""  # the language of the page, which its recording speaks too
-        self._directors: dict[int, Director] = {}  # who tells the story of each run
+        self._directors: dict[int, Director] = {}  # by run
         header = cluster.trace.header()
         header.pop("marks", None)
         header |= {"positions": self._positions(), "run": uuid.uuid4().hex[:12]}
@@ -94,7 +94,7 @@ class LiveView(anywidget.AnyWidget):
         self._handle = handle
 
     def recording(self, at: float | None = None) -> Replay:
-        """The run that was looked at last, so far, opening at a virtual time; at now if none is given."""
+        """A replay of the run that was viewed last. It opens at the virtual time `at`, by default the current one."""
         cluster = self._runs[self._shown].cluster
         at = float(cluster.now if at is None else at)
         kept_events = last(cluster.trace, KEPT_EVENTS)
@@ -119,7 +119,7 @@ class LiveView(anywidget.AnyWidget):
         self._loop.call_soon_threadsafe(self.answer, message)
 
     def answer(self, message: dict[str, Any]) -> None:
-        """Do what the player asks, and tell it what is new."""
+        """Handle a request from the player, and send it what is new."""
         kind = message.get("type")
         have = message.get("have") or 0
         run = message.get("run") or 0
@@ -153,7 +153,7 @@ class LiveView(anywidget.AnyWidget):
             self._keep_soon(message.get("at"))
 
     def _story(self, run: int, have: int = 0) -> dict[str, Any]:
-        """What is to be told of a run to somebody who has its first captions."""
+        """The story of a run, for a player that already has its first `have` captions."""
         if run not in self._directors:
             self._directors[run] = Director(self._runs[run].cluster.trace)
         return self._directors[run].since(have)
@@ -257,7 +257,7 @@ class LiveView(anywidget.AnyWidget):
             self._handle.update(self.recording(at))
 
     def close(self) -> None:
-        """Let go of the cluster, and of the browser's side."""
+        """Stop watching the cluster, and close the widget."""
         for unwatch in getattr(self, "_unwatch", []):
             unwatch()
         for timer in (self._notice, self._keeping):
@@ -285,8 +285,8 @@ def show(
     at: where the view opens, in virtual seconds; at now if not given.
     language: "en" or "zh"; by default what `labkit.view.language` chose, else the page's.
 
-    Outside a notebook it prints where the cluster stands. Raises LabkitError for a name that no view has, for a
-    language that there is not, and for a moment that has not been.
+    Outside a notebook it prints where the cluster stands. Raises LabkitError for a name that no view has, for an
+    unknown language, and for a time that the run has not reached.
     """
     shown = chosen(views)
     if at is not None and not 0 <= at <= cluster.now:

@@ -1,7 +1,7 @@
-"""Nodes made of parts: what the picture shows of a class that says `drawn = {"part": "raft"}`.
+"""Strips the prefix of a part, for a node class that says `drawn = {"part": "raft"}`.
 
-The attributes, messages and timers of that part go by the names that its own class uses, as if the node were nothing
-else. So a server with a Raft inside is drawn and told of like any Raft.
+The part's attributes, messages and timers then have the names that its own class uses, so a server with a Raft inside
+is drawn and captioned like any Raft.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ def inner(name: str, part: str | None) -> str:
 
 
 def inner_state(state: Mapping[str, Any], part: str | None) -> Mapping[str, Any]:
-    """Public attributes under these names."""
+    """Public attributes without the part's prefix."""
     return {inner(name, part): value for name, value in state.items()} if part else state
 
 
 def inner_message(message: Any, part: str | None) -> Any:
-    """A message under that name, as JSON data."""
+    """A message as JSON data without the part's prefix; unchanged if there is no part."""
     if not part:
         return message
     data = plain(message)

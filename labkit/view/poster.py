@@ -1,6 +1,6 @@
-"""A still of one moment, without JavaScript: the cluster as SVG and every node's state as a table, in light and dark.
+"""A static picture of one moment, without JavaScript: the cluster as SVG, and the nodes' state as a table.
 
-The picture stands in an <img>, which is what JupyterLab leaves of it in a notebook that is not trusted.
+The SVG is inside an <img>, because JupyterLab keeps that in an untrusted notebook.
 """
 
 from __future__ import annotations

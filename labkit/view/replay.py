@@ -40,7 +40,7 @@ body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--t
 
 
 class Replay:
-    """A recorded run as a picture that plays. The last expression of a cell shows it; `save` writes a page of its own.
+    """The animation of a recorded run. It is shown as the last expression of a cell; `save` writes a standalone page.
 
     trace: a `Trace`, a cluster, or the document that `trace.document()` gives.
     marks: what to point at, as `trace.marks`; by default the trace's own.
@@ -81,7 +81,7 @@ class Replay:
 
     @property
     def moment(self) -> Scene:
-        """What there is to see where the replay opens."""
+        """The scene at which the replay opens."""
         if isinstance(self.at, int):
             return moment(self.document, seq=self.at)
         return moment(self.document, time=self.at)

@@ -1,6 +1,6 @@
-"""What shows itself in a cell without a widget: clusters, nodes, traces, events, moments, faults; as HTML and as text.
+"""The HTML and text representations of clusters, nodes, traces, events, cluster states and faults.
 
-Long traces are summarised: the picture is of their end, made from the last events and the moment before them.
+The picture of a long trace is made from its last events and the state before them.
 """
 
 from __future__ import annotations
@@ -32,8 +32,8 @@ SHOWN = 40  # lines of a table
 
 
 def recent(trace: Trace, time: float | None = None) -> dict[str, Any]:
-    """The run as a document to draw a moment of: whole if it is short, else what was before as one step, and the last
-    events before `time` (the end, if None is given)."""
+    """A trace document that ends at `time` (by default at the end). In a long run, all but the last `RECENT` events are
+    replaced by a few that recreate the state before them."""
     event = None if time is None else trace.at(time).event
     stop = len(trace) if time is None else 0 if event is None else event.seq + 1
     head = trace.header() | {"now": trace.now if time is None else time}
@@ -87,7 +87,7 @@ def _value(value: Any, length: int = 24) -> str:
 
 @singledispatch
 def text(thing: Any) -> str:
-    """A value for a terminal."""
+    """The plain-text representation of a value."""
     return repr(thing)
 
 
@@ -139,7 +139,7 @@ def _troubles(moment: ClusterState) -> Iterable[str]:
 
 @singledispatch
 def html(thing: Any) -> str:
-    """A value for a cell."""
+    """The HTML representation of a value."""
     return _card(repr(thing))
 
 

@@ -12,7 +12,7 @@ from labkit.errors import LabkitError
 
 @dataclass
 class Branch:
-    """One run. A fork has gone the same way as its parent for `count` events, until `time`; then `what` was done."""
+    """One run. A fork shares its first `count` events with its parent, up to `time`, when `what` was done."""
 
     cluster: Any
     parent: int | None = None

@@ -1,4 +1,4 @@
-"""The state of a recorded run at one moment, told from its document alone, as the frontend's scene.js tells it."""
+"""The state of a recorded run at one moment, computed from its document as the frontend's scene.js does."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ class DrawnFlight:
 
 @dataclass
 class Scene:
-    """What there is to see after the first `count` events of a run, at virtual time `time`."""
+    """The visible state after the first `count` events of a run, at virtual time `time`."""
 
     time: float
     count: int

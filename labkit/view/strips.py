@@ -1,5 +1,5 @@
-"""A whole run in one small picture: a row for each node, darker where more happens, open where it is down, with the
-faults above. Any number of events becomes a few thousand shapes at most."""
+"""A whole run in one small picture: a row for each node that shows its activity and downtime, with the faults above.
+The number of shapes does not grow with the number of messages."""
 
 from __future__ import annotations
 

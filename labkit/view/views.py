@@ -24,7 +24,7 @@ def names() -> tuple[str, ...]:
 
 @cache
 def usual() -> tuple[str, ...]:
-    """What is shown when nothing is asked for."""
+    """The views that are shown by default."""
     listed = re.search(r"USUAL = \[(.*?)\]", assets.source("views.js"))
     assert listed is not None
     return tuple(re.findall(r"\w+", listed[1]))

@@ -1,4 +1,4 @@
-"""The last part of a long run, as a document that plays by itself: what a saved notebook keeps."""
+"""Cuts a long run down to its last events, for the recording that a saved notebook keeps."""
 
 from __future__ import annotations
 

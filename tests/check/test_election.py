@@ -1,6 +1,7 @@
 """The properties of an election hold where they should, and are broken by exactly what they forbid."""
 
 import pytest
+from labkit.labs.raft_election.rules import someone_led
 
 from labkit import Trace
 from labkit.check import moments, no_errors
@@ -9,7 +10,6 @@ from labkit.protocols.raft.invariants import (
     election_safety,
     leader_within,
     one_vote_per_term,
-    someone_led,
     terms_only_grow,
 )
 

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, on
 from labkit.protocols.bully import AreYouUp, Bully, Up
-from labkit.protocols.raft.invariants import one_leader
+from labkit.protocols.bully.invariants import one_leader
 from labkit.protocols.ring_election import ChangRoberts, HirschbergSinclair, ItaiRodeh
 
 

@@ -14,6 +14,8 @@ def test_a_story_agrees_with_its_trace(name):
     trace = run(name, 1).trace
     captions = tell(trace)
     assert not false_claims(trace, captions)
+    templates = {caption["words"][0] for caption in captions}
+    assert templates <= {*CAPTIONS, *REPORTS}, "add what it claims to tests/view/claims.py"
     assert len([caption for caption in captions if caption["kind"] == "step"]) >= 2, (
         "a protocol at work gives something to tell"
     )
@@ -24,12 +26,6 @@ def test_a_story_agrees_with_its_trace(name):
 def test_it_agrees_with_its_trace_under_a_nemesis(name, seed):
     trace = run(name, seed, faulty=True).trace
     assert not false_claims(trace, tell(trace))
-
-
-@pytest.mark.parametrize("name", EVERY)
-def test_every_sentence_is_checked_or_only_repeats_what_was_sent(name):
-    said = {caption["words"][0] for caption in tell(run(name, 1).trace)}
-    assert said <= {*CAPTIONS, *REPORTS}, "add what it claims to tests/view/claims.py"
 
 
 @pytest.mark.parametrize("name", ["raft log", "heartbeats", "gossip"])

@@ -1,4 +1,4 @@
-"""How the picture tells of a register on a majority: ask a majority, then tell a majority."""
+"""Captions for quorum registers: query a majority, then update a majority."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from labkit.view.director import Caption, Narrator, Phrase, RunState, Step, labe
 
 
 class RegisterNarrator(Narrator):
-    """Replicas that keep a value with a tag, and take over what has a higher one."""
+    """Replicas that keep a tagged value, and adopt any value with a higher tag."""
 
     names = {"value": ("registers", "value"), "tag": ("registers", "tag", "timestamp")}
     needs = ("value", "tag")
@@ -86,7 +86,7 @@ class RegisterNarrator(Narrator):
 
 
 class QuorumClientNarrator(Narrator):
-    """Clients that ask servers for their copies, and send them newer ones."""
+    """Clients that query servers for their versions of a key, and send them newer ones."""
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return self.is_copy(message) or self.is_question(message)
@@ -114,7 +114,7 @@ class QuorumClientNarrator(Narrator):
         return [Caption(words, (), [step.node, *servers], labels=labels)]
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "tell {}": "告知 {}",
     "Once a majority has it, no later read can miss it.": "一旦多数派拥有它，之后的读取就不会错过。",

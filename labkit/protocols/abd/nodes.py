@@ -6,7 +6,7 @@ Dynamic Quorum-Acknowledged Broadcasts", FTCS 1997: a write first asks a majorit
 back what it is about to return. In the papers it always does; here only if no majority has it yet.
 
 In the papers links lose nothing, and a server that crashed is gone. Here servers ask again until they have an answer,
-and keep their replica on disk. What it can't survive: without a majority that can talk, nothing is read or written.
+and keep their replica on disk. Limitations: without a majority that can talk, nothing is read or written.
 """
 
 from labkit import Message, Node, on
@@ -66,7 +66,7 @@ class Stored(Message):
 
 
 class Register(Node):
-    """A server: a replica of all registers, and for its own clients the one who asks the others.
+    """A server: it replicates all registers, and coordinates the operations of the clients that contact it.
 
     A tag (sequence number, id of the writer) says which of two values is the later one.
     """

@@ -1,4 +1,4 @@
-"""How the picture tells of the bully algorithm: who holds an election, and why the winner may lead."""
+"""Captions for the bully algorithm: who holds an election, and why the winner leads."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def rank(node: str) -> tuple[int, str]:
 
 
 class BullyNarrator(Narrator):
-    """Nodes that follow the highest one that is up."""
+    """Nodes that follow the running node with the highest id."""
 
     names = {"role": ("role", "state"), "leader": ("leader", "coordinator")}
     needs = ("role", "leader")
@@ -85,7 +85,7 @@ class BullyNarrator(Narrator):
         return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "are you up?": "你在吗？",
     "yes: leave it to me": "在：交给我",

@@ -1,4 +1,4 @@
-"""How the picture tells of a chain: updates go down it, acknowledgements come back, and the master repairs it."""
+"""Captions for chain replication: updates, acknowledgements, and repairs by the master."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ class ChainServerNarrator(Narrator):
         return Caption(("{} passes it on to {}.", node, update.receiver), why, [node, update.receiver], labels=labels)
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} takes {} out of the chain.": "{} 把 {} 移出链。",
     "{} leaves the chain": "{} 离开链",

@@ -1,7 +1,6 @@
-"""What a chain must keep to (van Renesse and Schneider 2004, section 3.1).
+"""Invariants of chain replication (van Renesse and Schneider 2004, section 3.1).
 
-The servers tell their `predecessor` and `successor`, the `number` of the last update that they have received, and their
-`store` as public attributes.
+Servers have the public attributes `predecessor`, `successor`, `number` (of the last update received) and `store`.
 """
 
 from __future__ import annotations
@@ -43,8 +42,8 @@ def _broken(event: Event, what: str, *nodes: str) -> Violation:
 
 
 def chain_is_whole(trace: Trace) -> Violation | None:
-    """Progress: once the chain has had time to be repaired, there are a head and a tail, and every server is in the
-    chain, also those that had crashed."""
+    """Liveness: after time for repairs, the chain has a head and a tail and contains every server, including those that
+    had crashed."""
     since = StablePeriod.at_end(trace).stable_since()
     if since is None or trace.now < since + REPAIR:
         return None

@@ -2,8 +2,8 @@
 
 Robbert van Renesse and Fred Schneider, "Chain Replication for Supporting High Throughput and Availability", OSDI 2004,
 section 3 (Figure 2: the chain; Figure 3: how a server in the middle is removed). As there, servers are fail-stop: they
-crash, and the master notices. What it can't survive: that all crash before one has copied its data to another, that the
-master crashes, and that links lose messages, for nothing is sent twice.
+crash, and the master notices. It does not tolerate a crash of the master, lost messages (nothing is retransmitted), or
+the crash of all servers before one has copied its data to another.
 
 Two things differ. In the paper the tail replies to every client; here the head replies to updates, once they are
 acknowledged, because a client waits for the server that it asked. And links need not be FIFO: updates are numbered.
@@ -111,7 +111,7 @@ class Master(Node):
 
 
 class Server(Node):
-    """A server of the chain. What it has is in memory alone: after a crash it joins as a new server, at the end."""
+    """A server of the chain. Its state is in memory only, so after a crash it rejoins as a new tail."""
 
     PING = 0.05  # seconds
     SILENCE = 0.3  # of a server that starts again: after it, the master has removed it from the chain

@@ -1,4 +1,4 @@
-"""How the picture tells of a global snapshot: markers, what each node records, and what was under way."""
+"""Captions for global snapshots: markers, recorded states, and messages in flight."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, 
 
 
 class SnapshotNarrator(Narrator):
-    """Nodes that record their state when the first marker comes, and what comes before the others."""
+    """Nodes that record their state at the first marker, and each channel until its marker arrives."""
 
     names = {"snapshots": ("snapshots",), "recorded": ("recorded",), "money": ("money", "balance", "value")}
     needs = ("snapshots",)
@@ -86,7 +86,7 @@ class SnapshotNarrator(Narrator):
         return Caption(words, why, [node], HEADLINE, chapter=("{} takes a snapshot", node))
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "A marker reaches {}: it records that it has {}.": "标记到达 {}：它记录自己有 {}。",
     "{}'s snapshot is complete.": "{} 的快照完成。",

@@ -1,22 +1,17 @@
-"""Channels that keep the order of what is sent through them, over links that do not.
-
-What many papers simply assume ("messages are received in the order in which they were sent"): each message has its
-number in its channel, and what comes too early is held back. Nothing may be lost.
-
-Consistent snapshots: the marker algorithm, on a bank whose money is under way.
+"""Consistent global snapshots by markers, in a bank whose branches transfer money to each other.
 
 K. Mani Chandy and Leslie Lamport, "Distributed Snapshots: Determining Global States of Distributed Systems", ACM
-Transactions on Computer Systems 3(1), 1985, section 3. The paper assumes channels that lose nothing and keep their
-order (here: `Fifo`). That each process sends what it recorded to who began is one of the ways that the paper leaves
-open; several snapshots may be under way, each by its name.
+Transactions on Computer Systems 3(1), 1985, section 3. The paper assumes reliable FIFO channels. `Fifo` restores the
+order of messages, but the network must not lose any. The paper leaves open how the recorded states are collected: here
+each branch reports to the initiator. Several snapshots can run at once, under different names.
 """
 
 from labkit import Message, Node, on
 
 
 class Fifo(Node):
-    """A node whose messages have a field `number`. It asks `number(to)` for the number of each message that it sends,
-    and takes what `in_order(msg, sender)` gives, in that order."""
+    """A node with FIFO channels. Each message that it sends has a field `number`, taken from `number(to)`.
+    `in_order(msg, sender)` holds back early messages and returns those that can be handled now."""
 
     def start(self):
         self._sent = {}  # receiver -> how many were sent
@@ -64,7 +59,7 @@ class Report(Message):
 
 
 class Branch(Fifo):
-    """A branch of a bank. `snapshots` are those that it began and that are complete: what each branch reported."""
+    """A branch of a bank. `snapshots` holds the completed snapshots that it initiated, with each branch's report."""
 
     OPENING = 100
     PAUSE = (0.0, 0.05)  # seconds between two transfers

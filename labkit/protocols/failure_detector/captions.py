@@ -1,4 +1,4 @@
-"""How the picture tells of failure detectors: who is suspected, by whom, and whether rightly."""
+"""Captions for failure detectors: who suspects whom, and whether the suspicion is correct."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from labkit.view.director import Caption, Narrator, Phrase, Step, duration, labe
 
 
 class FailureDetectorNarrator(Narrator):
-    """Nodes that keep a list of those who seem to have crashed."""
+    """Nodes that keep a set of suspects."""
 
     names = {"suspects": ("suspects", "suspected", "dead")}
     needs = ("suspects",)
@@ -36,7 +36,7 @@ class FailureDetectorNarrator(Narrator):
         return [Caption(("{} trusts {} again.", step.node, lost), why, [step.node, *lost])]
 
     def suspect(self, step: Step, other: str) -> Caption:
-        """It is told whether the other has crashed indeed: no detector knows."""
+        """A new suspicion. Unlike the detector, the caption can say whether the suspect is in fact running."""
         node, heard = step.node, self.run.heard.get((step.node, other))
         told = step.flight is not None and step.flight.sender
         others = [one for one in self.run.state if other in (self.get(one, "suspects") or ())]
@@ -54,7 +54,7 @@ class FailureDetectorNarrator(Narrator):
         return Caption(("{} suspects that {} has crashed.", node, other), why, [node, other], chapter=chapter)
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} is suspected": "{} 被怀疑",
     "{} has spoken up.": "{} 已经出声。",

@@ -32,7 +32,7 @@ class Span:
 
 
 class Suspicions:
-    """A run, as one sees it who knows who is down."""
+    """The suspicions of a run, compared with which nodes were really down."""
 
     def __init__(self, trace: Trace):
         self.trace = trace

@@ -14,7 +14,7 @@ class Alive(Message):
 
 
 class FixedTimeout(Node):
-    """Suspects whoever it has not heard from for `TIMEOUT` seconds, and trusts whoever it hears from again."""
+    """Suspects a peer after `TIMEOUT` seconds of silence, and trusts it again when a heartbeat arrives."""
 
     INTERVAL = 0.1  # seconds between two heartbeats
     TIMEOUT = 0.25  # seconds: at first, the timeout for each of the others
@@ -52,8 +52,7 @@ class FixedTimeout(Node):
 
 
 class EventuallyPerfect(FixedTimeout):
-    """Figure 10: every mistake about q makes the timeout for q longer. If messages take no longer than some bound, from
-    some time on, whatever the bound, there is a last mistake: the detector is of the class of eventually perfect ones.
-    """
+    """Figure 10: each false suspicion of a peer lengthens the timeout for that peer. If message delays are eventually
+    bounded, false suspicions eventually stop: the detector is eventually perfect."""
 
     INCREMENT = 0.1

@@ -1,4 +1,4 @@
-"""How the picture tells of a distributed file system: chunks on several servers, lost ones that are copied again."""
+"""Captions for a distributed file system and MapReduce: chunks, re-replication and tasks."""
 
 from __future__ import annotations
 
@@ -129,7 +129,7 @@ class MapReduceNarrator(Narrator):
         return () if "mapped" in step.changed else None
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} keeps the data for now, and passes it on to {}.": "{} 暂存数据，并转发给 {}。",
     "Nobody has to send it more than once.": "每台机器只需发送一次。",

@@ -1,7 +1,7 @@
-"""What a distributed file system must keep to (Ghemawat, Gobioff and Leung 2003, sections 2.7.1 and 4.3).
+"""Invariants of the Google File System (Ghemawat, Gobioff and Leung 2003, sections 2.7.1 and 4.3).
 
-The master tells its `files`, the chunk servers their `chunks` and `versions`, as public attributes. Clients push data
-to a chunk server, and ask it to write them.
+The master has the public attribute `files`, and chunk servers have `chunks` and `versions`. Clients push data to a
+chunk server, and then ask it to write the data.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ HEALED = 2.5  # seconds of calm, after which every chunk has its replicas again
 
 
 def what_is_written_stays(trace: Trace) -> Violation | None:
-    """Defined regions: once a write has succeeded, its data stand at the same offset in every replica that the
-    master doesn't take for stale."""
+    """Defined regions: once a write has succeeded, its data is at the same offset in every replica that the master does
+    not consider stale."""
     pushed: dict[str, str] = {}
     asked: dict[tuple[Any, Any], dict[str, Any]] = {}
     written: dict[str, dict[int, str]] = {}  # handle: offset: data
@@ -62,7 +62,7 @@ def what_is_written_stays(trace: Trace) -> Violation | None:
 
 
 def every_chunk_is_safe(trace: Trace) -> Violation | None:
-    """Progress: once the cluster has had time to heal, every chunk of a file is on three servers."""
+    """Liveness: after time for re-replication, every chunk of a file is on three servers."""
     since = StablePeriod.at_end(trace).stable_since()
     if since is None or trace.now < since + HEALED:
         return None
@@ -80,7 +80,7 @@ def every_chunk_is_safe(trace: Trace) -> Violation | None:
 
 
 def writes_succeed_again(trace: Trace) -> Violation | None:
-    """Progress: once the trouble is over, every client gets something written."""
+    """Liveness: after the faults have ended, every client completes a write."""
     since = StablePeriod.at_end(trace).stable_since()
     if since is None or trace.now < since + HEALED:
         return None

@@ -1,4 +1,4 @@
-"""How the picture tells of rumours: who has heard, and when half and all know."""
+"""Captions for gossip: who has heard a rumour, and when half and all of the nodes know it."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ class GossipNarrator(Narrator):
         return labels_only(labels, summary=("“{}” spreads: {} of {} know it.", said, many, size))
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "“{}” spreads": "“{}”在传播",
     "Whoever knows it tells others, who tell others.": "知道的人告诉别人，别人再告诉别人。",

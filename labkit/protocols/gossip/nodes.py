@@ -5,7 +5,7 @@ Terry, "Epidemic Algorithms for Replicated Database Maintenance", 6th ACM Sympos
 Computing (PODC), 1987, section 1.3. The number of nodes that know a rumour grows exponentially at first, so after about
 log n rounds nearly all do; and since nobody stops telling, all do in the end.
 
-What it can't survive: a rumour is in memory alone, and gone if all who know it crash before they have told another.
+Limitations: a rumour is in memory alone, and gone if all who know it crash before they have told another.
 """
 
 from labkit import Message, Node, on

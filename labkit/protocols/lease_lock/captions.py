@@ -1,4 +1,4 @@
-"""How the picture tells of a lock with leases: who holds it, until when, and whom the storage turns away."""
+"""Captions for a lock with leases: who holds it, when a lease expires, and whom the storage rejects."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ class LeaseNarrator(Narrator):
 
 
 class FencingNarrator(Narrator):
-    """The storage: it ought to let nobody in who comes with an older token than it has seen."""
+    """The storage, which should reject a request whose token is older than one that it has seen."""
 
     names = {"accepted": ("accepted", "highest", "fence", "last_token"), "value": ("lines", "value", "data")}
 
@@ -109,7 +109,7 @@ class FencingNarrator(Narrator):
         return labels_only(labels)
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{}, token {}": "{}，令牌 {}",
     "yours: token {}": "归你：令牌 {}",

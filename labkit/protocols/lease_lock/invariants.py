@@ -20,7 +20,7 @@ def mutual_exclusion(trace: Trace) -> Violation | None:
 
 
 def tokens_only_grow(trace: Trace) -> Violation | None:
-    """Fencing: a storage lets nobody in whose token is smaller than one it has let in before, also across crashes."""
+    """Fencing: the storage never accepts a token smaller than one that it accepted before, even across crashes."""
     highest: dict[str, int] = {}
     for event in events(trace, "state"):
         node, token = str(event.node), event.data.get("accepted")

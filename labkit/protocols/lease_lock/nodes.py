@@ -9,7 +9,7 @@ A lease ends by itself, so a holder that crashed blocks nobody for long. But a h
 lease is over without knowing it. So each grant carries a token greater than all before, and the storage refuses whoever
 comes with a smaller one than it has seen.
 
-What it can't survive: a lease must last for the three round trips that a worker needs, to get the lock, to read and to
+Limitations: a lease must last for the three round trips that a worker needs, to get the lock, to read and to
 write. Where they take longer, nothing is ever written. And lock server and storage are single points of failure: while
 one of them is down, everybody waits, and what they know is lost with their disks.
 """
@@ -122,7 +122,7 @@ class LockServer(Node):
 
 
 class Storage(Node):
-    """Keeps the set, and lets nobody in who comes with a smaller token than it has seen."""
+    """Stores the set, and rejects any request whose token is smaller than one that it has seen."""
 
     def start(self):
         self.value = self.disk.get("value", [])

@@ -1,4 +1,4 @@
-"""How the picture tells of load balancing: one request from the customer to a server and back, then the queues."""
+"""Captions for load balancing: the first requests from client to server and back, then the queues."""
 
 from __future__ import annotations
 
@@ -145,7 +145,7 @@ class LoadBalancingNarrator(Narrator):
         return labels_only({}, summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())))
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "Request {}": "请求 {}",
     "{} has served customer {}.": "{} 服务完顾客 {}。",

@@ -1,4 +1,4 @@
-"""How the picture tells of Multi-Paxos: who leads, and which command is chosen next."""
+"""Captions for Multi-Paxos: who leads, and which command is chosen next."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class MultiPaxosNarrator(Narrator):
         return labels_only({})
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "heartbeats": "心跳",
     "{} wants to lead.": "{} 想成为领导者。",

@@ -1,4 +1,4 @@
-"""What Multi-Paxos must keep to. The nodes tell what they know to be chosen as a public attribute `log`."""
+"""The invariant of Multi-Paxos. A node's public attribute `log` holds the commands that it knows are chosen."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from labkit.check import Violation, events
 
 def one_command_each(trace: Trace) -> Violation | None:
     """ "Two different servers will never disagree on the value chosen as the i-th state machine command" (Lamport 2001,
-    section 3); nor does a server change its mind, in none of its lives."""
+    section 3). Nor does one server change such a value, even across restarts."""
     chosen: list[tuple[str, Any]] = []
     known: dict[str | None, int] = {}
     for event in events(trace, "start", "state"):

@@ -2,11 +2,10 @@
 
 Leslie Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, section 3. Robbert van Renesse and Deniz Altinbuken,
 "Paxos Made Moderately Complex", ACM Computing Surveys 47(3), 2015, has the same in more detail. Client sessions are in
-`rpc/sessions.py`. How servers notice that the leader is gone, and how those that missed something catch up, the first
-paper leaves open: here leaders send heartbeats, and whoever lacks a command asks for it.
+`labkit.protocols.sessions`. How servers notice that the leader is gone, and how those that missed something catch up,
+the first paper leaves open: here leaders send heartbeats, and whoever lacks a command asks for it.
 
-What it can't survive: without a majority that can talk, clients wait; and a server that loses its disk may break its
-promises.
+Limitations: without a majority that can talk, clients wait; and a server that loses its disk may break its promises.
 """
 
 from labkit import Message, Node, on

@@ -1,4 +1,4 @@
-"""How the picture tells of a critical section: who wants to enter, who is inside, and whether alone."""
+"""Captions for mutual exclusion: who wants to enter the critical section, and who is inside."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step
 
 
 class CriticalSectionNarrator(Narrator):
-    """Processes that want to be alone for a while."""
+    """Processes that compete for a critical section."""
 
     names = {"phase": ("phase",)}
     needs = ("phase",)
@@ -43,7 +43,7 @@ class CriticalSectionNarrator(Narrator):
         return [Caption(words, ("It is alone there.",), [node], HEADLINE, chapter=chapter)]
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} are in the critical section together!": "{} 同时在临界区内！",
     "{} enters the critical section.": "{} 进入临界区。",

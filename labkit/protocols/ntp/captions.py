@@ -1,4 +1,4 @@
-"""How the picture tells of reading another clock over a network."""
+"""Captions for clock synchronization: requests for the time, and the estimated offset."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class ClockOffsetNarrator(Narrator):
         return [Caption(words, why, [node, other], labels=labels, key="finds")]
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} finds that {}'s clock is {} ahead.": "{} 发现 {} 的时钟快 {}。",
     "{} finds that {}'s clock is {} behind.": "{} 发现 {} 的时钟慢 {}。",

@@ -1,4 +1,4 @@
-"""How the picture tells of Paxos: who asks for promises, who accepts what, and when a value is chosen."""
+"""Captions for Paxos: who asks for promises, who accepts what, and when a value is chosen."""
 
 from __future__ import annotations
 
@@ -169,7 +169,7 @@ class SlotNarrator(Narrator):
         return words.get(message["$"]) or f"accept {short(message['value'], 10)}?"
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "promised; I had {}": "已承诺；我曾接受 {}",
     "promise {}?": "承诺 {}？",

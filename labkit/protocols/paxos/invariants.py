@@ -1,6 +1,6 @@
-"""Consensus: what every algorithm for it must keep to (Lamport 2001, section 2.1; Chandra and Toueg 1996, section 6.1).
+"""The safety properties of consensus (Lamport 2001, section 2.1; Chandra and Toueg 1996, section 6.1).
 
-The nodes tell what they have decided as a public attribute: `chosen`, or `decision`; None: nothing yet.
+A node's decision is its public attribute `chosen` or `decision`, which is None until it decides.
 """
 
 from __future__ import annotations
@@ -32,8 +32,8 @@ def _decided(event: Event) -> Any:
 
 
 def agreement(trace: Trace) -> Violation | None:
-    """Agreement: only a single value is chosen (Lamport 2001, section 2.1), by all nodes and in all their lives; what
-    clients are told counts too, where an answer has a field `value`."""
+    """Agreement: only a single value is chosen (Lamport 2001, section 2.1), across all nodes and restarts. The field
+    `value` of a reply to a client counts too."""
     first: tuple[str, Any] | None = None
     for event in events(trace, "state", "ok"):
         node, value = str(event.node), _decided(event)

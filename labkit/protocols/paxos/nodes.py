@@ -4,7 +4,7 @@ Leslie Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001. Section 2.2 (c
 value), 2.4 (progress) and 2.5 (the implementation): every node is a proposer, an acceptor and a learner, and a node's
 messages to itself are messages like all others.
 
-What it can't survive: without a majority that can talk, nothing is chosen; and an acceptor that loses its disk may
+Limitations: without a majority that can talk, nothing is chosen; and an acceptor that loses its disk may
 break its promises.
 """
 

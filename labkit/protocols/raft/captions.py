@@ -1,7 +1,4 @@
-"""How the picture tells of elections by vote: who stands, who votes for whom, and who leads.
-
-How the picture tells of a replicated log: who holds which entry, and when it is committed.
-"""
+"""Captions for Raft: candidates, votes and leaders; log entries, commits and snapshots."""
 
 from __future__ import annotations
 
@@ -312,7 +309,7 @@ class LogNarrator(Narrator):
         return [Caption(words, why, holders, HEADLINE, labels=answers, title=title)]
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "yes, {}": "同意，{}",
     "{}, the leader, crashes.": "领导者 {} 崩溃。",

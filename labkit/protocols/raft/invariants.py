@@ -1,21 +1,12 @@
-"""What an election of a leader must keep to, whatever happens (Ongaro and Ousterhout 2014, Figure 3 and section 5.2).
+"""Safety and liveness properties of Raft (Ongaro and Ousterhout 2014, Figure 3; Ongaro 2014).
 
-The nodes tell their `role` and `term` as public attributes, and vote with messages named `Vote(term, granted)`.
-
-What a replicated log must keep to (Ongaro and Ousterhout 2014, Figure 3), and its state machine.
-
-The nodes tell their `role`, `term`, `log` (a list of entries with a `term`), `commit_index` and `last_applied` as
-public attributes; indexes count from 1. A server that compacts its log also tells how many entries it has `discarded`.
-
-What the complete Raft must keep to, besides the rules of `raft_election` and `raft_log`.
-
-The nodes also tell their `members` (groups of servers: one, or two during a change by joint consensus) and how many
-entries of the log they have `discarded`.
+They read these public attributes. Elections: `role` and `term`; votes are messages named `Vote(term, granted)`. The
+log: `log` (a list of entries with a `term`), `commit_index` and `last_applied`, with indexes from 1. Compaction:
+`discarded`, the number of entries before `log`. Membership: `members` (one group of ids, or two in a joint change).
 """
 
 from __future__ import annotations
 
-from collections import defaultdict, deque
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
@@ -27,7 +18,6 @@ from labkit.engine.state import CHANGING
 DISTURBANCES = ("start", "crash", "partition", "heal", "link", "clock")
 DEPOSED = "A leader that works stays. Does it give up, or does somebody depose it?"
 LONGEST = 0.35  # seconds until somebody asks for votes, if there is no leader
-STEADY = 0.5  # seconds: a leader that has led for so long is known to all who can hear it
 
 
 def election_safety(trace: Trace) -> Violation | None:
@@ -140,10 +130,10 @@ def terms_only_grow(trace: Trace) -> Violation | None:
 
 
 def leader_within(trace: Trace, seconds: float) -> Violation | None:
-    """Progress: when nothing has disturbed a majority that can talk for `seconds`, it has exactly one leader.
+    """Liveness: a connected majority that has been undisturbed for `seconds` has exactly one leader.
 
-    Judged once for each calm that lasts so long: no boot, crash, partition or change of a link, and no link that loses
-    messages.
+    Checked once in each stable period of that length: no start, crash, partition or change of a link or a clock, and no
+    link that loses messages.
     """
     moment, since, judged = ClusterState(), 0.0, False
     for event in events(trace):
@@ -216,88 +206,6 @@ def led_between(trace: Trace, since: float, until: float) -> list[str]:
     """The servers that began to lead in this time, one after the other."""
     told = events(trace, "state")
     return [str(event.node) for event in told if since < event.time < until and event.data.get("role") == "leader"]
-
-
-def leader_stays(trace: Trace) -> Violation | None:
-    """A leader that works stays: once it has led for a while and nothing goes wrong, it does not give up, and nobody
-    who can hear it begins another term (section 5.2: a follower remains one as long as it receives heartbeats).
-
-    For networks on which no message of an earlier time is still on its way by then.
-    """
-    stable_from = 0.0
-    led: dict[str, tuple[int, float]] = {}  # who leads, in which term, since when
-    for event, moment in moments_of(trace, "state", *DISTURBANCES):
-        node = str(event.node)
-        if event.kind != "state":
-            stable_from = event.time
-            led.pop(node if event.kind in ("start", "crash") else "", None)
-            continue
-        majority, state = moment.majority(trace.nodes), moment.state[node]
-        term = state["term"] if isinstance(state.get("term"), int) else 0
-        leads = state.get("role") == "leader"
-        for leader, (its, since) in led.items() if moment.clean and node in majority else ():
-            gone = term > its or (node == leader and not leads)
-            if gone and leader in majority and event.time > max(stable_from, since) + STEADY:
-                did = f"goes on to term {term}" if term > its else "gives up"
-                what = (
-                    f"{node} {did} at {event.time:.3f} s, though {leader} has led term {its} since {since:.3f} s, and "
-                    f"nothing has gone wrong for {event.time - stable_from:.1f} s. A leader that works stays"
-                )
-                hint = "As long as the leader's heartbeats arrive, nobody stands for election"
-                return Violation.at(event, "The leader stays", what, node, leader, hint=hint)
-        if not leads:
-            led.pop(node, None)
-        elif led.get(node, (None,))[0] != term:
-            led[node] = (term, event.time)
-    return None
-
-
-def heartbeats_in_measure(trace: Trace, most: int = 15, seconds: float = 0.5) -> Violation | None:
-    """A leader sends nobody more than so many heartbeats in so many seconds; at one every 0.050 s it sends 10."""
-    sent: dict[tuple[str, str], deque[float]] = defaultdict(lambda: deque(maxlen=most + 1))
-    for event in events(trace, "send"):
-        if event.data.get("$") != "AppendEntries":
-            continue
-        times = sent[str(event.node), str(event.peer)]
-        times.append(event.time)
-        if len(times) > most and event.time < times[0] + seconds:
-            what = (
-                f"{event.node} sent {event.peer} {len(times)} heartbeats within {event.time - times[0]:.2f} s; "
-                "one every 0.050 s is enough"
-            )
-            hint = "Does a timer of an earlier election still run?"
-            return Violation.at(event, "Heartbeats in measure", what, event.node, event.peer, hint=hint)
-    return None
-
-
-def one_leader(trace: Trace, grace: float = 0.0) -> Violation | None:
-    """At no time do two running nodes both lead, for longer than `grace` seconds (which the news of a new leader may
-    take). Terms are not asked for: this is for elections that have none."""
-    leading: dict[str, Event] = {}  # who leads, and the event that told so
-    for event in events(trace):
-        first, *later = sorted(leading, key=lambda id: leading[id].time) or [""]
-        if later and event.time > leading[later[0]].time + grace:
-            return _both_lead(leading[later[0]], first, later[0])
-        node = str(event.node)
-        if event.kind in ("start", "crash") or (event.kind == "state" and event.data.get("role", "leader") != "leader"):
-            leading.pop(node, None)
-        elif event.kind == "state" and event.data.get("role") == "leader":
-            others = [id for id in leading if id != node]
-            leading[node] = event
-            if others and not grace:
-                return _both_lead(event, others[0], node)
-    return None
-
-
-def _both_lead(event: Event, first: str, second: str) -> Violation:
-    return Violation.at(event, "One leader", f"{first} still leads, and {second} leads too", first, second)
-
-
-def someone_led(trace: Trace) -> Violation | None:
-    """Not a safety property, but a guard: a run in which nobody ever leads says nothing about elections."""
-    if any(event.data.get("role") == "leader" for event in events(trace, "state")):
-        return None
-    return Violation.at_end(trace, "Somebody leads", "nobody became leader in the whole run")
 
 
 def entry_in_words(entry: Any) -> str:
@@ -543,8 +451,8 @@ def leads_with_a_majority(trace: Trace, seconds: float = 0.7) -> Violation | Non
 
 
 def undisturbed(trace: Trace) -> Violation | None:
-    """Once there is a leader, nobody begins another term: for runs in which it always reaches a majority (sections
-    4.2.3 and 9.6 of the thesis)."""
+    """Once there is a leader, no server begins another term. For runs in which the leader always reaches a majority
+    (sections 4.2.3 and 9.6 of the thesis)."""
     led: tuple[Any, str] | None = None
     for event, moment in moments_of(trace, "state"):
         state = moment.state[str(event.node)]
@@ -560,7 +468,7 @@ def undisturbed(trace: Trace) -> Violation | None:
 
 
 def leader_of(cluster: Cluster) -> str | None:
-    """Who leads in the highest term, as the nodes say."""
+    """The id of the leader with the highest term, or None if no node is a leader."""
     nodes: Any = cluster.nodes
     leaders = [(node.term, id) for id, node in nodes.items() if node.role == "leader"]
     return max(leaders)[1] if leaders else None

@@ -1,4 +1,4 @@
-"""How the picture tells of elections in a ring: numbers travel, the highest comes home."""
+"""Captions for elections in a ring: numbers travel around it, and only the highest returns."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class RingElectionNarrator(Narrator):
         return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} stops at {}.": "{} 止于 {}。",
     "{} has {}, which is higher.": "{} 的号码是 {}，更大。",

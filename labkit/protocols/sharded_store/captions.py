@@ -1,4 +1,4 @@
-"""How the picture tells of a sharded store: who owns which shards, how one moves, and how a transaction goes."""
+"""Captions for a sharded store: configurations, shard moves and transactions."""
 
 from __future__ import annotations
 
@@ -113,7 +113,7 @@ def said(message: Mapping[str, Any]) -> str:
     return ""
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "Configuration {}": "配置 {}",
     "Configuration {} is decided.": "配置 {} 已确定。",

@@ -1,6 +1,6 @@
-"""What a sharded store must keep to, whatever moves and whoever crashes.
+"""Invariants of a sharded store, which hold through shard moves and crashes.
 
-A server shows what its group `owns`: the numbers of the shards that it answers for, as of `raft.last_applied`.
+A server's public attribute `owns` lists the shards that its group serves, as of `raft.last_applied`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SETTLED = 2.0  # seconds of calm in which every shard must have found its owner
 
 
 def steps(request: Any, reply: Any) -> dict[str, Any] | None:
-    """A transaction in the terms of a history: what it appended and read. What else it did is left out."""
+    """A transaction as the appends and reads of a history. Its other commands are omitted."""
     if not isinstance(request, Transact):
         return None
     committed = isinstance(reply, Outcome) and reply.committed
@@ -39,7 +39,7 @@ def steps(request: Any, reply: Any) -> dict[str, Any] | None:
 
 
 def strictly_serializable(trace: Trace) -> Violation | None:
-    """Clients can't tell the store from one server that does one transaction after the other."""
+    """Strict serializability: to clients, the store looks like one server that runs one transaction at a time."""
     from labkit.check.transactions import serializable
 
     history = session_history(trace, steps)
@@ -56,7 +56,7 @@ def strictly_serializable(trace: Trace) -> Violation | None:
 
 
 def owners(trace: Trace) -> Iterator[tuple[Event, dict[str, set[int]]]]:
-    """What each group owns after each change, by whoever of its servers has applied most of its log."""
+    """What each group owns after each change, according to its server that has applied the most log entries."""
     shown: dict[str, tuple[int, list[int]]] = {}  # by server
     latest: dict[str, int] = {}
     owned: dict[str, set[int]] = {}

@@ -1,4 +1,4 @@
-"""How the picture tells of a shared memory: each step of a process, and what it returned."""
+"""Captions for shared memory: each operation of a process, and its result."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ class SharedMemoryNarrator(Narrator):
         return [Caption(("{} returns {}.", node, short(result)), why, [node], HEADLINE)]
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "So has each one before.": "之前的每个也是如此。",
     "Others have returned {}.": "其他的返回了 {}。",

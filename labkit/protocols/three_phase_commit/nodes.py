@@ -6,7 +6,7 @@ Dale Skeen, "Nonblocking Commit Protocols", SIGMOD 1981; Philip Bernstein, Vasso
 Between the votes and the decision, the coordinator tells everybody that all have voted yes. So nobody commits while
 another is still uncertain, and the participants can settle it among themselves when the coordinator has crashed.
 
-What it can't survive: a silent node counts as crashed. If the network splits, or a message takes longer than the
+Limitations: a silent node counts as crashed. If the network splits, or a message takes longer than the
 timeout, both sides decide by themselves, and not always alike.
 """
 
@@ -72,7 +72,7 @@ class Coordinator(Node):
 
 
 class Participant(Node):
-    """One of two. It has voted yes once it is "uncertain"."""
+    """One of two participants. Its state is "uncertain" after it has voted yes."""
 
     PATIENCE = 0.5  # seconds without a decision, after which the coordinator counts as crashed
 

@@ -1,4 +1,4 @@
-"""How the picture tells of two-phase commit: the question, the votes, the decision, and who is left in doubt."""
+"""Captions for two-phase commit: vote requests, votes, decisions, and participants in doubt."""
 
 from __future__ import annotations
 
@@ -253,7 +253,7 @@ def said_of(message: Mapping[str, Any]) -> str:
     return {"decisionrequest": "what now?", "acknowledged": "done"}.get(message["$"].lower(), "")
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} asks all: can you write {}?": "{} 询问所有节点：能写入 {} 吗？",
     "One no is enough to abort. Whoever says yes must wait for the decision.": (

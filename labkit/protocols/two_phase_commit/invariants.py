@@ -1,7 +1,7 @@
-"""Atomic commitment: what a commit protocol must keep to (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
+"""The properties of atomic commitment (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
 
-The nodes tell their decisions as a public attribute `decision` ({transaction: "commit" or "abort"}), and vote with
-messages named `Vote(transaction, yes)`.
+Nodes have a public attribute `decision` ({transaction: "commit" or "abort"}), and vote with messages named
+`Vote(transaction, yes)`.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ Goodman, "Concurrency Control and Recovery in Database Systems", 1987, chapter 7
 termination and recovery, 7.4 and 7.5); C. Mohan, Bruce Lindsay and Ron Obermarck, "Transaction Management in the R*
 Distributed Database Management System", TODS 1986, section 3 (presumed abort).
 
-What it can't survive: while the coordinator is down, nobody can begin a transaction, and participants that have voted
+Limitations: while the coordinator is down, nobody can begin a transaction, and participants that have voted
 Yes may have to wait for it, with their keys locked. What a node knows is on its disk, and lost with that.
 """
 

@@ -1,4 +1,4 @@
-"""How the picture tells of logical clocks: what a message adds to what a node can know."""
+"""Captions for vector clocks: how each event and each message advances a clock."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ class VectorClockNarrator(Narrator):
         return f"{text} {numbers(stamp)}".strip() if stamp is not None else text or message["$"]
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{}'s clock goes to {}.": "{} 的时钟变为 {}。",
     "Of {} and {} it takes the higher number in each place, and counts this event.": (

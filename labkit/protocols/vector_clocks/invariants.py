@@ -6,8 +6,6 @@ from typing import TYPE_CHECKING
 
 from labkit import Trace
 
-# --- for clocks of any kind
-
 if TYPE_CHECKING:
     import networkx as nx
 
@@ -15,7 +13,7 @@ ACTIONS = ("start", "send", "deliver", "timer", "note", "crash")  # what a node 
 
 
 def happened_before(trace: Trace) -> nx.DiGraph:
-    """What happened before what (Lamport 1978): the yardstick for every kind of clock.
+    """The happened-before relation of a run (Lamport 1978), against which any logical clock can be checked.
 
     The events of a run as a graph, each by its `seq` and with its `event`: an edge leads to the next event of the
     same node, and from the sending of a message to its receipt. One event happened before another if there is a path

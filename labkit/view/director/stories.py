@@ -69,7 +69,7 @@ class Director:
 
     def _carry(self, node: str) -> None:
         offered = (self._narrators.call(one, one.carried, node) for one in self._narrators.of(node))
-        self._carries[node] = next((one for one in offered if one), None) or self._default.carried(node) or {}
+        self._carries[node] = next((one for one in offered if one), {}) or self._default.carried(node) or {}
 
     def _wanted(self, message_type: Any, flight: InFlight) -> bool:
         """Called once for each class of message, with its first instance."""

@@ -1,5 +1,4 @@
-"""A space-time diagram whose events you mark and label yourself: with time stamps, with the past and the future of one
-of them, with a cut. (`spacetime` draws the messages of a run by type, and who led.)
+"""A space-time diagram with your own labels, highlighted events and cut.
 
 Leslie Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System", 1978, Figures 1 and 2.
 """

@@ -1,4 +1,4 @@
-"""The operations of clients over time, with what a checker found."""
+"""A figure of client operations over time, with a checker's verdict."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How labkit's figures look: colours for every eye, and beside each colour a mark, a line and a hatch of its own."""
+"""The style of labkit's figures: colours that are safe for colour-blind readers, markers and line styles."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ GREY, FAULT = "#767676", "#d55e00"
 
 
 def use_style() -> None:
-    """Draw matplotlib's figures as labkit's notebooks do: SVG, the same from run to run, in colours for every eye."""
+    """Set matplotlib's defaults to labkit's colours and sizes, with reproducible SVG output in notebooks."""
     import matplotlib as mpl
     from cycler import cycler
 
@@ -65,7 +65,7 @@ def trace_of(run: Any) -> Trace:
 
 
 def rows(ax: Axes, names: list[str]) -> dict[str, int]:
-    """A line for each name, the first one at the top."""
+    """Label the y axis with a row for each name, the first at the top. Returns the row of each name."""
     ax.set_yticks(range(len(names)), names)
     ax.set_ylim(len(names) - 0.4, -0.6)
     ax.tick_params(axis="y", length=0)

@@ -1,4 +1,4 @@
-"""How the picture tells of remote calls: what is asked again, and whether it is done once."""
+"""Captions for RPC: which requests are retried, and whether each is executed once."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ class RpcNarrator(Narrator):
         return labels_only(labels)[0]
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "It has no answer yet: the request or the reply is lost, or only late.": (
         "它还没有得到回答：请求或回答丢失了，或只是迟到。"

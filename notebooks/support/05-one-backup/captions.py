@@ -1,4 +1,4 @@
-"""How the picture tells of a primary and its backup: who serves, and that the backup does everything first."""
+"""Captions for primary-backup replication: who is the primary, and what it forwards to the backup."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ class PrimaryBackupNarrator(Narrator):
         return () if self.change(step, "role") or self.change(step, "view") or self.change(step, "store") else None
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} decides who serves.": "{} 决定由谁服务。",
     "{} becomes the primary.": "{} 成为主节点。",

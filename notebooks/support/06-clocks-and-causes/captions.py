@@ -1,4 +1,4 @@
-"""How the picture tells of ordered broadcast: what is held back, and what may be delivered."""
+"""Captions for causal broadcast: which messages are held back, and which are delivered."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def first_new(change: tuple[Any, Any] | None) -> list[Any]:
 
 
 class CausalDeliveryNarrator(Narrator):
-    """A group in which everybody delivers messages in an order that makes sense."""
+    """Nodes that deliver a message only after its causes."""
 
     names = {
         "delivered": ("delivered", "shown", "log"),
@@ -71,7 +71,7 @@ class CausalDeliveryNarrator(Narrator):
         return [Caption(words, why, [node], labels=arrived, key=f"deliver {late}")]
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "deliver {}": "交付 {}",
     "{} delivers {}.": "{} 交付 {}。",

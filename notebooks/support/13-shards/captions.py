@@ -1,4 +1,4 @@
-"""How the picture tells of shards: who owns which one, and how they move from server to server."""
+"""Captions for sharding: which server owns each shard, and how shards move."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ class ShardServerNarrator(Narrator):
         return str(shard) in (self.get(node, "stores") or {})
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "Configuration {}": "配置 {}",
     "Configuration {} begins.": "配置 {} 开始。",

@@ -1,4 +1,4 @@
-"""Mutants of the quorum register ABD, and wrong answers to the exercise quorum-store."""
+"""Mutants of the quorum register ABD."""
 
 from __future__ import annotations
 

@@ -105,7 +105,7 @@ class Application:
 
 
 def pieces(text: str) -> list[str]:
-    """A text, in pieces that fit into a chunk."""
+    """Split a text into pieces that each fit into a chunk."""
     found = [""]
     for line in text.splitlines(keepends=True):
         for start in range(0, len(line), CHUNK):

@@ -51,7 +51,7 @@ class Reduce(Message):
 
 
 class Worker(ChunkServer):
-    """A chunk server that also works with what it has. Its subclass says how."""
+    """A chunk server that also runs map and reduce tasks. A subclass supplies the two functions."""
 
     def map(self, text):
         """Makes pairs of a key and a value from the text of one chunk."""

@@ -1,4 +1,4 @@
-"""What the machines of the Google File System say to one another, and to their clients."""
+"""The messages of the Google File System, and the base class of its servers."""
 
 from labkit import Message, Node, RemoteError
 

@@ -2,8 +2,8 @@
 
 Sanjay Ghemawat, Howard Gobioff and Shun-Tak Leung, "The Google File System", SOSP 2003. Data flows from the client
 along a chain of servers, control from the primary to its secondaries (sections 3.1 to 3.3). The master clones what has
-too few replicas (4.3), collects garbage (4.4), and tells stale replicas by their version (4.5). Checksums find what a
-disk has spoilt (5.2).
+too few replicas (4.3), collects garbage (4.4), and tells stale replicas by their version (4.5). Checksums find
+corruption on disk (5.2).
 
 Three things are smaller here. A chunk holds 64 characters instead of 64 MB, so that you can see it. A chunk server
 reports all its chunks in each heartbeat. And the master keeps its whole state on the disk, where the paper has an
@@ -12,8 +12,8 @@ operation log.
 One thing is stricter. A lease may arrive late, so the master can't be sure that it has ended. It is the version that
 stops an old primary: a write needs every replica of its version, and no replica is cloned before it has a newer one.
 
-What it can't survive: a master that never comes back, and a chunk whose last good replica is lost before it has been
-cloned. This command tries it in ten thousand schedules: `labkit audit --protocols --seeds 5000 file-system`.
+It does not tolerate a master that never comes back, or a chunk whose last good replica is lost before it has been
+cloned.
 """
 
 import asyncio

@@ -39,7 +39,7 @@ class Failed(Message):
 
 
 class Crowd(Node):
-    """All customers together: they come one by one, at random, whether or not those before them are served."""
+    """An open-loop source of requests: they arrive at random, whether or not earlier ones have been answered."""
 
     RATE = 8.0  # customers a second
     WORK = 0.5  # seconds of work that one brings, on average
@@ -93,7 +93,7 @@ class Crowd(Node):
 
 
 class Server(Node):
-    """Serves one request at a time, first come, first served. With ROOM, no more than that many may wait."""
+    """Serves one request at a time, in order of arrival. If `ROOM` is set, at most that many may wait."""
 
     SPEED = 1.0
     ROOM = None

@@ -64,8 +64,8 @@ def bounded_owner(ring, key, load, c):
 
 
 def rendezvous(key, servers):
-    """Every server draws a lot for the key, by hashing both names together; the highest one has it. It needs no ring
-    and spreads evenly, but looks at all servers for each key."""
+    """Rendezvous hashing: the key belongs to the server with the highest hash of (server, key). It needs no ring and
+    spreads keys evenly, but hashes every server for each key."""
     return max(servers, key=lambda server: (position(f"{key}/{server}"), server))
 
 

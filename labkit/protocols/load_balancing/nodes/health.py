@@ -27,7 +27,7 @@ class Checkable(Server):
 
 
 class BlackHole(Checkable):
-    """A server that is broken in the worst way: it fails everything, at once. It never has much to do."""
+    """A server that fails every request at once, and so always looks lightly loaded."""
 
     def work(self):
         while self._line:
@@ -36,7 +36,7 @@ class BlackHole(Checkable):
 
 
 class Watchful(Balancer):
-    """Passes requests to servers that seem well, and asks another server when one fails or takes too long."""
+    """A balancer that uses only healthy servers, and retries on another when a request fails or times out."""
 
     PROBE = None  # seconds between two active checks; None: none
     FALL, RISE = 2, 2  # checks in a row that must fail until a server is down, and succeed until it is up

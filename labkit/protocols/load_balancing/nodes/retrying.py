@@ -11,7 +11,7 @@ from labkit.protocols.load_balancing.nodes.balancing import Busy, Crowd, Request
 
 
 class Impatient(Crowd):
-    """Asks again when no answer has come in time. `served` counts answers that came while somebody waited for them."""
+    """Clients that retry after a timeout. `served` counts the replies that arrived while a client was still waiting."""
 
     PATIENCE = 1.0  # seconds to wait for an answer
     RETRIES = 3  # how often to ask again, before giving up
@@ -73,8 +73,8 @@ class Impatient(Crowd):
 
 
 class Considerate(Server):
-    """Drops a request whose customer has given up: it knows how long they wait. Work that nobody waits for is what
-    keeps a metastable failure alive."""
+    """A server that drops a request whose client has already timed out. Work that nobody waits for is what sustains a
+    metastable failure."""
 
     PATIENCE = Impatient.PATIENCE
 

@@ -8,7 +8,7 @@ from labkit.shared_memory import Array, Lock, Register
 
 
 class Dekker(Lock):
-    """I want to enter. If we both want to, he whose turn it is not takes it back, and waits for his turn."""
+    """Each process raises a flag to enter. If both do, the one whose turn it is not lowers its flag and waits."""
 
     wants = Array(Register(False))
     turn = Register(0)

@@ -4,7 +4,7 @@ Diego Ongaro and John Ousterhout, "In Search of an Understandable Consensus Algo
 Sections 5.3 (log replication), 5.4 (safety) and 8 (clients), Figures 2 and 8; one method for each rule. Client sessions
 are in `labkit.protocols.sessions`. Later layers add log compaction (7), membership changes (6) and fast reads (8).
 
-What it can't survive: without a majority that can talk, clients wait; and a server that loses its disk may vote twice,
+Limitations: without a majority that can talk, clients wait; and a server that loses its disk may vote twice,
 or lack what it has acknowledged."""
 
 from labkit import Message, on

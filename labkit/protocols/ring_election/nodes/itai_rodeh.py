@@ -1,10 +1,10 @@
-"""Election in a ring of nodes that are all alike: they throw dice until one is the highest.
+"""Election in a ring of anonymous nodes: they draw random numbers until one has the highest.
 
 Alon Itai and Michael Rodeh, "Symmetry Breaking in Distributed Networks", Information and Computation 88(1), 1990 (first
 at FOCS 1981), section 4, as told by Wan Fokkink and Jun Pang, "Variations on Itai-Rodeh Leader Election for Anonymous
 Rings and Their Analysis in PRISM", Journal of Universal Computer Science 12(8), 2006, section 3. Nobody has a number of
 its own, but all know n. Dana Angluin ("Local and Global Properties in Networks of Processors", STOC 1980) proved that
-without dice it cannot be done. The ring loses nothing, and no process fails.
+without randomness it cannot be done. The ring loses nothing, and no process fails.
 """
 
 from labkit import Message, on

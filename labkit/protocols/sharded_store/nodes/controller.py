@@ -89,7 +89,7 @@ class Controller(Replica):
 
 
 def balanced(owners, groups):
-    """Shards for all groups, as evenly as possible. No more of them move than must."""
+    """Assign the shards to the groups as evenly as possible, moving as few as possible."""
     shares = {group: [shard for shard in owners if owners[shard] == group] for group in groups}
     homeless = [shard for shard in SHARDS if owners.get(shard) not in groups]
     while homeless or max(map(len, shares.values())) > min(map(len, shares.values())) + 1:

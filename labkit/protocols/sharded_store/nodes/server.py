@@ -5,10 +5,7 @@ controller, says who owns what (`controller`). Transactions over several shards 
 are groups too, as in James Corbett and others, "Spanner: Google's Globally-Distributed Database", OSDI 2012, section
 2.1. This file has what the servers do on their own: they coordinate transactions, and move shards.
 
-What it can't survive: a shard whose group has no majority waits, and with it the transactions that need it.
-
-This command looks for a run that breaks it, in ten thousand schedules with shards that move, lost messages, partitions
-and crashes of leaders and of half of every group: `labkit audit --protocols --seeds 3334 sharded-store`.
+Limitations: a shard whose group has no majority waits, and with it the transactions that need it.
 """
 
 from asyncio import gather, timeout

@@ -32,7 +32,7 @@ class FromTestAndSet(Proposing):
 
 
 class FromFetchAndAdd(Proposing):
-    """Two processes: who gets the number 0 is first."""
+    """Consensus for two processes: the one that fetches 0 wins."""
 
     count = FetchAndAdd()
 
@@ -41,7 +41,7 @@ class FromFetchAndAdd(Proposing):
 
 
 class FromSwap(Proposing):
-    """Two processes: who swaps the gold out of it is first."""
+    """Consensus for two processes: the one whose swap returns the initial value wins."""
 
     prize = Swap("gold")
 
@@ -50,7 +50,7 @@ class FromSwap(Proposing):
 
 
 class FromQueue(Proposing):
-    """Two processes: a queue that holds two balls; who gets the red one is first."""
+    """Consensus for two processes: the one that dequeues the first of two items wins."""
 
     balls = Queue("red", "black")
 
