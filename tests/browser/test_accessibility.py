@@ -12,6 +12,8 @@ from tests.harness.axe import violations
 from tests.view.election import Raft
 from tests.view.runs import eventful_run
 
+pytestmark = pytest.mark.slow
+
 THEMES = {"light": "#fff;color:#222", "dark": "#111;color:#ddd"}
 
 

@@ -1,10 +1,13 @@
 """How a node class wants to be drawn is how it is drawn, in the picture and in the views."""
 
+import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Node
 from labkit.view import Replay
 from tests.view.test_drawn import Keeper
+
+pytestmark = pytest.mark.slow
 
 
 def test_label_badge_role_and_log_are_taken_from_the_attributes_that_the_class_names(page: Page, tmp_path):

@@ -1,11 +1,14 @@
 """The view of gossip: who knows a rumour, since when, from whom and in which round."""
 
+import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
 from tests.view import readings
 from tests.view.data_runs import gossip_run
 from tests.view.runs import eventful_run
+
+pytestmark = pytest.mark.slow
 
 
 def show(page: Page, tmp_path, document, at):

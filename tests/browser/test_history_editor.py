@@ -6,6 +6,8 @@ from playwright.sync_api import Page, expect
 from labkit.view import assets
 from labkit.view.history_editor import HistoryEditor
 
+pytestmark = pytest.mark.slow
+
 HOST = """state => {
   const heard = [];
   window.model = {

@@ -11,6 +11,8 @@ from tests.browser import tour
 from tests.browser.conftest import open_widget
 from tests.view.election import Raft
 
+pytestmark = pytest.mark.slow
+
 ENGLISH = Path(__file__).with_name("english.js").read_text(encoding="utf-8")  # a function of the page
 
 

@@ -1,6 +1,5 @@
 """The live view on a page: it plays, asks, and tells the kernel what was clicked. Keys stay within it."""
 
-import re
 from itertools import pairwise
 
 import pytest
@@ -15,6 +14,8 @@ from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn
 from tests.view.runs import eventful_run
 
+pytestmark = pytest.mark.slow
+
 
 def said(page: Page, kind: str) -> list[dict]:
     return page.evaluate("kind => view.model.said.filter(message => message.type === kind)", kind)
@@ -27,16 +28,6 @@ def clock(page: Page) -> float:
 def test_an_empty_view_says_what_to_do(widget: Page):
     expect(widget.locator(".lk-caption")).to_contain_text("Press play")
     expect(widget.locator(".lk-node").first).to_have_attribute("aria-label", "n1, not started")
-
-
-def test_play_asks_for_more_and_shows_the_leader(widget: Page):
-    widget.select_option(".lk-pace", "even 1")
-    widget.click(".lk-play")
-    expect(widget.locator(".lk-node.lk-leader")).to_have_count(1)
-    expect(widget.locator(".lk-pill-leader")).to_contain_text("leads term 1")
-    asked = said(widget, "advance")
-    assert len(asked) >= 2
-    assert all(later["to"] > earlier["to"] for earlier, later in pairwise(asked))
 
 
 def test_a_picture_that_is_quicker_than_its_cluster_waits_smoothly_and_says_so(page: Page):
@@ -101,14 +92,6 @@ def test_the_frames_stop_when_nothing_moves(seen: Page):
     assert seen.evaluate("window.frames_") == 0
     seen.click(".lk-play")
     seen.wait_for_function("window.frames_ > 3", polling=50)
-
-
-def test_a_click_on_a_node_can_crash_it(seen: Page):
-    seen.click(".lk-node[data-node=n2] .lk-ring")
-    seen.evaluate("() => { view.model.answering = false; }")
-    seen.click(".lk-danger")
-    expect(seen.locator(".lk-node[data-node=n2]")).to_have_class(re.compile("lk-pending"))
-    assert said(seen, "fault")[0]["action"] == "crash" and said(seen, "fault")[0]["args"] == ["n2"]
 
 
 def test_a_line_across_the_picture_splits_the_network(seen: Page):

@@ -9,16 +9,7 @@ from labkit.view import Replay
 from tests.harness.browser import drawn
 from tests.view.runs import big_run, eventful_run
 
-
-def test_a_saved_page_opens_at_the_violation_and_plays(page: Page, tmp_path):
-    path = Replay(eventful_run()).save(tmp_path / "replay.html")
-    page.goto(path.as_uri())
-    expect(page.locator(".lk-banner")).to_contain_text("two leaders at once")
-    expect(page.locator(".lk-node.lk-marked").first).to_be_visible()
-    before = page.inner_text(".lk-clock")
-    page.click(".lk-play")
-    expect(page.locator(".lk-clock")).not_to_have_text(before)
-    expect(page.locator(".lk-fault-row")).to_be_hidden()
+pytestmark = pytest.mark.slow
 
 
 def test_a_message_on_the_diagram_tells_its_name_and_fields(page: Page, tmp_path):

@@ -2,12 +2,15 @@
 
 import re
 
+import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
 from tests.view import readings
 from tests.view.data_runs import SIZE, Storage, ring_run
 from tests.view.runs import eventful_run
+
+pytestmark = pytest.mark.slow
 
 
 def show(page: Page, tmp_path, document, at):

@@ -19,6 +19,8 @@ from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn
 from tests.view import test_course_captions as course
 
+pytestmark = pytest.mark.slow
+
 
 def leader(cluster: Cluster) -> str:
     return max((node.term, id) for id, node in cluster.nodes.items() if node.role == "leader")[1]

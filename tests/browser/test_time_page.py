@@ -13,6 +13,8 @@ from tests.view.election import Raft
 from tests.view.runs import eventful_run
 from tests.view.test_runs import grown_tree
 
+pytestmark = pytest.mark.slow
+
 
 def said(page: Page, kind: str) -> list[dict]:
     return page.evaluate("kind => view.model.said.filter(message => message.type === kind)", kind)

@@ -2,11 +2,14 @@
 
 import re
 
+import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay, views
 from tests.browser.conftest import open_widget
 from tests.view.runs import eventful_run
+
+pytestmark = pytest.mark.slow
 
 
 def shown(page: Page) -> list[str]:

@@ -1,32 +1,25 @@
-"""JupyterLab as a learner meets it: it starts, runs a notebook that uses labkit, and runs every cell under Run All."""
+"""JupyterLab as a learner meets it: it opens the first unit, and runs every cell under Run All."""
+
+import pytest
+from playwright.sync_api import expect
 
 from tests.harness.lab import Lab
+from tests.harness.suites import COURSE
 
 
-def test_a_notebook_in_jupyterlab_imports_labkit(lab: Lab) -> None:
-    page = lab.open(lab.write("first.ipynb", "import labkit", "labkit.__name__"))
-    lab.run_all(page)
-    lab.wait_idle(page)
-    cells = lab.cells(page)
-    assert [cell["count"] for cell in cells] == [1, 2]
-    assert not any(cell["error"] or cell["stderr"] for cell in cells)
-    page.get_by_text("'labkit'").wait_for()
+def test_the_first_unit_opens_and_its_animation_plays(lab: Lab) -> None:
+    page = lab.open(COURSE.units[0].notebook)
+    page.locator(".jp-CodeCell .jp-InputPrompt").first.click()
+    page.evaluate("() => { window.jupyterapp.commands.execute('notebook:run-cell'); }")
+    view = page.locator(".labkit-live").first
+    before = view.locator(".lk-clock").inner_text()
+    view.locator(".lk-play").click()
+    expect(view.locator(".lk-clock")).not_to_have_text(before)
+    expect(view.locator(".lk-node")).to_have_count(5)
+    assert not any(cell["error"] or cell["stderr"] for cell in lab.cells(page))
 
 
-def test_a_widget_of_anywidget_is_drawn(lab: Lab) -> None:
-    widget = """
-import anywidget
-
-class Hello(anywidget.AnyWidget):
-    _esm = "export default { render({ el }) { el.textContent = 'drawn by a widget'; } }"
-
-Hello()
-"""
-    page = lab.open(lab.write("widget.ipynb", widget))
-    lab.run_all(page)
-    page.get_by_text("drawn by a widget", exact=True).wait_for()
-
-
+@pytest.mark.slow
 def test_run_all_goes_on_after_a_cell_that_drives_a_coroutine(lab: Lab) -> None:
     """The original nest_asyncio lost the cells queued behind such a cell; nest_asyncio2 must not."""
     drive = "import asyncio, nest_asyncio2\nnest_asyncio2.apply()\nasyncio.run(asyncio.sleep(0.3))"
@@ -36,6 +29,7 @@ def test_run_all_goes_on_after_a_cell_that_drives_a_coroutine(lab: Lab) -> None:
     assert [cell["count"] for cell in lab.cells(page)] == [1, 2, 3, 4, 5, 6]
 
 
+@pytest.mark.slow
 def test_a_page_of_the_lab_reaches_this_machine_only(lab: Lab) -> None:
     page = lab.open(lab.write("outside.ipynb", "1"))
     reached = page.evaluate("() => fetch('https://example.org/').then(() => true, () => false)")

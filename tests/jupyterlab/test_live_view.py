@@ -2,7 +2,10 @@
 
 import json
 
+import pytest
 from playwright.sync_api import expect
+
+pytestmark = pytest.mark.slow
 
 CELLS = [
     "from labkit import Cluster\nfrom tests.view.election import Raft",

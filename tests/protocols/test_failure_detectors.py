@@ -72,6 +72,7 @@ def slow_network(detector):
     return [mistake.since for mistake in Suspicions(cluster.trace).mistakes]
 
 
+@pytest.mark.slow
 def test_on_a_slow_network_a_fixed_timeout_errs_for_ever_and_an_adaptive_one_stops():
     assert max(slow_network(failure_detector.FixedTimeout)) > 119
     mistakes = slow_network(failure_detector.EventuallyPerfect)

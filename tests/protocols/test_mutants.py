@@ -8,7 +8,12 @@ from tests.harness.suites import PROTOCOLS, protocol_suite
 from tests.protocols import soak
 from tests.view.claims import false_claims, tell
 
-MUTANTS = [(protocol, name) for protocol in PROTOCOLS for name in protocol_suite(protocol).mutants]
+LONG_RUNS = ("raft", "sharded_store")
+MUTANTS = [
+    pytest.param(protocol, name, marks=[pytest.mark.slow] if protocol in LONG_RUNS else [])
+    for protocol in PROTOCOLS
+    for name in protocol_suite(protocol).mutants
+]
 
 
 @pytest.mark.parametrize("seeds", [range(1), pytest.param(range(1, 3), marks=pytest.mark.slow)], ids=["one", "more"])

@@ -23,6 +23,7 @@ def test_on_a_good_network_nearly_every_request_is_answered(name: str) -> None:
     assert sum(operation.outcome == "ok" for operation in done) >= 0.9 * len(done) > 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", ["storm", "disks"])
 def test_the_file_system_loses_no_write_in_a_sample_of_the_long_search(part: str) -> None:
     suite = protocol_suite("gfs")

@@ -6,6 +6,8 @@ import json
 import subprocess
 import sys
 
+import pytest
+
 from labkit import Cluster
 from tests.view.election import Raft
 from tests.view.test_live import FakeView
@@ -44,6 +46,7 @@ print("ran", sorted(name for name in sys.modules if name in ("numpy", "matplotli
 """
 
 
+@pytest.mark.slow
 def test_a_cluster_runs_and_shows_itself_where_there_are_no_sockets_threads_or_processes(tmp_path):
     command = [sys.executable, "-c", PROGRAM, str(tmp_path / "run.json")]
     result = subprocess.run(command, capture_output=True, text=True, check=False)

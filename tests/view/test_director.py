@@ -198,7 +198,7 @@ def test_what_nodes_carry_goes_by_the_names_that_they_have_for_it():
     assert story(played(Player).trace)["carries"]["n1"] == {"kind": "text", "of": "rallies"}
 
 
-@pytest.mark.parametrize("name", ["load balancing", "raft", "bakery"])
+@pytest.mark.parametrize("name", ["load balancing", "raft", pytest.param("bakery", marks=pytest.mark.slow)])
 def test_what_goes_on_for_long_is_folded(name):
     cluster = run(name, 1)
     before = len(story(cluster.trace)["captions"])

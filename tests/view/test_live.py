@@ -86,6 +86,7 @@ async def test_a_long_trace_is_sent_in_windows():
     assert len(view.sent) > 1
 
 
+@pytest.mark.slow
 @in_a_loop
 async def test_one_request_holds_the_kernel_for_a_slice_of_time_only():
     cluster = Cluster(Raft, size=40, seed=1)

@@ -51,7 +51,9 @@ def odd_run(kind: type[Narrator], seed: int) -> Trace:
 
 
 @pytest.mark.parametrize("kind", narrators(), ids=lambda kind: kind.__name__)
-@pytest.mark.parametrize("seeds", [range(10), pytest.param(range(10, 100), marks=pytest.mark.slow)], ids=["10", "100"])
+@pytest.mark.parametrize(
+    "seeds", [range(10), pytest.param(range(10, 100), marks=pytest.mark.slow)], ids=["few", "many"]
+)
 def test_odd_values_leave_a_story_that_can_be_read(kind, seeds):
     for seed in seeds:
         trace = odd_run(kind, seed)

@@ -108,7 +108,7 @@ class MapReduceNarrator(Narrator):
 
     names = {"mapped": ("mapped",)}
     needs = ("mapped",)
-    types = {"mapped": list | dict}
+    types = {"mapped": list[int | str] | dict}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         before, now = (value or {} for value in self.change(step, "mapped") or ({}, {}))
