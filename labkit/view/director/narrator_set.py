@@ -70,27 +70,35 @@ class NarratorSet:
             for narrator in matching:
                 narrator.known.add(node)
             self._matching[node] = len(state), matching
-        return [one for one in matching if node not in one.ignored and one in self.active]
+        return matching
+
+    def _prune(self) -> None:
+        """Update the matches after a narrator was dropped, or has begun to ignore a node."""
+        for node, (size, matching) in self._matching.items():
+            self._matching[node] = size, [one for one in matching if one in self.active and node not in one.ignored]
 
     def check_types(self, step: Step) -> None:
         """Make each narrator ignore the node if the step gives an attribute a value outside its `types`."""
         node = step.node
         for name, value in step.changed.items():
-            if (node, name) not in self._typed:
+            key = node if self._run.drawn.get(node) else "", name  # `drawn` may rename a node's attributes
+            if key not in self._typed:
                 typed = [(one, item) for one in self.active for item in one.types]
-                self._typed[node, name] = [
+                self._typed[key] = [
                     (one, item) for one, item in typed if self.call(one, one.name, node, item, {name: value})
                 ]
-            for narrator, item in self._typed[node, name]:
+            for narrator, item in self._typed[key]:
                 if node in narrator.ignored or narrator.name(node, item, self._run.state.get(node, {})) != name:
                     continue
                 if not self.call(narrator, _has_type, value, narrator.types[item]):
                     narrator.ignored.add(node)
                     narrator.known.discard(node)
+                    self._prune()
 
     def check_fields(self, message: Mapping[str, Any]) -> None:
         """Drop the narrators whose `fields` show that they mean another message by this name."""
         self.active[:] = [one for one in self.active if message.keys() >= {*one.fields.get(message["$"], ())}]
+        self._prune()
 
     def captions(self, narrator: Narrator, step: Step) -> list[Caption] | None:
         """The result of `narrator.tell(step)`, or None if that fails or is malformed."""
@@ -103,6 +111,7 @@ class NarratorSet:
         except Exception as error:
             if narrator in self.active:
                 self.active.remove(narrator)
+                self._prune()
                 self._report(type(narrator), error)
             return None
 
@@ -120,6 +129,8 @@ class NarratorSet:
 
 
 def _has_type(value: Any, expected: Any) -> bool:
+    if type(value) is expected:
+        return True
     try:
         msgspec.convert(value, expected)
     except msgspec.ValidationError:
