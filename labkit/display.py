@@ -82,7 +82,7 @@ def renderer(module: str) -> Any:
 class Displayable:
     """Base class of values that a notebook displays as text and HTML.
 
-    `labkit.view.stills` renders them, unless they define `_as_text` or `_as_html`.
+    `labkit.view.reprs` renders them, unless they define `_as_text` or `_as_html`.
     """
 
     __slots__ = ()
@@ -97,7 +97,7 @@ def bundle(thing: Any) -> dict[str, str]:
     for mime, form in (("text/plain", "text"), ("text/html", "html")):
         try:
             own = getattr(thing, f"_as_{form}", None)
-            made[mime] = own() if own is not None else getattr(renderer("stills"), form)(thing)
+            made[mime] = own() if own is not None else getattr(renderer("reprs"), form)(thing)
         except Exception:
             pass
     if "text/plain" not in made:

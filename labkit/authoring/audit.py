@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
 from labkit.authoring.failures import THOROUGH_SHRINKING
@@ -69,7 +69,7 @@ def audit(suite: MutationSuite, seeds: Sequence[int]) -> Audit:
             parts = suite.judge(cheat.program, few, cheat.loses or None).parts
             problems += [f"gets {part.points:g} of {part.max:g} points in {part.name}" for part in parts if part.points]
         found.foiled += not problems
-    with _program(found, "the untouched stub") as problems:
+    with _program(found, "the untouched stub") as problems, suppress(ProgramFailsToLoad):  # then it gets 0
         found.stub = suite.judge(suite.stub, few).score
         if found.stub:
             problems.append(f"wins {found.stub:g} of {suite.exercise.max:g} points")

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from labkit.authoring.exercise import Build, ModelCheckedPart, Part
@@ -43,9 +45,16 @@ def _simulated(part: Part, build: Build, seeds: Sequence[int]) -> Outcome:
                     figures[run.plan.seed] = part.measure.of(run.trace)
                 del remaining[0]
         except Exception as error:
-            failures[remaining.pop(0)] = f"the scenario or a rule raises {type(error).__name__}: {error}"
+            failures[remaining.pop(0)] = f"the scenario or a rule raises {type(error).__name__}: {error}{_place(error)}"
     lost, margin = _scored(part.measure, figures, part.runs) if part.measure else ({}, "")
     return Outcome(part.name, len(seeds), failures | lost, margin)
+
+
+def _place(error: BaseException) -> str:
+    """The last line of a lab's own files in the traceback of an exception or of its cause, if there is one."""
+    frames = traceback.extract_tb((error.__cause__ or error).__traceback__)
+    own = [frame for frame in frames if Path(frame.filename).parent.parent.name == "exercises"]
+    return f" ({own[-1].filename}, line {own[-1].lineno})" if own else ""
 
 
 def _scored(measure: Measure, figures: dict[int, float], runs: int) -> tuple[dict[int, str], str]:

@@ -5,15 +5,17 @@ explanations, hints and code that learners see only after trying for themselves.
 """
 
 import ast
+import json
 import re
 from typing import Any
 
 import nbformat
 
 from labkit.authoring.labs import load
-from labkit.catalog import Course, CourseError, Lab, Unit, cells
+from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
 from labkit.course.generated import Changes, Files, update
 from labkit.course.imports import imported_modules
+from labkit.course.steps import find_step
 from labkit.course.walkthrough import for_learners
 
 MANIFEST = ".labkit-release.json"
@@ -31,6 +33,8 @@ def release(course: Course, dry_run: bool = False) -> Changes:
 def generated_files(course: Course, owner: Unit | Lab) -> Files:
     """The files that are generated for a unit or a lab of the current course."""
     solved = cells.read(owner.solved)
+    if (owner.folder / "captions.py").is_file():
+        import_file(owner, "captions")
     if isinstance(owner, Lab):
         _validate(course, owner, solved)
         notebook = cells.for_students(solved, owner.solved, points=load(owner.name).max)
@@ -42,6 +46,8 @@ def generated_files(course: Course, owner: Unit | Lab) -> Files:
             sealed = for_learners(notebook)
         except (cells.CellError, SyntaxError) as error:
             raise CourseError(f"{owner.solved}: {error}") from None
+        for name in json.loads(sealed)["steps"] if sealed else ():
+            find_step(name)  # raises if the course has no check for it
         texts = {owner.folder / "sealed.json": sealed} if sealed else {}
     texts[owner.notebook] = nbformat.writes(notebook, version=4).removesuffix("\n") + "\n"
     return {path.relative_to(course.root).as_posix(): text.encode() for path, text in texts.items()}
@@ -49,6 +55,13 @@ def generated_files(course: Course, owner: Unit | Lab) -> Files:
 
 def _validate(course: Course, lab: Lab, solved: Any) -> None:
     """Raise `CourseError` for a lab that would work in a notebook but not in the grader."""
+    for cell in solved.cells:
+        where, role = f"{lab.solved}, cell {cell.id!r}", cell.metadata.get("labkit", {}).get("role")
+        if role not in (None, *cells.ROLES):
+            raise CourseError(f"{where}: there is no role {role!r}. Use one of: {', '.join(cells.ROLES)}.")
+        called = re.findall(r"""^(?:check|defend)\(\s*["']([^"']+)""", cell.source, re.MULTILINE)
+        if cell.cell_type == "code" and set(called) - {lab.name}:
+            raise CourseError(f"{where}: it checks the lab {called[0]!r}. Change that name to {lab.name!r}.")
     source = "\n".join(cells.sources(solved))
     try:
         tree = ast.parse(source)

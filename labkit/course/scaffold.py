@@ -8,7 +8,7 @@ from pathlib import Path
 
 from labkit.catalog import Course, CourseError, Lab, read_course, use_course
 from labkit.catalog.course import FILE, public_files, source_files
-from labkit.course import generated, release
+from labkit.course import generated, handout, release
 from labkit.course.handout import included_files
 
 TEMPLATE = Path(__file__).parent / "template"
@@ -49,6 +49,8 @@ def new_lab(course: Course, name: str, unit: int | None = None) -> Lab:
     unit: the number of its unit; by default the next free one. Raises `CourseError`, before anything is written, if the
     name is invalid or taken.
     """
+    if (course.root / handout.MANIFEST).exists():
+        raise CourseError(f"{course.root} is a handout. Add the lab in the course's own folder.")
     if name in (lab.name for lab in course.labs):
         raise CourseError(f"{course.file} already has a lab {name!r}. Choose another name.")
     if unit is None:

@@ -10,8 +10,7 @@ import asyncio
 import time
 import traceback
 import uuid
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable
 from typing import Any
 
 import anywidget
@@ -42,10 +41,8 @@ class LiveView(anywidget.AnyWidget):
     _css = traitlets.Unicode().tag(sync=True)
     header = traitlets.Dict().tag(sync=True)
     speed = traitlets.Float(None, allow_none=True).tag(sync=True)
-    height = traitlets.Int(None, allow_none=True).tag(sync=True)
     views = traitlets.List(traitlets.Unicode()).tag(sync=True)
     language = traitlets.Unicode("").tag(sync=True)
-    ask = traitlets.Any(None).tag(sync=True)
 
     def __init__(
         self,
@@ -53,11 +50,9 @@ class LiveView(anywidget.AnyWidget):
         loop: asyncio.AbstractEventLoop,
         *,
         speed: float | None,
-        height: int | None,
         views: Iterable[str] | None = None,
         at: float | None = None,
         language: str | None = None,
-        ask: bool | str | None = None,
     ):
         self._cluster = cluster
         self._loop = loop
@@ -74,8 +69,7 @@ class LiveView(anywidget.AnyWidget):
         self._shown = 0  # the run that was looked at last
         self._bookmarks: list[dict[str, Any]] = []
         self._spoken = ""  # the language of the page, which its recording speaks too
-        self._directors: dict[int, Director] = {}  # who tells the story of each run
-        self.answers: list[Answer] = []
+        self._directors: dict[int, Director] = {}  # by run
         header = cluster.trace.header()
         header.pop("marks", None)
         header |= {"positions": self._positions(), "run": uuid.uuid4().hex[:12]}
@@ -84,10 +78,8 @@ class LiveView(anywidget.AnyWidget):
             **frontend,
             header=header,
             speed=speed,
-            height=height,
             views=chosen(views),
             language=chosen_language(language),
-            ask=ask,
         )
         self._unwatch = [cluster.watch(lambda: self._grown(0))]
         self.on_msg(self._heard)
@@ -102,16 +94,14 @@ class LiveView(anywidget.AnyWidget):
         self._handle = handle
 
     def recording(self, at: float | None = None) -> Replay:
-        """The run that was looked at last, so far, opening at a virtual time; at now if none is given."""
+        """A replay of the run that was viewed last. It opens at the virtual time `at`, by default the current one."""
         cluster = self._runs[self._shown].cluster
         at = float(cluster.now if at is None else at)
         kept_events = last(cluster.trace, KEPT_EVENTS)
         story, since = self._story(self._shown), kept_events.get("left_out", {"until": -1.0})["until"]
-        beats = [beat for beat in story["beats"] if beat["to"] > since]
-        kept_events |= {"story": story | {"beats": beats}, "positions": self._positions()}
-        replay = Replay(
-            kept_events, speed=self.speed, at=at, views=self.views, language=self.language or self._spoken, ask=self.ask
-        )
+        captions = [caption for caption in story["captions"] if caption["to"] > since]
+        kept_events |= {"story": story | {"captions": captions}, "positions": self._positions()}
+        replay = Replay(kept_events, speed=self.speed, at=at, views=self.views, language=self.language or self._spoken)
         missing = replay.document.get("left_out", {"events": 0})["events"]
         kept = [mark | {"count": mark["count"] - missing} for mark in self._bookmarks if mark["count"] > missing]
         if kept:
@@ -129,11 +119,11 @@ class LiveView(anywidget.AnyWidget):
         self._loop.call_soon_threadsafe(self.answer, message)
 
     def answer(self, message: dict[str, Any]) -> None:
-        """Do what the player asks, and tell it what is new."""
+        """Handle a request from the player, and send it what is new."""
         kind = message.get("type")
         have = message.get("have") or 0
         run = message.get("run") or 0
-        beats = message.get("beats") or 0
+        captions = message.get("captions") or 0
         if not 0 <= run < len(self._runs):
             return  # of a page that was open before the kernel was restarted
         if kind == "hello":
@@ -146,26 +136,24 @@ class LiveView(anywidget.AnyWidget):
             self._send_events(run, "hello", have, runs=self._runs.described(), stay=self._stays, **more)
             self._open_at, self._stays = None, False
         elif kind == "pull":
-            self._send_events(run, "pull", have, beats=beats)
+            self._send_events(run, "pull", have, captions=captions)
         elif kind == "advance":
             error = self._try(self._advance, run, float(message["to"]))
-            self._send_events(run, "advance", have, beats=beats, error=error)
+            self._send_events(run, "advance", have, captions=captions, error=error)
         elif kind == "fault":
             error = self._try(self._runs.strike, run, *_deed(message))
-            self._send_events(run, "fault", have, beats=beats, error=error)
+            self._send_events(run, "fault", have, captions=captions, error=error)
         elif kind == "fork":
             self._fork(run, float(message["time"]), int(message["count"]), message)
         elif kind == "settled":
             self._shown = run
             self._keep_soon(message.get("at"))
-        elif kind == "answer":
-            self.answers.append(Answer(message["question"], message["given"], message["right"], message["time"]))
         elif kind == "bookmarks":
             self._bookmarks = list(message.get("bookmarks") or [])
             self._keep_soon(message.get("at"))
 
     def _story(self, run: int, have: int = 0) -> dict[str, Any]:
-        """What is to be told of a run to somebody who has its first beats."""
+        """The story of a run, for a player that already has its first `have` captions."""
         if run not in self._directors:
             self._directors[run] = Director(self._runs[run].cluster.trace)
         return self._directors[run].since(have)
@@ -199,7 +187,7 @@ class LiveView(anywidget.AnyWidget):
             cluster.advance(min(to, cluster.now + max(part, 1e-6)))
 
     def _send_events(
-        self, run: int, answers: str, start: int, *, beats: int = 0, error: str | None = None, **more: Any
+        self, run: int, answers: str, start: int, *, captions: int = 0, error: str | None = None, **more: Any
     ) -> None:
         cluster = self._runs[run].cluster
         trace, faults = cluster.trace, cluster.faults
@@ -215,7 +203,7 @@ class LiveView(anywidget.AnyWidget):
             "answers": answers,
             "start": start,
             "columns": columns,
-            "story": self._story(run, beats),
+            "story": self._story(run, captions),
             "length": length,
             "now": cluster.now,
             "faults": str(faults),
@@ -269,41 +257,13 @@ class LiveView(anywidget.AnyWidget):
             self._handle.update(self.recording(at))
 
     def close(self) -> None:
-        """Let go of the cluster, and of the browser's side."""
+        """Stop watching the cluster, and close the widget."""
         for unwatch in getattr(self, "_unwatch", []):
             unwatch()
         for timer in (self._notice, self._keeping):
             if timer is not None:
                 timer.cancel()
         super().close()
-
-
-@dataclass(frozen=True)
-class Answer:
-    """What a reader said when the film stopped and asked."""
-
-    question: str
-    given: str  # the node that was clicked
-    right: bool
-    time: float  # of the question, in virtual seconds
-
-
-class Answers(Sequence[Answer]):
-    """The answers that a reader has given in one view so far: it grows with every click on the picture."""
-
-    def __init__(self, given: list[Answer]):
-        self._given = given
-
-    def __getitem__(self, index: Any) -> Any:
-        return self._given[index]
-
-    def __len__(self) -> int:
-        return len(self._given)
-
-    def __repr__(self) -> str:
-        if not self._given:
-            return "No answer yet: play the run above, and click a node when it asks."
-        return "\n".join(f"{one.question} {one.given}{'' if one.right else ' (no)'}" for one in self._given)
 
 
 def _deed(message: dict[str, Any]) -> tuple[Any, ...]:
@@ -314,24 +274,19 @@ def show(
     cluster: Any,
     *views: str,
     speed: float | None = None,
-    height: int | None = None,
     at: float | None = None,
     language: str | None = None,
-    ask: bool | str | None = None,
-) -> Answers | None:
+) -> None:
     """Show a cluster live, with its controls.
 
     views: what is shown, in this order, by name: `show(cluster, "cluster", "logs")`; by default the cluster. The page
     opens and closes views at any time.
     speed: virtual seconds in one real second, always the same. By default time goes slower where something happens.
-    height: pixels of the picture.
     at: where the view opens, in virtual seconds; at now if not given.
     language: "en" or "zh"; by default what `labkit.view.language` chose, else the page's.
-    ask: True to stop before whatever can be guessed, such as "Who will lead?"; or one question, to stop for it alone.
-    The reader answers by a click on a node. The answers are returned, and grow: `answers = cluster.view(ask=True)`.
 
-    Outside a notebook it prints where the cluster stands. Raises LabkitError for a name that no view has, for a
-    language that there is not, and for a moment that has not been.
+    Outside a notebook it prints where the cluster stands. Raises LabkitError for a name that no view has, for an
+    unknown language, and for a time that the run has not reached.
     """
     shown = chosen(views)
     if at is not None and not 0 <= at <= cluster.now:
@@ -339,14 +294,12 @@ def show(
     loop = main_loop()
     if loop is None:
         print(repr(Replay(cluster.trace, at=float(cluster.now if at is None else at))))
-        return Answers([]) if ask else None
+        return
     from IPython.display import display
 
     opens = None if at is None else float(at)
     pace = None if speed is None else float(speed)
-    options: dict[str, Any] = {"speed": pace, "height": height, "at": opens, "language": language, "ask": ask}
-    view = LiveView(cluster, loop, views=shown, **options)
+    view = LiveView(cluster, loop, views=shown, speed=pace, at=opens, language=language)
     display(view)
     handle = display(view.recording(at), display_id=True)
     view.keep_in(handle)
-    return Answers(view.answers) if ask else None

@@ -40,7 +40,7 @@ body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--t
 
 
 class Replay:
-    """A recorded run as a picture that plays. The last expression of a cell shows it; `save` writes a page of its own.
+    """The animation of a recorded run. It is shown as the last expression of a cell; `save` writes a standalone page.
 
     trace: a `Trace`, a cluster, or the document that `trace.document()` gives.
     marks: what to point at, as `trace.marks`; by default the trace's own.
@@ -52,8 +52,6 @@ class Replay:
     evidence: a checker's verdict on the history of this trace's clients, for the view "history": the instant at which
         each operation takes effect, or the one that has no place. A verdict on another run is a LabkitError.
     language: of the player: "en" or "zh"; by default what `labkit.view.language` chose, else the page's.
-    ask: True to stop before whatever can be guessed, such as "Who will lead?", or one question to stop for it alone.
-        The reader answers by a click on a node.
     """
 
     def __init__(
@@ -62,12 +60,10 @@ class Replay:
         *,
         marks: list[dict[str, Any]] | None = None,
         at: int | float | None = None,
-        title: str | None = None,
         speed: float | None = None,
         views: Iterable[str] | None = None,
         evidence: Any = None,
         language: str | None = None,
-        ask: bool | str | None = None,
     ):
         self.language = chosen_language(language)
         document = dict(trace if isinstance(trace, dict) else getattr(trace, "trace", trace).document())
@@ -77,17 +73,15 @@ class Replay:
             document["marks"] = [*(document.get("marks") or []), *violation(document["evidence"], document)]
         if marks is not None:
             document["marks"] = list(marks)
-        if title is not None:
-            document["title"] = title
         self.document = document
-        self.speed, self.ask = speed, ask
+        self.speed = speed
         marks = document.get("marks") or []
         self.at: int | float = at if at is not None else marks[0]["seq"] if marks else 0.0
         self.live: str | None = None
 
     @property
     def moment(self) -> Scene:
-        """What there is to see where the replay opens."""
+        """The scene at which the replay opens."""
         if isinstance(self.at, int):
             return moment(self.document, seq=self.at)
         return moment(self.document, time=self.at)
@@ -146,21 +140,18 @@ class Replay:
             f"<title>{escape(self._name())}</title><style>{style}</style></head>"
             f'<body>{body}<script type="text/plain" id="labkit-run">{self._packed()}</script>'
             f'<script type="text/plain" id="labkit-player">{player}</script>'
-            f'<script type="module">{assets.script("loader.js")}</script></body></html>'
+            f'<script type="module">{assets.script("loader.js", translated=False)}</script></body></html>'
         )
 
     def _packed(self) -> str:
         document = self.document
         at = {"seq": self.at, "time": 0} if isinstance(self.at, int) else {"seq": None, "time": self.at}
-        if "other" in document:
-            document = document | {"other": document["other"] | {"events": _rounded(document["other"]["events"])}}
         if "runs" in document:
             runs = [run | {"events": _rounded(run["events"])} if "events" in run else run for run in document["runs"]]
             document = document | {"runs": runs}
         document = document | {"events": _rounded(document["events"])}
         whole = document | {
-            "story": document.get("story") or story(document),  # of the rounded times: its beats begin with an event
-            "ask": self.ask,
+            "story": document.get("story") or story(document),  # of the rounded times: its captions begin with an event
             "positions": document.get("positions")
             or positions(document["nodes"], document.get("edges"), document["events"]),
             "at": at,

@@ -4,7 +4,7 @@ import re
 from typing import Any
 
 import pytest
-from labkit.concepts.two_phase_commit import solution as banks
+from labkit.labs.two_phase_commit import reference as banks
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster
@@ -17,6 +17,9 @@ from labkit.view import Replay
 from labkit.view.director import story
 from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn
+from tests.view import test_course_captions as course
+
+pytestmark = pytest.mark.slow
 
 
 def leader(cluster: Cluster) -> str:
@@ -171,34 +174,6 @@ def test_what_if_a_message_is_lost_plays_both_runs(page: Page):
     page.wait_for_function("view.model.said.some(({ type, run, to }) => type === 'advance' && run === 0 && to > 0.2)")
 
 
-def test_the_film_stops_and_asks_and_takes_a_node_for_an_answer(page: Page, tmp_path):
-    page.goto(Replay(raft_run().trace, ask="Who will lead?").save(tmp_path / "ask.html").as_uri())
-    expect(page.locator(".lk-chapter", has_text="is elected")).to_have_count(0)
-    page.locator(".lk-timeline").focus()
-    page.keyboard.press("End")
-    expect(page.locator(".lk-leader")).to_have_count(0)  # nobody looks ahead
-    page.keyboard.press("Home")
-    page.click(".lk-play")
-    expect(page.locator(".lk-words")).to_have_text("Who will lead?")
-    page.click(".lk-node[data-node=n2]")
-    expect(page.locator(".lk-when")).to_have_text("You say n2")
-    expect(page.locator(".lk-when")).to_have_text("You said n2. It was n4")
-    expect(page.locator(".lk-words")).to_have_text("Who will lead?", timeout=30_000)  # the second election
-    page.click(".lk-node[data-node=n3]")
-    expect(page.locator(".lk-when")).to_have_text("You said n3: right")
-
-
-def test_the_kernel_hears_the_answer(page: Page):
-    whole = raft_run().trace.document()
-    open_widget(page, whole, known=1.2, openAt=0.0, stay=True, ask=True)
-    page.click(".lk-play")
-    expect(page.locator(".lk-words")).to_have_text("Who will lead?")
-    page.locator(".lk-node[data-node=n4]").focus()
-    page.keyboard.press("Enter")
-    said = page.evaluate("view.model.said.find(({ type }) => type === 'answer')")
-    assert (said["question"], said["given"], said["right"]) == ("Who will lead?", "n4", True)
-
-
 @pytest.mark.parametrize("size", [(1440, 700), (390, 760)])
 @pytest.mark.parametrize("language", ["en", "zh"])
 def test_everything_is_in_one_screen_and_nothing_overlaps(page: Page, tmp_path, size, language):
@@ -263,7 +238,20 @@ def test_a_customers_request_can_be_followed_from_tier_to_tier(page: Page, tmp_p
         for id in ("crowd", "balancer", "s1", "s4")
     }
     assert left["crowd"] < left["balancer"] < left["s1"] == left["s4"]
-    told = story(cluster.trace)["beats"]
-    assert any("Request 1" in label for beat in told for _, label in beat.get("messages", []))
+    told = story(cluster.trace)["captions"]
+    assert any("Request 1" in label for caption in told for _, label in caption.get("messages", []))
     page.click(".lk-play")
     expect(page.locator(".lk-label", has_text="Request 1").first).to_be_visible()
+
+
+@pytest.mark.filterwarnings("ignore::labkit.view.director.CaptionWarning")
+@pytest.mark.parametrize("live", [True, False], ids=["live", "replay"])
+def test_an_error_in_a_narrator_is_shown_below_the_caption(page: Page, tmp_path, monkeypatch, live):
+    course.use_captions(tmp_path, monkeypatch, course.EXAMPLE.replace(course.CAPTION, "1 / 0"))
+    trace = course.played().trace
+    if live:
+        open_widget(page, trace.document(), known=0.5, openAt=0.5)
+    else:
+        page.goto(Replay(trace).save(tmp_path / "run.html").as_uri())
+    expect(page.locator(".lk-problems")).to_be_visible()
+    expect(page.locator(".lk-problems")).to_contain_text("TokenNarrator failed at 0.100 s with ZeroDivisionError")

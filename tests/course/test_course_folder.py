@@ -10,6 +10,7 @@ from labkit.authoring.variants import patched
 from labkit.catalog import Course, CourseError, current_course, read_course, use_course
 from labkit.course import load, step
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
+from tests.harness.suites import COURSE
 
 LAB = '[[labs]]\nname = "a"\nunit = 1\n'
 
@@ -73,6 +74,12 @@ def test_a_lab_that_fails_to_import_is_named_and_does_not_break_the_others(text,
     result = labkit("audit", "broken")
     assert result.exit_code == 3 and re.search(problem, result.output) and "Traceback" not in result.output
     assert labkit("audit", "first", "--seeds", 1).exit_code == 0
+
+
+def test_the_audit_names_the_line_at_which_a_scenario_raises(course: Course, tmp_path: Path) -> None:
+    replace_in(course.lab("first").folder / "checks.py", "cluster.run(0.1)", "cluster.rnu(0.1)")
+    use_course(COURSE.root)  # so that the edited file is imported anew
+    assert re.search(r"rnu.*checks\.py, line \d+", labkit("audit", "--course", course.root, "--seeds", 1).output)
 
 
 def test_two_courses_with_a_lab_of_the_same_name_do_not_mix(course: Course, tmp_path: Path) -> None:

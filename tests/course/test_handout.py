@@ -40,6 +40,8 @@ def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: C
         ("from labkit.course import check", "from labkit.protocols.raft import Raft", "imports labkit.protocols.raft"),
         ("from labkit.course import check", "Node = earlier('zero', 'Node')", "Add it to `builds_on`"),
         ("# END SOLUTION", "", "cell 'solution': line 10: # BEGIN SOLUTION inside"),
+        ('"role": "given"', '"role": "givn"', "there is no role 'givn'"),
+        ('check(\\"first', 'check(\\"other', "it checks the lab 'other'"),
         ("## Your task", "# BEGIN SOLUTION", "only a code cell can hold a solution"),
         ('"cells"', '"cells', "cannot be read as a notebook"),
     ],

@@ -1,11 +1,11 @@
-"""How the picture tells of the bully algorithm: who holds an election, and why the winner may lead."""
+"""Captions for the bully algorithm: who holds an election, and why the winner leads."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, duration
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, duration, labels_only
 
 _SAYS = {"election": "are you up?", "answer": "yes: leave it to me", "coordinator": "I lead"}
 
@@ -15,8 +15,8 @@ def rank(node: str) -> tuple[int, str]:
     return len(node), node
 
 
-class Bullies(Narrator):
-    """Nodes that follow the highest one that is up."""
+class BullyNarrator(Narrator):
+    """Nodes that follow the running node with the highest id."""
 
     names = {"role": ("role", "state"), "leader": ("leader", "coordinator")}
     needs = ("role", "leader")
@@ -24,7 +24,6 @@ class Bullies(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._stood: dict[str, float] = {}  # who holds an election, and since when
-        self._began = 0.0  # the first of them
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return super().knows(node, attributes) and not {"term", "number", "view", "log"} & attributes.keys()
@@ -42,7 +41,6 @@ class Bullies(Narrator):
             self._stood.pop(node, None)
             return self.crash(step)
         if role and role[1] == "candidate":
-            self._began = step.time if not self._stood else self._began
             self._stood[node] = step.time
             return [self.stand(step, labels)]
         if role and role[1] == "leader":
@@ -50,21 +48,21 @@ class Bullies(Narrator):
         leader = self.change(step, "leader")
         if leader and leader[1]:
             self._stood.pop(node, None)
-            return aside(labels)
-        return aside(labels) if labels else None
+            return labels_only(labels)
+        return labels_only(labels) if labels else None
 
     def crash(self, step: Step) -> Iterable[Caption] | None:
         if self.get(step.node, "role", step.before) != "leader":
             return None
-        why: Words = ("Nobody tells the others. They have to notice.",)
+        why: Phrase = ("Nobody tells the others. They have to notice.",)
         chapter = "{} crashes", step.node
         return [Caption(("{}, the leader, crashes.", step.node), why, [step.node], HEADLINE, "fault", chapter=chapter)]
 
     def stand(self, step: Step, labels: dict[int, str]) -> Caption:
         node, old = step.node, (self.change(step, "leader") or (None,))[0]
         asked = [flight.receiver for flight in step.sent if flight.name.lower() == "election"]
-        words: Words = "{} holds an election.", node
-        why: Words = ("It asks those with higher ids whether they are up: {}.", asked) if asked else ()
+        words: Phrase = "{} holds an election.", node
+        why: Phrase = ("It asks those with higher ids whether they are up: {}.", asked) if asked else ()
         heard = self.run.heard.get((node, old)) if old and old != node else None
         if asked and heard is not None and not step.flight:
             silence = duration(step.time - heard)
@@ -78,17 +76,16 @@ class Bullies(Narrator):
         higher = [other for other in self.run.nodes if rank(other) > rank(node)]
         up = [other for other in higher if self.run.heard.get((node, other), -1.0) > since]
         if not higher:
-            why: Words = ("It has the highest id of all.",)
+            why: Phrase = ("It has the highest id of all.",)
         elif not up:
             why = ("Nobody with a higher id has answered it.",)
         else:
             why = ("But {} has a higher id, and has spoken up.", up)
-        ask = {"words": ["Who will lead?"], "answer": [node], "from": self._began}
         words, title = ("{} leads.", node), ("{} leads", node)
-        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title, ask=ask)
+        return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "are you up?": "你在吗？",
     "yes: leave it to me": "在：交给我",

@@ -1,22 +1,22 @@
-"""How the picture tells of a lock with leases: who holds it, until when, and whom the storage turns away."""
+"""Captions for a lock with leases: who holds it, when a lease expires, and whom the storage rejects."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
 
 
-class Leases(Narrator):
+class LeaseNarrator(Narrator):
     """The lock server, and the workers who want the lock."""
 
     names = {"holder": ("holder", "owner"), "holding": ("holding", "has_lock"), "token": ("token",)}
+    types = {"holder": str | None}
     minor = ("attempt", "request", "wish", "writing", "lease_timer", "patience_timer")
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._free = 0.0  # since when nobody has the lock
         self._before = self._highest = 0  # the highest token so far, and the highest before the latest one
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
@@ -39,18 +39,16 @@ class Leases(Narrator):
         if holder:
             return [self.hand_over(step, *holder, labels)]
         if holding and not holding[1] and step.kind == "timer":
-            why: Words = ("Somebody else may have the lock now, so it must not write any more.",)
+            why: Phrase = ("Somebody else may have the lock now, so it must not write any more.",)
             return [Caption(("{}'s lease is over.", step.node), why, [step.node])]
-        return aside(labels) if labels or holding or self.change(step, "token") else None
+        return labels_only(labels) if labels or holding or self.change(step, "token") else None
 
     def hand_over(self, step: Step, old: Any, new: Any, labels: dict[int, str]) -> Caption:
         if new:
-            words: Words = "{} gets the lock.", new
-            ask = {"words": ["Who will get the lock?"], "answer": [new], "from": self._free}
+            words: Phrase = "{} gets the lock.", new
             chapter = "{} has the lock", new
-            return Caption(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter, ask=ask)
-        self._free = step.time
-        why: Words = ()
+            return Caption(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter)
+        why: Phrase = ()
         if step.kind == "timer" and old != "unknown":
             why = ("The lease of {} is over. Maybe it crashed, maybe it is only slow.", old)
         elif step.flight is not None and step.flight.sender == old:
@@ -59,7 +57,7 @@ class Leases(Narrator):
             why = ("{} gave it back, but {} had it!", step.flight.sender, old)
         return Caption(("The lock is free.",), why, [step.node], labels=labels)
 
-    def compare(self, step: Step) -> Words:
+    def compare(self, step: Step) -> Phrase:
         """The new token, and those before it."""
         token = (self.change(step, "token") or (None, None))[1]
         if not isinstance(token, int):
@@ -73,8 +71,8 @@ class Leases(Narrator):
         return {"acquire": "the lock?", "granted": f"yours: token {token}", "release": "I'm done"}.get(name, name)
 
 
-class Fence(Narrator):
-    """The storage: it ought to let nobody in who comes with an older token than it has seen."""
+class FencingNarrator(Narrator):
+    """The storage, which should reject a request whose token is older than one that it has seen."""
 
     names = {"accepted": ("accepted", "highest", "fence", "last_token"), "value": ("lines", "value", "data")}
 
@@ -97,21 +95,21 @@ class Fence(Narrator):
         message, sender = step.flight.message, step.flight.sender
         token = message.get("token")
         if not isinstance(token, int):
-            return aside({})
+            return labels_only({})
         seen, self._seen = self._seen, max(self._seen, token)
-        old: Words = ("Its token, {}, is older than one that has been here: {}.", token, seen)
+        old: Phrase = ("Its token, {}, is older than one that has been here: {}.", token, seen)
         labels = {step.flight.id: f"{message['$'].lower()}, token {token}"}
         both = [sender, step.node]
         if self.change(step, "value"):
-            why: Words = ("Its token, {}, is the newest that {} has seen.", token, step.node) if token >= seen else old
+            why: Phrase = ("Its token, {}, is the newest that {} has seen.", token, step.node) if token >= seen else old
             return [Caption(("{} writes to {}.", *both), why, both, labels=labels, since=step.flight.time)]
         if token < seen and not step.sent:
-            words: Words = "{} turns {} away.", step.node, sender
+            words: Phrase = "{} turns {} away.", step.node, sender
             return [Caption(words, old, both, HEADLINE, labels=labels, since=step.flight.time)]
-        return aside(labels)
+        return labels_only(labels)
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{}, token {}": "{}，令牌 {}",
     "yours: token {}": "归你：令牌 {}",
@@ -125,7 +123,6 @@ ZH = {
     "{} turns {} away.": "{} 拒绝 {}。",
     "Its token, {}, is older than one that has been here: {}.": "它的令牌 {} 比这里见过的 {} 旧。",
     "{} writes to {}.": "{} 向 {} 写入。",
-    "Who will get the lock?": "谁会得到锁？",
     "{} has given it back.": "{} 已归还。",
     "the lock?": "给我锁？",
     "I'm done": "用完了",

@@ -1,4 +1,4 @@
-"""How labkit's figures look: colours for every eye, and beside each colour a mark, a line and a hatch of its own."""
+"""The style of labkit's figures: colours that are safe for colour-blind readers, markers and line styles."""
 
 from __future__ import annotations
 
@@ -14,12 +14,11 @@ if TYPE_CHECKING:
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
 MARKERS = ("o", "D", "^", "s", "h", "v", "P")
 LINES = ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (7, 2)), (0, (1, 3)))
-HATCHES = ("", "//", "..", "xx", "\\\\", "++", "oo")
 GREY, FAULT = "#767676", "#d55e00"
 
 
 def use_style() -> None:
-    """Draw matplotlib's figures as labkit's notebooks do: SVG, the same from run to run, in colours for every eye."""
+    """Set matplotlib's defaults to labkit's colours and sizes, with reproducible SVG output in notebooks."""
     import matplotlib as mpl
     from cycler import cycler
 
@@ -66,20 +65,10 @@ def trace_of(run: Any) -> Trace:
 
 
 def rows(ax: Axes, names: list[str]) -> dict[str, int]:
-    """A line for each name, the first one at the top."""
+    """Label the y axis with a row for each name, the first at the top. Returns the row of each name."""
     ax.set_yticks(range(len(names)), names)
     ax.set_ylim(len(names) - 0.4, -0.6)
     ax.tick_params(axis="y", length=0)
     for side in ("left", "right", "top"):
         ax.spines[side].set_visible(False)
     return {name: place for place, name in enumerate(names)}
-
-
-def legend_below(ax: Axes, columns: int = 5) -> None:
-    """A legend under the axes, if there is anything to tell apart."""
-    handles, labels = ax.get_legend_handles_labels()
-    if handles:
-        ax.legend(
-            handles, labels, loc="upper center", bbox_to_anchor=(0.5, -0.2), ncols=min(columns, len(labels)),
-            frameon=False, fontsize="small", handlelength=2.6, columnspacing=1.4,
-        )  # fmt: skip

@@ -1,7 +1,7 @@
 /* The player: one time cursor that drives the picture, its caption, the chapters and all views. */
 import { Banner, marked } from "./banner.js";
 import { Bookmarks } from "./bookmarks.js";
-import { Caption } from "./caption.js";
+import { CaptionPanel } from "./caption.js";
 import { Comparison } from "./compare.js";
 import { Controls } from "./controls.js";
 import { html, refill, set, setText } from "./dom.js";
@@ -14,7 +14,6 @@ import { keepFresh, watchSight, watchSize } from "./page.js";
 import { legend, pillRow } from "./legend.js";
 import { Pending } from "./pending.js";
 import { Playback } from "./playback.js";
-import { Questions } from "./question.js";
 import { RunStrip } from "./runs.js";
 import { scene } from "./scene.js";
 import { Timeline } from "./timeline.js";
@@ -27,13 +26,10 @@ export class Player extends Playback {
   /**
    * @param {HTMLElement} root
    * @param {import("./trace.js").Trace} trace
-   * @param
-   *   {{port?: import("./playback.js").Port | null, run?: number, session?: any, speed?: number | null, height?:
-   *   number | null,
-   * reducedMotion?: boolean, views?: string[] | null, onviews?: (names: string[]) => void, ask?: boolean | string |
-   * null,
-   * bookmarks?: import("./bookmarks.js").Bookmark[], onbookmarks?: (list: import("./bookmarks.js").Bookmark[]) =>
-   * void}} [options]
+   * @param {{port?: import("./playback.js").Port | null, run?: number, session?: any, speed?: number | null,
+   *   reducedMotion?: boolean, views?: string[] | null, onviews?: (names: string[]) => void,
+   *   bookmarks?: import("./bookmarks.js").Bookmark[],
+   *   onbookmarks?: (list: import("./bookmarks.js").Bookmark[]) => void}} [options]
    */
   constructor(
     root,
@@ -43,11 +39,9 @@ export class Player extends Playback {
       run = 0,
       session = null,
       speed = null,
-      height = null,
       reducedMotion,
       views = null,
       onviews = () => {},
-      ask = null,
       bookmarks = [],
       onbookmarks = () => {},
     } = {},
@@ -60,17 +54,16 @@ export class Player extends Playback {
     );
     this.runNumber = run;
     this.bookmarks = new Bookmarks(this, bookmarks, onbookmarks);
-    this.questions = new Questions(this.film, ask, (answer) => port?.answer(answer));
     this.selected = null;
     this.ticked = new Set();
     this.splitting = false;
-    /** @type {import("./causes.js").Cause[]} what led to the beat at the cursor, if the reader asked */
+    /** @type {import("./causes.js").Cause[]} what led to the caption at the cursor, if the reader asked */
     this.causes = [];
     this.turn = this.index = -1; /* what the last drawing showed: see _turned */
     this.pending = new Pending();
     this.still = reducedMotion ?? matchMedia("(prefers-reduced-motion: reduce)").matches;
     this.disposals = [];
-    this._parts(height, views, onviews);
+    this._parts(views, onviews);
     const { palette, dispose } = keepFresh(root, () => this.refresh());
     this.palette = palette;
     this.disposals.push(
@@ -85,7 +78,7 @@ export class Player extends Playback {
     this.refresh();
   }
 
-  _parts(height, views, onviews) {
+  _parts(views, onviews) {
     const { trace } = this;
     const palette = () => this.palette();
     this.inspector = new Inspector(trace, {
@@ -100,7 +93,7 @@ export class Player extends Playback {
       onmessage: (seq) => this.select({ type: "message", id: seq }),
     });
     this.timeline = new Timeline(this.film, { onseek: (time) => this.seek(time) });
-    this.caption = new Caption(this);
+    this.captionPanel = new CaptionPanel(this);
     this.controls = new Controls(this);
     this.comparison = new Comparison(this);
     this.runs = this.session ? new RunStrip(this.session) : null;
@@ -116,7 +109,7 @@ export class Player extends Playback {
       stepBy: (unit, direction) => this.stepBy(unit, direction),
     }, {
       names: views,
-      beside: [this.caption.element, this.inspector.element, this.controls.faultRow],
+      beside: [this.captionPanel.element, this.inspector.element, this.controls.faultRow],
       onchange: onviews,
     });
     this.title = html(
@@ -131,7 +124,6 @@ export class Player extends Playback {
     this.alert = html("div", { class: "lk-alert", role: "alert", hidden: true });
     this.aloud = html("div", { class: "lk-aloud", "aria-live": "polite" });
     this.legend = html("div", { class: "lk-legend" });
-    if (height) this.root.style.setProperty("--lk-stage-height", `${height}px`);
     refill(
       this.root,
       html("div", { class: "lk-header" }, this.title, this.facts, this.pills, this.clock),
@@ -246,12 +238,12 @@ export class Player extends Playback {
 
   /* --- what a reader asks --- */
 
-  /** Lights up what led to this beat, or no longer. @param {import("./causes.js").Cause[]} [causes] */
-  explain(causes = this.causes.length ? [] : this.caption.causes()) {
+  /** Lights up what led to this caption, or no longer. @param {import("./causes.js").Cause[]} [causes] */
+  explain(causes = this.causes.length ? [] : this.captionPanel.causes()) {
     if (!causes.length && !this.causes.length) return;
     if (causes.length) this.pause();
     this.causes = causes;
-    this.caption.explain(causes);
+    this.captionPanel.explain(causes);
     if (causes.length) this.tell([...causes].reverse().map(({ words }) => words).join("; "));
     this.refresh();
   }
@@ -262,7 +254,7 @@ export class Player extends Playback {
     if (seq < 0) return;
     this.pause();
     if (this.port) this.fork("drop", [this.trace.id[seq]], {}, true);
-    else this.caption.without(seq);
+    else this.captionPanel.without(seq);
   }
 
   /** A sentence for the reader, above the picture. @param {string | null} text @override */
@@ -304,11 +296,6 @@ export class Player extends Playback {
   }
 
   _node(id) {
-    if (this.questions.open) {
-      this.questions.answer(id);
-      this.play();
-      return;
-    }
     if (this.splitting) {
       if (!this.ticked.delete(id)) this.ticked.add(id);
       this.refresh();
@@ -367,8 +354,8 @@ export class Player extends Playback {
       this.glyphCount = types.size;
       this.glyphs = glyphs(types.keys());
     }
-    const beat = film.beats[film.indexAt(this.time)];
-    this.caption.draw();
+    const caption = film.captions[film.indexAt(this.time)];
+    this.captionPanel.draw();
     this._drawTimeline();
     setText(this.clock, seconds(this.time));
     const emphasis = {
@@ -379,10 +366,9 @@ export class Player extends Playback {
       playing: this.playing,
       glyphs: this.glyphs,
       marked: marked(trace, shown),
-      beat,
+      caption,
       film,
       causes: this.causes,
-      asking: Boolean(this.questions.open),
     };
     const turned = this._turned();
     if (!this.frame.draw(shown, emphasis, all || turned, stamp, this.comparison.moment(emphasis))) return;
@@ -394,17 +380,16 @@ export class Player extends Playback {
     this.legend.hidden = this.frame.names.every((name) => name === "cluster");
     if (!this.legend.hidden) legend(this.legend, trace, this.glyphs, shown);
     this.banner.draw(shown);
-    if (this.playing && turned && beat && beat !== this.told) {
-      this.told = beat;
-      this.tell(say(beat.words));
+    if (this.playing && turned && caption && caption !== this.told) {
+      this.told = caption;
+      this.tell(say(caption.words));
     }
   }
 
   _drawTimeline() {
-    const hides = Boolean(this.port) || this.questions.any;
     this.timeline.draw(this.time, {
       now: this.trace.now,
-      seen: hides ? Math.max(this.seen, this.time) : Infinity,
+      seen: this.port ? Math.max(this.seen, this.time) : Infinity,
       open: Boolean(this.port),
     });
     this.timeline.flag(this.bookmarks.here);

@@ -43,7 +43,7 @@ export class KernelPort {
 
   _send(message) {
     const { trace } = this.player;
-    this.model.send({ run: this.run, have: trace.length, beats: trace.film.beats.length, ...message });
+    this.model.send({ run: this.run, have: trace.length, captions: trace.film.captions.length, ...message });
     clearTimeout(this.timer);
     this.timer = setTimeout(() => this._alive(false), PATIENCE);
   }
@@ -58,11 +58,6 @@ export class KernelPort {
 
   fault(action, args, options) {
     this._send({ type: "fault", action, args, options });
-  }
-
-  /** @param {{question: string, given: string, right: boolean}} answer */
-  answer(answer) {
-    this.model.send({ type: "answer", run: this.run, ...answer });
   }
 
   settled() {

@@ -1,18 +1,19 @@
-"""How the picture tells of a primary and its backup: who serves, and that the backup does everything first."""
+"""Captions for primary-backup replication: who is the primary, and what it forwards to the backup."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, RunState, Step, Words, aside, duration, short
+from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, duration, labels_only, short
 
 
-class Views(Narrator):
+class ViewServiceNarrator(Narrator):
     """A service that decides who is the primary and who the backup."""
 
     names = {"primary": ("primary",), "backup": ("backup",), "number": ("number", "view", "view_number")}
     needs = ("primary", "backup", "number")
+    types = {"primary": str | None, "backup": str | None}
     minor = ("acknowledged", "members", "boots", "heard", "asked", "boot", "number")
 
     def carried(self, node: str) -> dict[str, Any] | None:
@@ -29,21 +30,20 @@ class Views(Narrator):
         old = primary[0] if primary else None
         if now is None:
             return [Caption(("Nobody is the primary now.",), (), [node], HEADLINE)]
-        why: Words = ("{} decides who serves.", node)
+        why: Phrase = ("{} decides who serves.", node)
         heard = self.run.heard.get((node, old)) if old else None
         if heard is not None and heard < step.time:
             why = ("{} hasn't heard from {} for {}.", node, old, duration(step.time - heard))
         if not primary:
-            words: Words = "{} becomes the backup of {}.", backup, now
+            words: Phrase = "{} becomes the backup of {}.", backup, now
             return [Caption(words if backup else ("{} has no backup now.", now), why, [now, backup or now])]
         words = "{} becomes the primary.", now
         if backup:
             words = "{} becomes the primary, {} its backup.", now, backup
-        ask = {"words": ["Who will be the primary?"], "answer": [now], "from": step.time}
-        return [Caption(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now), ask=ask)]
+        return [Caption(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now))]
 
 
-class Copies(Narrator):
+class PrimaryBackupNarrator(Narrator):
     """The servers: the primary answers only what its backup has done too."""
 
     names = {"role": ("role",), "backup": ("backup",), "view": ("view",), "store": ("store", "data", "value")}
@@ -51,7 +51,7 @@ class Copies(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._asked: Words = ()
+        self._asked: Phrase = ()
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="store")
@@ -69,24 +69,26 @@ class Copies(Narrator):
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"})]
         if "forward" in sent:
             copy = sent["forward"]
-            command = copy.message.get("request", {}).get("command", {})
-            said = f"{command['key']} = {short(command['value'], 8)}" if "value" in command else "do this"
+            match copy.message:
+                case {"request": {"command": {"key": key, "value": value}}}:
+                    said = f"{key} = {short(value, 8)}"
+                case _:
+                    said = "do this"
             words = "{} passes it on to {}.", node, copy.receiver
             why = ("Only a backup that has everything can take over.",)
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: said})]
         if "done" in sent:
-            return aside({sent["done"].id: "done"})
+            return labels_only({sent["done"].id: "done"})
         return () if self.change(step, "role") or self.change(step, "view") or self.change(step, "store") else None
 
 
-# The Chinese for each template above; {} stands for a value, in order or by number.
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} decides who serves.": "{} 决定由谁服务。",
     "{} becomes the primary.": "{} 成为主节点。",
     "{} hasn't heard from {} for {}.": "{1} 已有 {3} 没有收到 {2} 的消息。",
     "{} becomes the backup of {}.": "{} 成为 {} 的备份。",
     "{} becomes the primary, {} its backup.": "{} 成为主节点，{} 成为备份。",
-    "Who will be the primary?": "谁会成为主节点？",
     "do this": "执行这个",
     "{} passes it on to {}.": "{} 转给 {}。",
     "Only a backup that has everything can take over.": "只有拥有全部数据的备份才能接管。",

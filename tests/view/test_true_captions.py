@@ -1,0 +1,41 @@
+"""The captions of each protocol are true, with and without faults. Those of mutants are checked where these run."""
+
+import pytest
+
+from labkit.view.director import say
+from tests.view.claims import CAPTIONS, REPORTS, false_claims, tell
+from tests.view.story_runs import EVERY, SHARED, run
+
+WITH_FAULTS = [name for name in EVERY if name not in SHARED]
+
+
+@pytest.mark.parametrize("name", EVERY)
+def test_a_story_agrees_with_its_trace(name):
+    trace = run(name, 1).trace
+    captions = tell(trace)
+    assert not false_claims(trace, captions)
+    templates = {caption["words"][0] for caption in captions}
+    assert templates <= {*CAPTIONS, *REPORTS}, "add what it claims to tests/view/claims.py"
+    assert len([caption for caption in captions if caption["kind"] == "step"]) >= 2, (
+        "a protocol at work gives something to tell"
+    )
+
+
+@pytest.mark.parametrize("seed", [2, 7])
+@pytest.mark.parametrize("name", WITH_FAULTS)
+def test_it_agrees_with_its_trace_under_a_nemesis(name, seed):
+    trace = run(name, seed, faulty=True).trace
+    assert not false_claims(trace, tell(trace))
+
+
+@pytest.mark.parametrize("name", ["raft log", "heartbeats", "gossip"])
+def test_silence_is_silence_and_nothing_new_is_nothing_new(name):
+    trace = run(name, 3).trace
+    captions = tell(trace)
+    for caption in captions:
+        inside = [event.kind for event in trace if caption["from"] < event.time < caption["to"]]
+        if caption["words"][0].startswith("Nothing new"):
+            assert "state" not in inside, say(caption["words"])
+        if caption["words"][0] == "{} of silence.":
+            assert "deliver" not in inside, say(caption["words"])
+    assert any(caption["kind"] in ("quiet", "same") for caption in captions)
