@@ -1,7 +1,6 @@
 """The exercise raft-election: a failure can be had again, and `check` explains itself."""
 
 import json
-from dataclasses import replace
 
 import pytest
 
@@ -23,9 +22,8 @@ def judged(program, seeds=4):
 
 
 def memory(program):
-    exercise = load("raft-election")
-    part = next(part for part in exercise.parts if part.name == "memory")
-    return replace(exercise, parts=(part,)).evaluate(lambda **options: Cluster(program, **options), range(10)).parts[0]
+    exercise, reference = RAFT.only(["memory"]), RAFT.namespace(RAFT.solution)
+    return exercise.evaluate(lambda **options: Cluster(program, **options), range(10), reference=reference).parts[0]
 
 
 def test_the_protocol_of_the_notebook_gets_full_marks():
@@ -105,7 +103,7 @@ def test_who_does_not_wait_for_the_leader_is_told_so_in_a_few_steps():
     ("call", "words"),
     [
         ("check('raft-election')", "has no class Raft"),
-        ("check('raft')", "there is no exercise 'raft'; there are: bully, failure-detector"),
+        ("check('raft')", "has no lab 'raft'.*Its labs are: rpc, failure-detector"),
         ("Raft = Node; check('raft-election', seeds=0)", "seeds=0"),
     ],
 )

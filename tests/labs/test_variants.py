@@ -26,14 +26,14 @@ def test_a_lab_has_many_mutants_and_each_part_is_lost_by_one(lab: str) -> None:
 
 @pytest.mark.parametrize("lab", LABS)
 def test_the_reference_answer_passes_on_one_seed(lab: str) -> None:
-    result = lab_suite(lab).judge(lab_suite(lab).correct[REFERENCE], [0])
+    result = lab_suite(lab).judge(lab_suite(lab).correct[REFERENCE], [1])
     assert result.score == result.max, result_text(result)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("lab", "name"), each("correct"))
 def test_a_correct_program_passes_on_further_seeds(lab: str, name: str) -> None:
-    result = lab_suite(lab).judge(lab_suite(lab).correct[name], [1, 2] if name == REFERENCE else range(3))
+    result = lab_suite(lab).judge(lab_suite(lab).correct[name], [0, 2] if name == REFERENCE else range(3))
     assert result.score == result.max, result_text(result)
 
 

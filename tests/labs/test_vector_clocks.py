@@ -23,7 +23,7 @@ def test_nothing_is_won_by_doing_nothing(body):
 def test_parts_without_the_comparison_count_before_it_is_written():
     source = CHAT.solution
     start = source.index("        smaller = any(")
-    end = source.index("        # END SOLUTION", start)
+    end = source.index("\n    @on(Said)", start)
     unfinished = source[:start] + "raise NotImplementedError\n".rjust(34) + source[end:]
     result = CHAT.judge(unfinished, range(4))
     assert {part.name for part in result.parts if part.passed} >= {"stamps", "causes", "once", "restart"}
