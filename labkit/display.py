@@ -47,6 +47,9 @@ body:is([data-jp-theme-light="false"],.vscode-dark,.vscode-high-contrast) [class
 .labkit-result .partly{border-color:#e69f00}
 .labkit-result h4{margin:.2em 0 .6em;font-size:1.05em}
 .labkit-result .points{float:right;font-variant-numeric:tabular-nums}
+.labkit-result .scores{display:flex;flex-wrap:wrap;gap:.2em .5em;margin:.3em 0 .5em;font-variant-numeric:tabular-nums}
+.labkit-result .scores span{padding:0 .3em;border-bottom-width:3px;border-bottom-style:solid}
+.labkit-result .scores span[class=""]{border-color:#767676}
 .labkit-result .why{margin:.25em 0}
 .labkit-verdict[class][class] :is(th,td:first-child){white-space:nowrap}
 :is(.labkit-report,.labkit-still) .more{font-size:13px;margin:.2em 0}

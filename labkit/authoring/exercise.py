@@ -8,8 +8,8 @@ from dataclasses import dataclass, replace
 from itertools import accumulate, pairwise
 from typing import Any
 
-from labkit.authoring.missing_await import find_missing_await
 from labkit.authoring.parts import Adversary, Build, Judge, ModelCheckedPart, Part
+from labkit.authoring.python_mistakes import find_mistake, find_shared_state
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.system_model import SystemModel
 from labkit.catalog import CourseError
@@ -103,12 +103,12 @@ class Exercise:
         return Judge(build, self.nodes, self.model, self.name, **options)
 
     def evaluate(
-        self, build: Build, seeds: Iterable[int] | None = None, *, texts: Iterable[str] = (), **options: Any
+        self, build: Build, seeds: Iterable[int] | None = None, *, texts: Sequence[str] = (), **options: Any
     ) -> ExerciseResult:
         """Judge the program behind the cluster factory `build`, part by part. Raises `LabkitError` if `seeds` is empty.
 
-        seeds: used for every part; by default `range(part.runs)`. texts: the program's source, searched for a missing
-        `await`. options: fields of `Judge`.
+        seeds: used for every part; by default `range(part.runs)`. texts: the program's source, searched for Python
+        mistakes. options: fields of `Judge`.
         """
         chosen: Sequence[int] | None = None if seeds is None else list(seeds)
         if chosen == []:
@@ -117,5 +117,19 @@ class Exercise:
         for part in self.parts:
             judge.progress(part, 0, len(chosen or range(part.runs)))
             results.append(skipped(part, results) or part.judge(judge, chosen or range(part.runs)))
-        slip = "" if all(one.passed for one in results) else next(filter(None, map(find_missing_await, texts)), "")
-        return ExerciseResult(self.name, self.title, self.nodes, tuple(results), slip=slip)
+        return self.result(results, texts)
+
+    def result(self, parts: Sequence[PartResult], texts: Sequence[str] = ()) -> ExerciseResult:
+        """The result with these parts. texts: the program's source, searched for Python mistakes."""
+        failures = " ".join(part.message for part in parts if not part.passed)
+        slip = find_mistake(texts, failures) if failures else ""
+        shared = "" if failures else find_shared_state(texts)
+        notes = (f"{shared}. The grader runs each node in its own process, so its result may differ",) * bool(shared)
+        return ExerciseResult(self.name, self.title, self.nodes, tuple(parts), notes=notes, slip=slip)
+
+    def limited(self, runs: int) -> Exercise:
+        """This exercise with at most this many runs in each part."""
+        parts = tuple(map(copy.copy, self.parts))
+        for part in parts:
+            vars(part).update({name: min(runs, vars(part)[name]) for name in {"runs", "strict_runs"} & {*vars(part)}})
+        return replace(self, parts=parts)

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+import re
+from collections.abc import Sequence
 from dataclasses import replace
 
 from labkit.authoring.exercise import Exercise
-from labkit.catalog import CourseError, Lab, cells, current_course, import_file
+from labkit.catalog import Course, CourseError, Lab, Unit, cells, current_course, import_file
 from labkit.catalog.course import public_files
 
 
@@ -34,13 +36,24 @@ def reference_source(lab: Lab) -> str:
 
 
 def version(name: str) -> str:
-    """A digest of what decides a lab's grades: its points and files, and the files and answers of earlier labs."""
+    """A digest of what decides a lab's grades: its points, the files that it uses, and the answers to earlier labs."""
     course = current_course()
     lab = course.lab(name)
     earlier = course.prerequisites(lab)
     digest = hashlib.sha256(repr(lab.points).encode())
-    for file in (file for one in (*earlier, lab) for file in public_files(one)):
-        digest.update(file.read_bytes())
+    for file in (file for one in with_imported(course, [*earlier, lab]) for file in public_files(one)):
+        digest.update(file.name.encode() + b"\0" + file.read_bytes())
     for one in earlier:
         digest.update(reference_source(one).encode() if one.solved.is_file() else b"")
     return digest.hexdigest()[:12]
+
+
+def with_imported(course: Course, labs: Sequence[Lab]) -> list[Unit | Lab]:
+    """These labs, and the labs and units from whose folders they may import, directly or indirectly."""
+    found: list[Unit | Lab] = list(labs)
+    for owner in found:  # it grows meanwhile
+        text = "".join(file.read_text("utf-8", "replace") for file in public_files(owner) if file.suffix == ".py")
+        imports = " ".join(re.findall(r"(?:from|import) +(?:\.\.|labkit\.(?:labs|units)).*", text))
+        names = set(re.findall(r"\w+", imports))
+        found += [one for one in course.entries if one not in found and one.package.rpartition(".")[2] in names]
+    return found

@@ -79,14 +79,14 @@ class PartResult:
 
 @dataclass(frozen=True)
 class ExerciseResult:
-    """The result of an exercise, part by part. kept: a note on saving a passing program for later labs. slip: a
-    mistake in the program's text, such as a missing `await`, if a part failed."""
+    """The result of an exercise, part by part. notes: sentences without their full stop, such as where a passing
+    program was saved. slip: a Python mistake, such as a missing `await`, if a part failed."""
 
     exercise: str
     title: str
     nodes: tuple[str, ...]
     parts: tuple[PartResult, ...]
-    kept: str = ""
+    notes: tuple[str, ...] = ()
     slip: str = ""
 
     @property

@@ -1,8 +1,11 @@
-"""Renders an `ExerciseResult` as HTML or text. The first failure leads; its hint and other failures are collapsed."""
+"""Renders an `ExerciseResult` as HTML or text: the scores, then one failure. Everything else is folded."""
 
 from __future__ import annotations
 
+import re
+from collections.abc import Container
 from html import escape
+from typing import Any
 
 from labkit.authoring.result import ExerciseResult, Failure, PartResult
 from labkit.display import STYLE
@@ -14,6 +17,19 @@ def points(value: float) -> str:
     return f"{value:g}"
 
 
+def sentence(text: str, names: Container[str] = ()) -> str:
+    """A message as a sentence, with a full stop. It gets a capital unless it starts with one of `names` or with
+    code."""
+    first = text.partition(" ")[0].removesuffix("'s").rstrip(",:")
+    start = text[:1].upper() if first.isalpha() and first not in names else text[:1]
+    return start + text[1:] + ("" if text.endswith((".", "?", "!")) else ".")
+
+
+def with_code(text: str) -> str:
+    """A text as HTML, in which what stands between backticks is set as code."""
+    return re.sub(r"`([^`]+)`", r"<code>\1</code>", escape(text))
+
+
 def result_text(result: ExerciseResult) -> str:
     """The result for a terminal."""
     lines = [f"{result.title}: {points(result.score)} of {points(result.max)} points"]
@@ -22,50 +38,74 @@ def result_text(result: ExerciseResult) -> str:
     for part in result.parts:
         state = "ok  " if part.passed else "part" if part.points else "--  " if part.status else "FAIL"
         lines.append(f"  {state} {points(part.points)}/{points(part.max)}  {part.title}")
+        lines.append(f"       {part.message}")
         if part is first and part.failure is not None:
-            lines += [f"       {part.message}", f"       {origin(part.failure)}:"]
+            lines.append(f"       {origin(part.failure)}:")
             lines += [f"         {when}  {where} {what}" for when, where, what, _ in part.failure.steps[:SHOWN]]
-        else:
-            lines.append(f"       {part.message}")
-    return "\n".join(lines + [f"{result.kept}."] * bool(result.kept))
+    return "\n".join([*lines, *map(sentence, result.notes)])
 
 
 def result_html(result: ExerciseResult) -> str:
-    """The result for a notebook: the first cause with its picture, then the parts."""
-    score = f"{points(result.score)} of {points(result.max)} points"
+    """The result for a notebook. If a part fails, it tells one story: a Python mistake, or else the first violation."""
     first = _first(result)
-    cause = "" if first is None or first.failure is None else failure_html(first.failure, result.slip)
-    parts = "".join(part_html(part, result.exercise, part is first) for part in result.parts)
-    parts += f'<div class="why">{escape(result.kept)}.</div>' if result.kept else ""
-    return (
-        f'<div class="labkit-result"><style>{STYLE}</style><h4>{escape(result.title)}: {score}</h4>{cause}{parts}</div>'
-    )
+    notes = "".join(f'<div class="why">{with_code(sentence(note))}</div>' for note in result.notes)
+    body = "".join(_part(part, result.exercise) for part in result.parts)
+    if first is not None:
+        scores = "".join(_score(part) for part in result.parts)
+        more = f"<details><summary>All parts</summary>{body}</details>"
+        body = f'<div class="scores">{scores}</div>{_story(first, result, more)}'
+    title = f"{escape(result.title)}: {points(result.score)} of {points(result.max)} points"
+    return f'<div class="labkit-result"><style>{STYLE}</style><h4>{title}</h4>{notes}{body}</div>'
 
 
 def _first(result: ExerciseResult) -> PartResult | None:
-    """The part whose failure is told first."""
-    return next((part for part in result.parts if part.failure is not None), None)
+    """The part whose failure is told."""
+    failed = [part for part in result.parts if not part.passed]
+    return next((part for part in failed if part.failure is not None), failed[0] if failed else None)
 
 
-def part_html(part: PartResult, exercise: str, is_told: bool) -> str:
-    """One part's title and points, with its feedback unless that is already shown above (`is_told`)."""
+def _state(part: PartResult) -> tuple[str, str, str]:
+    """The style, the sign and the points of a part."""
     state, sign = ("holds", "✓") if part.passed else ("partly", "◐") if part.points else ("violated", "✗")
-    state, sign = ("", "○") if part.status else (state, sign)
-    score = (
-        f'<span class="points">{"?" if part.status == "undecided" else points(part.points)} / {points(part.max)}</span>'
+    score = f"{'?' if part.status == 'undecided' else points(part.points)} / {points(part.max)}"
+    return ("", "○", score) if part.status else (state, sign, score)
+
+
+def _score(part: PartResult) -> str:
+    state, sign, score = _state(part)
+    return f'<span class="{state}" title="{escape(part.title)}">{sign} {escape(part.name)} {score}</span>'
+
+
+def _again(part: PartResult, exercise: str) -> str:
+    call = f'check("{exercise}", part="{part.name}"{"" if part.seed is None else f", seed={part.seed}"})'
+    return f'<div class="why">To repeat this run: <code>{escape(call)}</code></div>'
+
+
+def _part(part: PartResult, exercise: str) -> str:
+    state, sign, score = _state(part)
+    again = "" if part.seed is None else _again(part, exercise)
+    return (
+        f'<div class="said {state}"><span class="points">{score}</span>{sign} <strong>{escape(part.title)}</strong>'
+        f'<div class="why">{with_code(sentence(part.message))}</div>{again}</div>'
     )
-    head = f"{score}{sign} <strong>{escape(part.title)}</strong>"
-    if part.passed:
-        return f'<div class="said {state}">{head}<div class="why">{escape(part.message)}.</div></div>'
-    again = f"check({exercise!r}, part={part.name!r}{'' if part.seed is None else f', seed={part.seed}'})"
-    if is_told:
-        why = f'<div class="why">See above. To repeat this run: <code>{again}</code></div>'
-        return f'<div class="said {state}">{head}{why}</div>'
-    if not part.runs or part.status:
-        return f'<div class="said {state}">{head}<div class="why">{escape(part.message)}.</div></div>'
-    steps = "" if part.failure is None else _steps(part.failure)
-    why = f'<div class="why">{escape(part.message)}.</div>{steps}<div class="why">Watch it: <code>{again}</code></div>'
-    return f'<div class="said {state}">{head}<details><summary>Why</summary>{why}</details></div>'
+
+
+def _story(part: PartResult, result: ExerciseResult, more: str) -> str:
+    failure = part.failure
+    if result.slip or failure is None:  # a diagnosis of the protocol would be misleading after a Python mistake
+        said = sentence(result.slip or f"{part.name}: {part.message}", [part.name])
+        return f'<div class="said {_state(part)[0]}"><strong>{with_code(said)}</strong>{more}</div>'
+    nodes = failure.document["nodes"]
+    said = f"<strong>{escape(part.name)}: {with_code(sentence(failure.message, nodes))}</strong>"
+    lines = [failure.differs, failure.hint and f"Hint: {sentence(failure.hint, nodes)}"]
+    told = "".join(f'<div class="why">{with_code(line)}</div>' for line in lines if line)
+    rule = f'<div class="why">Violated: <strong>{escape(failure.property)}</strong>. {escape(failure.statement)}</div>'
+    test = f'<div class="why">As a test, to paste into a cell:</div><pre>{escape(failure.test)}</pre>'
+    details = f"{rule}{_steps(failure)}{_again(part, result.exercise)}{test if failure.test else ''}"
+    return (
+        f'<div class="said violated">{said}{told}{stopped(failure)}'
+        f"<details><summary>The rule, the steps, and how to reproduce this run</summary>{details}</details>{more}</div>"
+    )
 
 
 def origin(failure: Failure) -> str:
@@ -73,7 +113,7 @@ def origin(failure: Failure) -> str:
     if failure.found:
         return failure.found
     if failure.differs:
-        return f"Seed {failure.seed}, {failure.before} steps, not made smaller"
+        return f"Seed {failure.seed}, {failure.before} steps, not shrunk"
     return f"Seed {failure.seed}, shrunk from {failure.before} steps to {len(failure.steps)}"
 
 
@@ -85,27 +125,12 @@ def _steps(failure: Failure) -> str:
 
 def stopped(failure: Failure) -> str:
     """The replay of a failure as HTML, paused at the violation."""
+    return replay_of(failure.document, failure.message)
+
+
+def replay_of(document: dict[str, Any], message: str) -> str:
+    """The replay of a counterexample's `document` as HTML, paused at the violation that `message` describes."""
     from labkit.view import Replay
 
-    marks = [mark | {"label": failure.message} for mark in failure.document["marks"]]
-    return Replay(failure.document, marks=marks).fragment()
-
-
-def failure_html(failure: Failure, slip: str = "") -> str:
-    """The violation and its replay, followed by a collapsed hint, list of steps and test."""
-    slip, statement = (
-        slip and f"{slip}. ",
-        f'<div class="why">{escape(failure.statement)}</div>' * bool(failure.statement),
-    )
-    differs = f'<div class="why">{escape(failure.differs)}</div>' if failure.differs else ""
-    said = failure.hint if failure.hint.endswith("?") else f"{failure.hint}."
-    hint = f'<details><summary>A hint</summary><div class="why">{escape(said)}</div></details>'
-    test = (
-        "<details><summary>Reproduce this run: paste this into a cell below</summary>"
-        f"<pre>{escape(failure.test)}</pre></details>"
-    )
-    return (
-        f'<div class="said violated"><strong>{escape(slip)}Violated: {escape(failure.property)}</strong>'
-        f"{statement}{differs}{stopped(failure)}{hint if failure.hint else ''}"
-        f"<details><summary>Step by step</summary>{_steps(failure)}</details>{test if failure.test else ''}</div>"
-    )
+    marks = [mark | {"label": message} for mark in document["marks"]]
+    return Replay(document, marks=marks).fragment()

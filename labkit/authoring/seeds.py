@@ -7,6 +7,7 @@ import hmac
 import json
 import os
 import secrets
+import tempfile
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,18 +19,33 @@ LARGEST = 1 << 53  # what JSON and JavaScript keep exactly; far too many to try 
 
 
 def read_key(path: Path) -> str:
-    """The key in this file; a new one is written if there is no file. Raises LabkitError if it can't be used."""
+    """The key in this file; a new one is written if there is no file. Raises LabkitError if it cannot be used."""
     try:
         if not path.exists():
             path.parent.mkdir(parents=True, exist_ok=True)
-            with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
-                file.write(secrets.token_hex(32) + "\n")
+            _create(path, secrets.token_hex(32) + "\n")
         key = path.read_text().strip()
     except (OSError, ValueError) as error:
-        raise LabkitError(f"the course's key {path} can't be read or written: {error}") from None
+        raise LabkitError(f"the course's key {path} cannot be read or written: {error}") from None
     if len(key) < 32:
         raise LabkitError(f"{path} holds no key: give a file of at least 32 characters, or one that doesn't exist yet")
     return key
+
+
+def _create(path: Path, text: str) -> None:
+    """Create a file that only its owner can read. It appears complete, and one that another process made first
+    stays."""
+    handle, draft = tempfile.mkstemp(dir=path.parent, prefix=".key-")
+    try:
+        with open(handle, "w") as file:
+            file.write(text)
+        try:
+            os.link(draft, path)
+        except OSError:  # it exists by now, or the file system has no hard links
+            if not path.exists():
+                os.replace(draft, path)
+    finally:
+        Path(draft).unlink(missing_ok=True)
 
 
 @dataclass(frozen=True)
@@ -62,9 +78,9 @@ def _digest(key: str, text: str) -> bytes:
 
 
 def recorded_seeds(path: Path) -> Seeds:
-    """The secrets in a grades.json. Raises LabkitError if it can't be read."""
+    """The secrets in a grades.json. Raises LabkitError if it cannot be read."""
     try:
         grades = json.loads(path.read_bytes())["grades"]
         return Seeds(recorded={grade["exercise"]: grade["secret"] for grade in grades if grade["secret"]})
     except (OSError, ValueError, KeyError, TypeError) as error:
-        raise LabkitError(f"{path} can't be replayed, give a grades.json of labkit grade: {error!r}") from None
+        raise LabkitError(f"{path} cannot be replayed; give a grades.json of labkit grade: {error!r}") from None

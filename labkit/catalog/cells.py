@@ -6,8 +6,8 @@ A cell that matters to grading has a role, kept under `metadata.labkit.role`:
 - `solution`: where the student writes.
 - `check`: runs the checks in the notebook, with `check`. Locked.
 
-Any other cell is for reading and playing. The same three are marked for nbgrader (schema 3), so that its tools can
-hand out and collect these notebooks too; ours stays apart because nbgrader allows no other key among its own.
+Any other cell is for reading and experiments. The same three are marked for nbgrader (schema 3), so that it can hand
+out and collect these notebooks. They carry no points for it, because `nbgrader autograde` cannot score a lab.
 """
 
 import ast
@@ -15,7 +15,9 @@ import copy
 import hashlib
 import json
 import re
+import warnings
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -80,7 +82,7 @@ def without_outputs(solved: Any) -> Any:
     return notebook
 
 
-def for_students(solved: Any, path: Path, points: float = 0) -> Any:
+def for_students(solved: Any, path: Path) -> Any:
     """The notebook that students get, made from the solved lab at `path`. Raises `CourseError`, naming the cell."""
     notebook = without_outputs(solved)
     notebook.metadata["labkit"] = {**notebook.metadata.get("labkit", {}), "exercise": path.stem}
@@ -92,9 +94,8 @@ def for_students(solved: Any, path: Path, points: float = 0) -> Any:
                 cell.source = _stub(cell)
             if kind is not None:
                 cell.metadata["labkit"] = {**_mapping(cell, "labkit"), "role": kind}
-                mark_for_nbgrader(cell, kind, points)
+                mark_for_nbgrader(cell, kind)
                 grade_ids.append(cell.metadata["nbgrader"]["grade_id"])
-                points = 0 if kind == "check" else points  # the first check cell carries them all
             if len(set(grade_ids)) < len(grade_ids):
                 raise CellError(f"two cells have the grade_id {grade_ids[-1]!r}; nbgrader needs them to differ")
         except (CellError, SyntaxError) as error:
@@ -242,8 +243,30 @@ def _compiles(source: str) -> bool:
 
 
 def python_only(source: str) -> str:
-    """The text with the notebook's own commands (%magic, !shell) turned into comments."""
-    return re.sub(r"^(\s*)([%!])", r"\1# \2", source, flags=re.MULTILINE)
+    """A cell's text as plain Python, with the same line numbers. Text that is not valid stays so.
+
+    IPython's own transformer finds the magics and shell commands. Those that run Python code, such as `%%time`, are
+    replaced by that code, and the others by `pass`.
+    """
+    source = re.sub(r"\r\n?", "\n", source)
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            ast.parse(source)
+    except SyntaxError:
+        from IPython.core.inputtransformer2 import TransformerManager
+
+        blank = re.match(r"([ \t]*\n)*", source)[0].count("\n")  # type: ignore[index]
+        with suppress(Exception):  # it raises various errors for text that is not valid
+            source = "\n" * blank + TransformerManager().transform_cell(source)  # type: ignore[no-untyped-call]
+    return re.sub(r"^([ \t]*)(get_ipython\(\)\..*\))$", _without_magic, source, flags=re.MULTILINE)
+
+
+def _without_magic(line: re.Match[str]) -> str:
+    with suppress(SyntaxError, ValueError, AttributeError):
+        name, *_, code = map(ast.literal_eval, ast.parse(line[2], mode="eval").body.args)  # type: ignore[attr-defined]
+        if name in ("time", "capture", "prun"):
+            return f"\n{python_only(code)}" if "run_cell_magic" in line[2][:30] else line[1] + code
+    return f"{line[1]}pass"
 
 
 def sources(notebook: Any) -> tuple[str, str]:
@@ -263,30 +286,26 @@ def without_markers(source: str) -> str:
 # -- nbgrader's marks
 
 
-def mark_for_nbgrader(cell: Any, role: str, points: float = 0) -> None:
+def mark_for_nbgrader(cell: Any, role: str) -> None:
     """Give the cell the metadata that nbgrader (schema 3) expects of a cell of this role, its checksum included."""
     old = _mapping(cell, "nbgrader")
     marks = {
         "schema_version": 3,
-        "grade": role == "check",
+        "grade": False,
         "locked": role != "solution",
         "solution": role == "solution",
         "task": False,
         "grade_id": old.get("grade_id") or cell["id"],
         "cell_type": cell["cell_type"],
     }
-    if role == "check":
-        marks["points"] = int(points) if points == int(points) else points
     cell["metadata"]["nbgrader"] = marks
     cell["metadata"]["nbgrader"]["checksum"] = checksum(cell)  # which the marks themselves are part of
 
 
 def checksum(cell: Any) -> str:
-    """nbgrader's own checksum of a cell: MD5 over its text, type, marks and id, and its points if it is graded."""
+    """nbgrader's own checksum of a cell: MD5 over its text, type, marks and id (it has no points)."""
     marks = _mapping(cell, "nbgrader")
     parts = [source_of(cell), cell["cell_type"]]
     parts += [str(bool(marks.get(name))) for name in ("grade", "solution", "locked")]
     parts.append(str(marks.get("grade_id", "")))
-    if marks.get("grade"):
-        parts.append(str(float(marks["points"])))
     return hashlib.md5("".join(parts).encode(), usedforsecurity=False).hexdigest()

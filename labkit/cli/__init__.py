@@ -18,7 +18,7 @@ COMMANDS: Commands = {
     "defence": ("labkit.cli.defence:defence", "Mark the answers that students gave in class."),
     "doctor": ("labkit.cli:doctor_command", "Check this computer: what is missing, and the command that gets it."),
     "explore": ("labkit.cli.explore:explore", "Search for the run that breaks a program."),
-    "grade": ("labkit.cli.grade:grade", "Grade a folder of notebooks."),
+    "grade": ("labkit.cli.grade:grade", "Grade a class, from the LMS's download to its upload."),
     "lab": ("labkit.cli.course:lab", "Add a lab to a course."),
     "load-test": (
         "labkit.cli.load_test:load_test",

@@ -1,77 +1,59 @@
-"""`labkit defence`: marks the answers that students gave to `defend`. A notebook's code holds answers, not a score, so
-the questions are generated again from the submitted program, in the sandbox."""
+"""`labkit defence`: marks the answers that students gave to `defend`, and records the marks in the gradebook."""
 
-import json
-import re
-import sys
 from pathlib import Path
-from typing import Any
 
 import click
-import msgspec
 
+from labkit.authoring.labs import load
 from labkit.catalog import current_course
-from labkit.cli.options import course_option
-from labkit.course import load
+from labkit.cli.options import course_option, out_option, reporting_errors
 from labkit.course.defence.session import normalize_word
 from labkit.errors import LabkitError
-from labkit.grade import sandbox, submission, wire
-from labkit.grade.grader import handed_out
-from labkit.grade.processes import Child
-
-CPU = 60.0  # seconds of processor time for all questions of one student
+from labkit.grade.collect import Notebook, collect
+from labkit.grade.defence import find_code, mark
+from labkit.grade.gradebook import Defence, Gradebook
+from labkit.grade.grader import graded_program
+from labkit.grade.grades import Submission
+from labkit.grade.reports import write_reports
+from labkit.grade.sandbox import Sandbox
+from labkit.grade.sheets import CONTROL
+from labkit.grade.workers import Isolation
 
 
 @click.command("defence")
 @click.argument("submissions", type=click.Path(path_type=Path))
 @click.argument("word")
+@out_option
+@click.option("--exercise", "--lab", help="The lab that was defended.  [default: the one that the notebooks name]")
 @course_option
-def defence(submissions: Path, word: str) -> None:
+@reporting_errors()
+def defence(submissions: Path, word: str, out: Path | None, exercise: str | None) -> None:
     """Mark the answers that students gave in class.
 
-    SUBMISSIONS is a folder as for `labkit grade`; WORD is what you told the class, as in defend("my-lab",
-    "tuesday"). Prints a line for each notebook: whose it is, how many answers are right, and what is wrong with it.
+    SUBMISSIONS is as for `labkit grade`; WORD is what you told the class, as in defend("my-lab", "tuesday"). The marks
+    go into the gradebook, beside those of the lab, and into defences.csv.
     """
+    course = current_course()
+    collected, where = collect(submissions, course, exercise), Isolation().probe()
+    with Gradebook(out or course.root / "grades") as book:
+        book.identify([submission for submission, _ in collected])
+        for submission, notebook in collected:
+            marked = _marked(submission, notebook, normalize_word(word), where)
+            book.record_defence(marked)
+            said = f"{marked.correct} of {marked.asked}" if marked.asked else f"not marked: {marked.message}"
+            click.echo("\t".join(CONTROL.sub(" ", text) for text in (submission.student, said)))
+        for warning in write_reports(book, course)[1]:
+            click.secho(f"WARNING: {warning}.", fg="red", err=True)
+
+
+def _marked(submission: Submission, notebook: Notebook, word: str, where: Sandbox) -> Defence:
     try:
-        current_course()
-        where = sandbox.probe(None)
-        if not where.confined:
-            raise LabkitError("no sandbox works on this machine: install bubblewrap, or use Linux 5.13 or later")
-        for entry in submission.entries(submissions):
-            try:
-                said = _marked(entry, normalize_word(word), where)
-            except LabkitError as error:
-                said = f"not marked: {error}"
-            click.echo(f"{entry.place}\t{said}")
+        code = find_code(notebook, submission.lab, word)
+        if submission.error or code is None:
+            absent = f"the notebook holds no code for {word!r}: was it saved after the last answer?"
+            raise LabkitError(submission.error or absent)
+        exercise = load(submission.lab)
+        correct, asked = mark(exercise, graded_program(exercise, notebook), where, word, code)
     except LabkitError as error:
-        click.echo(f"labkit defence: {error}", err=True)
-        sys.exit(2)
-
-
-def _marked(entry: submission.Entry, word: str, where: sandbox.Sandbox) -> str:
-    """How many answers of one student are right. Raises LabkitError if that cannot be told."""
-    _, notebook = submission.read(entry)
-    exercise = load(submission.exercise_of(notebook) or "")
-    code = _code(notebook, exercise.name, word)
-    if code is None:
-        raise LabkitError(f"the notebook holds no code for {word!r}: was it saved after the last answer?")
-    given = json.loads(handed_out(exercise.name))
-    program = submission.program(given, notebook)
-    with Child(program.cells, exercise.nodes, where, given=program.given, whole=True) as child:
-        channel = child.start()
-        channel.cpu = CPU
-        asked = wire.Defence(exercise.name, word, code)
-        try:
-            marked = wire.decode_marked(channel.exchange(wire.encode(asked) + b"\n"))
-        except msgspec.MsgspecError:
-            raise LabkitError("its program spoke for itself: look at the notebook") from None
-    if marked.error:
-        raise LabkitError(marked.error)
-    return f"{marked.right} of {len(code.partition('-')[0])}"
-
-
-def _code(notebook: dict[str, Any], exercise: str, word: str) -> str | None:
-    """The code that the notebook's outputs show."""
-    outputs = json.dumps([cell.get("outputs") for cell in notebook["cells"]], ensure_ascii=False)
-    found = re.findall(rf"Defence of {re.escape(exercise)}, {re.escape(word)}: ([A-D]+-[0-9a-f]{{4}})", outputs)
-    return found[-1] if found else None
+        return Defence(submission.student, submission.lab, word, None, None, str(error))
+    return Defence(submission.student, submission.lab, word, correct, asked, "")

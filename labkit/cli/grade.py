@@ -1,256 +1,237 @@
-"""`labkit grade`: grades a folder of notebooks, and writes a gradebook and a feedback page for each."""
+"""`labkit grade`: adds submissions to the gradebook, grades what is new or has changed, and writes the reports."""
 
-import concurrent.futures
-import multiprocessing
-import os
-import signal
 import sys
-from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
-from concurrent.futures.process import BrokenProcessPool
+from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
+from typing import Any
 
 import click
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
-from rich.table import Table
 
 from labkit.authoring.seeds import Seeds, read_key, recorded_seeds
-from labkit.catalog import current_course
-from labkit.cli.options import course_option
+from labkit.catalog import Course, current_course
+from labkit.cli.options import course_option, out_option, reporting_errors
 from labkit.errors import LabkitError
-from labkit.grade import confine, sandbox, submission
-from labkit.grade.gradebook import STATUSES, Grade, Gradebook
-from labkit.grade.grader import Outcome, Submission, fingerprint, lowered_runs
-from labkit.grade.grader import grade as grade_one
+from labkit.grade import sandbox
+from labkit.grade.adjustments import read_adjustments
+from labkit.grade.batch import Task, grade_all, stale
+from labkit.grade.collect import collect
+from labkit.grade.gradebook import FILE, Attempt, Gradebook
+from labkit.grade.grader import earlier_answers, lowered_runs
+from labkit.grade.grades import INFRASTRUCTURE, STATUSES, Submission, Verdict
+from labkit.grade.marks import ADJUSTMENTS, Mark
+from labkit.grade.reports import write_reports
+from labkit.grade.roster import Roster
+from labkit.grade.sheets import CONTROL
+from labkit.grade.workers import Isolation, open_pool
 
 INTERRUPTED = 130  # the shell's own status for Ctrl-C
+LISTED = 15  # students in one list on the terminal
+PATH = click.Path(path_type=Path)
 
 
 @dataclass(frozen=True)
-class Work:
-    """The settings that all workers share."""
+class Options:
+    """The command line."""
 
-    where: sandbox.Sandbox
-    seeds: Seeds
-    out: Path
+    submissions: Path | None
+    out: Path | None
+    exercise: str | None
+    roster: Path | None
+    column: str | None
+    due: str | None
+    student: str | None
+    jobs: int | None
+    scheduler: str | None
+    seeds: int | None
+    key: Path | None
+    replay: Path | None
+    sandbox: str | None
+    unsafe: bool
 
 
 @click.command("grade")
-@click.argument("submissions", type=click.Path(path_type=Path))
-@click.option("--out", required=True, type=click.Path(path_type=Path), help="Where the grades and the feedback go.")
-@click.option("--exercise", help="The exercise that all of them are for; else each notebook says so itself.")
+@click.argument("submissions", type=PATH, required=False)
+@out_option
+@click.option("--exercise", "--lab", help="The lab that was handed in.  [default: the one that the notebooks name]")
+@click.option("--roster", type=PATH, help="Canvas's gradebook export, Moodle's grading worksheet, or a CSV of ids.")
+@click.option("--column", help="The assignment in Canvas's export.  [default: the one whose title names the lab]")
+@click.option("--due", metavar="TIME", help="The deadline, as in '2027-03-01 23:59', for downloads that have times.")
+@click.option("--student", metavar="ID", help="Whose notebook it is, if SUBMISSIONS is a single file.")
 @course_option
-@click.option(
-    "--jobs", type=click.IntRange(1), help="How many to grade at once; as many as there are cores, if not given."
-)
-@click.option(
-    "--key",
-    type=click.Path(path_type=Path),
-    help="The file with the course's key, which decides the runs. Keep it secret. Made if there is none.  "
-    "[default: course.key in the folder of --out]",
-)
-@click.option(
-    "--replay",
-    type=click.Path(path_type=Path),
-    help="A grades.json: judge each submission by the runs that are recorded there.",
-)
-@click.option(
-    "--sandbox",
-    "only",
-    type=click.Choice([sandbox.BUBBLEWRAP, sandbox.LANDLOCK]),
-    help="Use this sandbox and no other.",
-)
+@click.option("--jobs", type=click.IntRange(1), help="How many to grade at once.  [default: one for each core]")
+@click.option("--scheduler", metavar="ADDRESS", help="Grade on the workers of this Dask scheduler.")
+@click.option("--seeds", type=click.IntRange(1), help="At most this many runs for each part: quick, provisional marks.")
+@click.option("--key", type=PATH, help="The secret that decides the runs.  [default: course.key in the course]")
+@click.option("--replay", type=PATH, help="A grades.json: use the runs that are recorded there, instead of a key.")
+@click.option("--sandbox", type=click.Choice(sandbox.NAMES), help="Use this sandbox and no other.")
 @click.option("--unsafe", is_flag=True, help="Grade even where no sandbox works: submissions can then read your files.")
-def grade(
-    submissions: Path,
-    out: Path,
-    exercise: str | None,
-    jobs: int | None,
-    key: Path | None,
-    replay: Path | None,
-    only: str | None,
-    unsafe: bool,
-) -> None:
-    """Grade a folder of notebooks.
+@reporting_errors()
+def grade(**arguments: Any) -> None:
+    """Grade a class.
 
-    SUBMISSIONS holds alice.ipynb, bob.ipynb, ..., or a folder for each student. Interrupt it as you like: run again,
-    it goes on where it stopped, and grades anew only what changed.
+    SUBMISSIONS is the zip from Canvas or Moodle, nbgrader's submitted/, a folder with a notebook or a folder for each
+    student, or one notebook. They are added to the gradebook, and whatever is new or out of date in their lab is
+    graded. Without SUBMISSIONS, the gradebook is brought up to date: do that after you correct a lab or edit
+    adjustments.csv.
+
+    After an interruption, the same command resumes. Exits with 1 if an infrastructure error has left work undone.
     """
-    try:
-        entries = submission.entries(submissions)
-        if not entries:
-            raise LabkitError(f"{submissions} holds no notebooks: give the folder that they were collected in")
-        course = current_course()
-        if exercise is not None:
-            course.lab(exercise)
-        book = Gradebook(out)
-        chosen = recorded_seeds(replay) if replay else Seeds(read_key(key or out / "course.key"))
-        work = Work(_sandbox(only, unsafe), chosen, out)
-        status = _grade(entries, exercise, work, book, jobs or _cores())
-    except LabkitError as error:
-        click.echo(f"labkit grade: {error}", err=True)
-        status = 2
-    sys.exit(status)
+    options, course = Options(**arguments), current_course()
+    out = options.out or course.root / "grades"
+    if options.exercise is not None:
+        course.lab(options.exercise)
+    if options.submissions is None and not (out / FILE).is_file():
+        raise LabkitError(f"{out} holds no gradebook yet. Give the submissions: labkit grade submissions.zip")
+    with Gradebook(out) as book:
+        before = book.current()
+        labs = {*(lab.name for lab in course.labs), *(one.submission.lab for one in before)}
+        read_adjustments(out / ADJUSTMENTS, sorted(labs))  # a mistake in it shows now, not after an hour
+        seeds = _seeds(course, options, before)
+        wanted = _import(book, course, options)
+        tasks = stale(wanted, seeds, options.seeds)
+        finished = _grade(book, course, options, tasks)
+        marks, warnings = write_reports(book, course)
+    graded = {one.submission.lab for one in wanted}
+    marks = [mark for mark in marks if mark.lab in graded]
+    _summarize(marks, before, out, tasks)
+    for warning in filter(None, [*warnings, lowered_runs(options.seeds)]):
+        _say(f"WARNING: {warning}.", fg="red")
+    if not finished:
+        _say("Interrupted. Run the same command to resume.")
+        sys.exit(INTERRUPTED)
+    sys.exit(int(any(mark.verdict.status == INFRASTRUCTURE for mark in marks)))
 
 
-def _grade(entries: list[submission.Entry], exercise: str | None, work: Work, book: Gradebook, jobs: int) -> int:
-    console = Console(stderr=True)
-    console.print(f"sandbox: {work.where.name} ({work.where.detail})", highlight=False)
-    _warn(console)
-    grades: list[Grade] = []
-    todo: list[Submission] = []
-    for entry in entries:
-        task = Submission(entry, exercise)
-        known = book.known(entry.place, fingerprint(task, work.seeds))
-        if known is not None:
-            grades.append(known)
-        else:
-            todo.append(task)
-    kept = len(grades)
-    try:
-        with _bar(console) as bar:
-            row = bar.add_task("grading", total=len(entries), completed=kept)
-            for made in _all(todo, work, jobs):
-                grades.append(made)
-                bar.advance(row)
-    except KeyboardInterrupt:
-        book.tables(grades)
-        console.print(f"interrupted: {len(grades)} of {len(entries)} are graded; run the same command to go on")
-        return INTERRUPTED
-    book.tables(grades)
-    _say(console, grades, kept, work.out)
-    _warn(console)
-    return 0
-
-
-def _sandbox(only: str | None, unsafe: bool) -> sandbox.Sandbox:
-    where = sandbox.probe(only)
-    if not where.confined and not unsafe:
+def _seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> Seeds:
+    if options.replay is not None:
+        return recorded_seeds(options.replay)
+    file = options.key or course.root / "course.key"
+    if options.key is None and not file.exists() and any(one.verdict and one.verdict.secret for one in attempts):
         raise LabkitError(
-            "no sandbox works on this machine, so a submission could read your files and the other submissions. "
-            "Install bubblewrap, or use Linux 5.13 or later; or accept that with --unsafe"
+            f"{file} is missing, and a new key would regrade everyone with other runs. Copy the key here from where "
+            f"the class was graded, or name its file with --key; `--key {file}` makes a new one."
         )
-    return where
+    return Seeds(read_key(file))
 
 
-def _cores() -> int:
+def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
+    """Add the submissions, the roster and the deadline. Returns the attempts that this command is about."""
+    roster = options.roster and Roster(options.roster.read_bytes(), str(options.roster))
+    collected = [] if options.submissions is None else collect(options.submissions, course, options.exercise)
+    submissions = [submission for submission, _ in collected]
+    labs = {one.lab for one in submissions} or ({options.exercise} if options.exercise else set())
+    if (roster or options.due) and (
+        not labs or (len(labs) > 1 and (options.due or (roster and roster.kind == "moodle")))
+    ):
+        raise LabkitError("--roster and --due are for one lab: name it with --exercise")
+    if options.student is not None:
+        if len(submissions) != 1:
+            raise LabkitError("--student is for a single notebook, but SUBMISSIONS holds several or none")
+        submissions[0].student, submissions[0].lms_id = options.student, ""
+    for lab in labs:
+        earlier_answers(course.lab(lab))
+        if options.due is not None:
+            book.set_due(lab, _deadline(options.due))
+        if roster:
+            _match(roster, submissions)
+            book.set_roster(lab, roster, roster.column(lab, options.column))
+    book.identify(submissions)
+    book.add(collected)
+    labs = labs or {lab.name for lab in course.labs}
+    imported = {(one.student, one.lab) for one in submissions}
+    is_trial = imported and (options.seeds or options.replay)  # which must not replace the grades of the others
+    attempts = [one for one in book.current() if one.submission.lab in labs]
+    return [one for one in attempts if not is_trial or (one.submission.student, one.submission.lab) in imported]
+
+
+def _match(roster: Roster, submissions: Sequence[Submission]) -> None:
+    """Raise `LabkitError` if the sheet is evidently that of another assignment or class."""
+    numbers = {one.lms_id for one in submissions if one.layout == roster.kind != "plain"}
+    if len(numbers) > 1 and numbers.isdisjoint(student.lms_id for student in roster.students):
+        raise LabkitError(
+            f"none of the submissions is by a student in {roster.name}. Download the sheet of the same assignment; if "
+            "grading is anonymous, reveal the students first."
+        )
+
+
+def _deadline(text: str) -> float:
     try:
-        return len(os.sched_getaffinity(0))
-    except AttributeError:
-        return os.cpu_count() or 1
+        return datetime.fromisoformat(text if ":" in text else f"{text} 23:59:59").timestamp()
+    except ValueError:
+        raise LabkitError(
+            f"--due {text!r} is not a time. Write '2027-03-01 23:59', or add a zone, as in '+01:00'"
+        ) from None
 
 
-# -- parallel grading
-
-
-def _all(todo: list[Submission], work: Work, jobs: int) -> Iterator[Grade]:
-    """Grade all of them, several at once. One that ends its worker is tried once more, alone, and then given up."""
-    left = list(todo)
-    for attempt in range(2):
-        done: set[int] = set()
-        try:
-            for index, made in _in_parallel(left, work, jobs if attempt == 0 else 1):
-                done.add(index)
-                yield made
-            return
-        except BrokenProcessPool:
-            left = [task for index, task in enumerate(left) if index not in done]
-    for task in left:
-        yield from _alone(task, work)
-
-
-def _alone(task: Submission, work: Work) -> Iterator[Grade]:
-    try:
-        yield from (made for _, made in _in_parallel([task], work, 1))
-    except BrokenProcessPool:
-        outcome = Outcome("crashed", "the grader itself ended while it ran this; please look at the notebook by hand")
-        made, page = grade_one(task, work.where, work.seeds, outcome=outcome)
-        Gradebook(work.out).keep(task.entry.place, made, page)
-        yield made
-
-
-def _in_parallel(tasks: list[Submission], work: Work, jobs: int) -> Iterator[tuple[int, Grade]]:
+def _grade(book: Gradebook, course: Course, options: Options, tasks: Sequence[Task]) -> bool:
+    """Grade with a progress bar. Returns False if that is interrupted."""
     if not tasks:
-        return
-    jobs = min(jobs, len(tasks))
-    context = multiprocessing.get_context("spawn")
-    cores = context.Queue()
-    for core in _cores_for(jobs):
-        cores.put(core)
-    pool = ProcessPoolExecutor(jobs, mp_context=context, initializer=_prepare, initargs=(work, cores))
+        return True
+    isolation = Isolation(options.sandbox, options.unsafe)
+    if options.scheduler is None:
+        where = isolation.probe()
+        _say(f"Sandbox: {where.name} ({where.detail})")
+    columns = (TextColumn("Grading"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     try:
-        waiting = {pool.submit(_work, task): index for index, task in enumerate(tasks)}
-        for future in concurrent.futures.as_completed(waiting):
-            yield waiting[future], future.result()
-    except BaseException:
-        pool.shutdown(wait=False, cancel_futures=True)
-        for process in multiprocessing.active_children():
-            process.kill()  # and with it, by the kernel's hand, its sandbox
-        raise
-    else:
-        pool.shutdown()
-    finally:
-        cores.close()
-
-
-def _cores_for(jobs: int) -> list[int | None]:
-    """A core for each worker, if there are enough: the referee and its nodes take turns, and are quickest on one."""
-    try:
-        cores = sorted(os.sched_getaffinity(0))
-    except AttributeError:
-        return [None] * jobs
-    return list(cores[:jobs]) if len(cores) >= jobs else [None] * jobs
-
-
-_here: Work | None = None
-
-
-def _prepare(work: Work, cores: "multiprocessing.Queue[int | None]") -> None:
-    global _here
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the command, which then ends its workers
-    if sys.platform == "linux":
-        confine.die_with_parent()  # also when the command itself is killed
-    core = cores.get()
-    if core is not None:
-        os.sched_setaffinity(0, {core})
-    _here = work
-
-
-def _work(task: Submission) -> Grade:
-    assert _here is not None
-    made, page = grade_one(task, _here.where, _here.seeds)
-    Gradebook(_here.out).keep(task.entry.place, made, page)
-    return made
+        with (
+            open_pool(course, isolation, options.jobs, options.scheduler) as pool,
+            Progress(*columns, console=Console(stderr=True)) as bar,
+        ):
+            for _ in bar.track(grade_all(book, tasks, pool), len(tasks)):
+                pass
+    except KeyboardInterrupt:
+        return False
+    return True
 
 
 # -- output
 
 
-def _bar(console: Console) -> Progress:
-    columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
-    return Progress(*columns, console=console)
+def _say(text: str, **style: Any) -> None:
+    click.secho(CONTROL.sub(" ", text), err=True, **style)
 
 
-def _warn(console: Console) -> None:
-    if warning := lowered_runs():
-        console.print(f"WARNING: {warning}. Unset it, and grade again.", style="bold red", markup=False, soft_wrap=True)
+def _list(title: str, lines: Sequence[str]) -> None:
+    if lines:
+        _say(f"  {title} ({len(lines)}):")
+        for line in [*lines[:LISTED], *["... and more, in class.html"] * (len(lines) > LISTED)]:
+            _say(f"    {line:.200}")
 
 
-def _say(console: Console, grades: list[Grade], kept: int, out: Path) -> None:
-    table = Table("status", "submissions", "mean score", box=None, pad_edge=False)
-    for status in STATUSES:
-        those = [made for made in grades if made.status == status]
-        if those:
-            most = sum(made.max for made in those if made.score is not None)
-            share = f"{100 * sum(made.score or 0 for made in those) / most:.0f}%" if most else "no score"
-            table.add_row(status, str(len(those)), share)
-    console.print(table)
-    if skipped := sum(any(part.status == "skipped" for part in made.parts) for made in grades):
-        console.print(f"the adversary was skipped for {skipped}, because another part failed", highlight=False)
-    for made in grades:
-        if made.score is None:
-            console.print(f"no score for {made.submission}: {made.message}", markup=False, soft_wrap=True)
-    again = f", {kept} of them unchanged since the last time" if kept else ""
-    console.print(f"{len(grades)} graded{again}: {out}/grades.csv, {out}/feedback/", highlight=False, soft_wrap=True)
+def _who(mark: Mark) -> str:
+    return f"{mark.name} ({mark.student})" if mark.name not in ("", mark.student) else mark.student
+
+
+def _outcome(verdict: Verdict) -> str:
+    return verdict.status if verdict.score is None else f"{verdict.score:g}"
+
+
+def _summarize(marks: Sequence[Mark], before: Sequence[Attempt], out: Path, tasks: Sequence[Task]) -> None:
+    earlier = {
+        (one.submission.student, one.submission.lab): one for one in before if one.verdict or one.submission.error
+    }
+    for lab in sorted({mark.lab for mark in marks}):
+        those = [mark for mark in marks if mark.lab == lab]
+        counts = Counter(mark.verdict.status for mark in those)
+        _say(f"{lab}: " + ", ".join(f"{counts[status]} {status}" for status in STATUSES if counts[status]), bold=True)
+        for mark in those:
+            old = earlier.get((mark.student, lab))
+            was = old and _outcome(old.verdict or Verdict(status="unreadable"))
+            if old and mark.attempt and was != _outcome(mark.verdict):
+                cause = "regraded" if old.id == mark.attempt.id else "new submission"
+                _say(f"  changed: {_who(mark)}: {was} -> {_outcome(mark.verdict)} ({cause})")
+        _list("to review", [f"{_who(mark)}: {'; '.join(mark.review)}" for mark in those if mark.review])
+        _list("late", [_who(mark) for mark in those if mark.late])
+        _list("missing", [_who(mark) for mark in those if mark.attempt is None])
+        for upload in (out / "upload" / f"{lab}-{name}" for name in ("marks.csv", "feedback.zip")):
+            if upload.exists():
+                _say(f"  to upload: {upload}")
+    ids = {task.attempt.id for task in tasks}
+    attempts = [(mark.attempt.id in ids, mark) for mark in marks if mark.attempt and not mark.submission.error]
+    done = sum(is_task and mark.verdict.status != "pending" and not mark.stale for is_task, mark in attempts)
+    _say(f"{done} graded, {sum(not is_task for is_task, _ in attempts)} unchanged. Overview: {out / 'class.html'}")

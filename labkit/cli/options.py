@@ -35,3 +35,9 @@ course_option: Callable[[Any], Any] = click.option(
     expose_value=False,
     help="The course's folder.  [default: the nearest one with a course.toml]",
 )
+
+out_option: Callable[[Any], Any] = click.option(
+    "--out",
+    type=click.Path(path_type=Path),
+    help="The folder of the gradebook and its reports.  [default: grades/ in the course]",
+)

@@ -1,7 +1,8 @@
-"""The API for learners' notebooks: `check`, `defend` and `load_test` for labs, `step` and `predict` for units."""
+"""The API for learners' notebooks: `check`, `submit`, `defend` and `load_test` for labs, `step` and `predict` for
+units."""
 
 from labkit.authoring.labs import load
-from labkit.course.checking import check
+from labkit.course.checking import check, submit
 from labkit.course.defence.session import defend
 from labkit.course.histories import draw_history
 from labkit.course.listing import source
@@ -14,5 +15,5 @@ from labkit.course.steps import step
 
 __all__ = [
     "Processes", "check", "continue_from", "defend", "draw_history", "earlier", "load", "load_test", "predict",
-    "source", "step", "system_model",
+    "source", "step", "submit", "system_model",
 ]  # fmt: skip

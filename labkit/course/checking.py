@@ -1,63 +1,114 @@
-"""`check`: judges the classes of a notebook with a lab's public checks."""
+"""`check` and `submit`: judge a learner's answer with a lab's public checks."""
 
 from __future__ import annotations
 
+import ast
+import os
 import sys
 import time
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import cache
 from html import escape
+from pathlib import Path
 from typing import Any
 
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.failures import THOROUGH_SHRINKING
 from labkit.authoring.labs import load
-from labkit.authoring.missing_await import sources
 from labkit.authoring.parts import Part
 from labkit.authoring.result import ExerciseResult
-from labkit.catalog import CourseError, Lab, cells, current_course
+from labkit.catalog import CourseError, Lab, current_course
 from labkit.check import Violation
-from labkit.course.given import check_given
-from labkit.course.imports import refuse_imported_answer
-from labkit.course.prerequisites import keep, not_passed
-from labkit.errors import LabkitError
-from labkit.node import Node, as_node
+from labkit.course import sealed
+from labkit.course.answer import Find, answer, run_program
+from labkit.course.kernel import executed_cells
+from labkit.course.prerequisites import is_available, keep
+from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 
 
 def check(name: str, *, part: str | None = None, seeds: int | None = None, seed: int | None = None) -> ExerciseResult:
-    """Judge the classes that this notebook defines for the lab `name`. The result shows each part's points and why.
+    """Judge this notebook's answer to the lab `name`, as its cells were last executed.
 
     part: judge only the part with this name. seeds: the number of runs for each part; more runs find rarer bugs.
     seed: make only the run with this seed.
 
-    Raises `LabkitError` if there is no such lab or part, an earlier lab must be passed first, or the notebook lacks a
-    class, has changed the given code, or imports a reference protocol.
+    Raises `LabkitError` if there is no such lab or part, an earlier lab must be passed first, a cell of the answer has
+    not run or has failed, or the answer imports something that the grader does not provide.
     """
     exercise, lab = load(name), current_course().lab(name)
     exercise = exercise if part is None else exercise.only(part)
-    namespace = sys._getframe(1).f_globals
-    check_given(lab, namespace)
-    find = classes(namespace, lab)
-    texts = sources(map(find, _needed(exercise, namespace)))
     if seeds is not None and (not isinstance(seeds, int) or seeds < 1):
-        raise LabkitError(f"seeds={seeds!r}: give the number of runs, one or more")
+        raise CourseError(f"seeds={seeds!r}: give the number of runs, one or more")
+    chosen = [seed] if seed is not None else None if seeds is None else range(seeds)
+    notebook = sys._getframe(1).f_globals
+    find, program = answer(lab, _needed(exercise, notebook), notebook)
+    result = _judged(exercise, find, program, chosen)
+    if part is None and chosen is None and result.score == result.max:
+        result = replace(result, notes=(*result.notes, *filter(None, [keep(lab, exercise.nodes, notebook)])))
+    return result
 
-    build = builder(find, exercise.nodes[0])
-    chosen: Sequence[int] | None = None if seeds is None else range(seeds)
-    if seed is not None:
-        chosen = [seed]
-    progress = _Progress([part.name for part in exercise.parts])
+
+def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
+    """Judge the saved notebook as the grader will, and say which file to hand in. Nothing is sent anywhere.
+
+    file: the notebook; by default the one that is open. The grader uses other seeds, and the course's answers to
+    earlier labs; so does this, if the course includes them. Raises `LabkitError` if there is no such lab, or the file
+    cannot be read, holds no answer, or holds one that does not run.
+    """
+    exercise, course, notebook = load(name), current_course(), sys._getframe(1).f_globals
+    lab = course.lab(name)
+    path = Path(file).resolve() if file else _open_file(lab, notebook)
+    program = saved_program(lab, exercise.nodes, _saved(path, lab))
+    notes = [*program.objections, *(f"the saved file does not define {one}" for one in program.missing)]
+    if len(program.missing) == len(exercise.nodes):
+        reasons = "".join(f"; {note}" for note in program.notes)
+        raise CourseError(f"{path} holds no answer: {notes[-1]}{reasons}. Save the notebook, and run this cell again.")
+    executed, _ = assemble(lab, exercise.nodes, executed_cells(notebook), saved=False)
+    if file is None and executed.own and _code(executed) != _code(program):
+        notes.append("the saved file differs from the cells as you last ran them: save it, and run this cell again")
+    lacking = [earlier.name for earlier in course.prerequisites(lab) if not is_available(earlier)]
+    if lacking:
+        notes.append(f"this used your own {' and '.join(lacking)}, where the grader uses the course's answer")
+    result = _judged(exercise, run_program(program, own_earlier_labs=bool(lacking)), program, None)
+    shown = path.relative_to(course.root).as_posix() if path.is_relative_to(course.root) else path
+    return replace(result, notes=(f"hand in the file {shown}", *notes, *result.notes))
+
+
+def _open_file(lab: Lab, notebook: Mapping[str, Any]) -> Path:
+    """The file of the running notebook, as Jupyter or VS Code name it; by default the lab's own notebook."""
+    named = Path(notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", ""))
+    for path in (named, Path(named.name)):  # some servers give a path below their root, and the kernel starts beside it
+        if path.suffix == ".ipynb" and path.is_file():
+            return path.resolve()
+    return lab.solved if sealed.solved() else lab.notebook
+
+
+def _saved(path: Path, lab: Lab) -> dict[str, Any]:
+    try:
+        notebook = read_notebook(path.read_bytes())
+        if lab_of(notebook) not in ("", lab.name):
+            raise CourseError(f"it is for the lab {lab_of(notebook)}")
+    except (OSError, CourseError) as error:
+        reason = getattr(error, "strerror", error)
+        raise CourseError(f'{path} cannot be judged: {reason}. Name the file: submit("{lab.name}", "FILE").') from None
+    return notebook
+
+
+def _code(program: Program) -> set[str]:
+    return {ast.dump(statement) for source in program.own for statement in ast.parse(source).body}
+
+
+def _judged(exercise: Exercise, find: Find, program: Program, seeds: Sequence[int] | None) -> ExerciseResult:
+    display = _Progress([part.name for part in exercise.parts])
     try:
         result = exercise.evaluate(
-            build, chosen, progress=progress.update, alert=progress.alert, shrinking=THOROUGH_SHRINKING, texts=texts
-        )
-        if part is None and chosen is None and result.score == result.max:
-            result = replace(result, kept=keep(lab, exercise.nodes, namespace))
-        return result
+            builder(find, exercise.nodes[0]), seeds, progress=display.update, alert=display.alert,
+            shrinking=THOROUGH_SHRINKING, texts=program.own,
+        )  # fmt: skip
     finally:
-        progress.show("")
+        display.show("")
+    return replace(result, notes=(*program.notes, *result.notes))
 
 
 def _needed(exercise: Exercise, notebook: Container[str]) -> Sequence[str]:
@@ -66,30 +117,6 @@ def _needed(exercise: Exercise, notebook: Container[str]) -> Sequence[str]:
     there = [node for node in exercise.nodes if node in notebook] or exercise.nodes[:1]
     needed = {node for roles in role_maps for node in (there if roles is None else roles.values())}
     return [node for node in exercise.nodes if node in needed]
-
-
-def classes(notebook: Mapping[str, Any], lab: Lab) -> Callable[[str], type[Node]]:
-    """A function that finds the learner's classes by name. It raises `CourseError` for one that is missing, or is built
-    from code that the grader does not provide."""
-    allowed = [f"{earlier.package}.reference" for earlier in current_course().prerequisites(lab)]
-
-    @cache
-    def find(name: str) -> type[Node]:
-        program = as_node(name, notebook[name]) if name in notebook else None
-        if not (isinstance(program, type) and issubclass(program, Node)):
-            what = name if name[0].islower() else f"class {name}"
-            advice = _earlier_lab_first(lab) or "Run the cell that defines it, then this one again."
-            raise CourseError(f"This notebook has no {what} yet. {advice}")
-        refuse_imported_answer(name, notebook, allowed)
-        return program
-
-    return find
-
-
-def _earlier_lab_first(lab: Lab) -> str:
-    """What to do if the lab continues an earlier one that the learner has not passed."""
-    earlier = cells.continued_lab(cells.read(lab.notebook)) if lab.builds_on and lab.notebook.is_file() else None
-    return not_passed(current_course().lab(earlier)) if earlier else ""
 
 
 class _Progress:

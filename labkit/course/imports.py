@@ -1,17 +1,19 @@
-"""Detects a learner's program that imports its answer, for example from a reference protocol."""
+"""Detects imports that work in a learner's notebook but not in the grader."""
 
 from __future__ import annotations
 
 import ast
-import inspect
-from collections.abc import Collection, Iterator, Mapping
+import re
+import site
+import sys
+from collections.abc import Iterable, Iterator
 from importlib.util import find_spec
-from typing import Any
 
 from labkit.catalog import CourseError
-from labkit.course.definitions import needed
 
-FORBIDDEN = ("labkit.protocols", "labkit.labs", "labkit.units")
+GRADED_MODULES = re.compile(  # what the grader's sandbox provides of labkit
+    r"labkit(\.(course|errors|message|node|client)|\.(shared_memory|cluster|engine)(\..*)?)?"
+)
 
 
 def imported_modules(tree: ast.AST) -> Iterator[str]:
@@ -25,22 +27,25 @@ def imported_modules(tree: ast.AST) -> Iterator[str]:
             yield node.module
 
 
-def refuse_imported_answer(name: str, notebook: Mapping[str, Any], allowed: Collection[str]) -> None:
-    """Raise `CourseError` if the notebook's `name` is built from a reference protocol or from the course's own code.
-
-    allowed: the modules that it may use all the same, which are the answers to the labs that it builds on.
-    """
-    program = notebook[name]
-    classes = program.__mro__ if isinstance(program, type) else ()
-    modules = [one.__module__ for one in classes]
-    for method in (one for kind in classes for one in vars(kind).values() if inspect.isfunction(one)):
-        used = [method.__globals__.get(word) for word in method.__code__.co_names]
-        found = map(inspect.getmodule, (one for one in (method, *used) if callable(one) or inspect.ismodule(one)))
-        modules += [module.__name__ for module in found if module is not None]
-    modules += imported_modules(ast.parse(needed([name], notebook.get("_ih", ()))[0]))
-    for module in modules:
-        if module.startswith(FORBIDDEN) and module not in allowed:
+def refuse_unavailable_imports(sources: Iterable[str]) -> None:
+    """Raise `CourseError` if this code imports a reference protocol, the course's code or a file of the learner's."""
+    for module in (module for source in sources for module in imported_modules(ast.parse(source))):
+        package = module.partition(".")[0]
+        if package == "labkit" and not GRADED_MODULES.fullmatch(module):
             raise CourseError(
-                f"{name} uses {module}. Reference protocols and the course's own code are not available when your "
-                "notebook is graded: remove that import and write the code yourself."
+                f"Your answer imports {module}, which is not available when your notebook is graded: remove that "
+                "import and write the code yourself."
             )
+        if package != "labkit" and _is_local(package):
+            raise CourseError(
+                f"Your answer imports {module}, a file outside the notebook. Only the notebook is graded: copy that "
+                "code into a cell."
+            )
+
+
+def _is_local(package: str) -> bool:
+    if package in sys.stdlib_module_names or package == "__main__":
+        return False
+    spec = find_spec(package)
+    installed = (*site.getsitepackages(), site.getusersitepackages(), sys.prefix, sys.base_prefix)
+    return spec is not None and not (spec.origin or "").startswith(installed)

@@ -8,7 +8,6 @@ Grading always uses the course's answers.
 
 from __future__ import annotations
 
-import ast
 import importlib.util
 import sys
 from collections.abc import Iterable, Mapping
@@ -18,8 +17,9 @@ from typing import Any
 
 from labkit.catalog import CourseError, Lab, cells, current_course, import_file
 from labkit.course import sealed
-from labkit.course.definitions import Statement, defined, needed, statements
-from labkit.course.given import given_messages, given_names
+from labkit.course.definitions import Definitions, Statement, statements
+from labkit.course.given import given_messages, given_names, given_source
+from labkit.course.kernel import executed_cells
 
 
 def earlier(lab: str, *names: str) -> Any:
@@ -33,10 +33,10 @@ def earlier(lab: str, *names: str) -> Any:
     if own.exists() and _is_learners(caller):
         module = _loaded(own)
         said = f"This lab builds on your own {lab}."
-        said += f" (To use ours, as grading does, delete {own}.)" if _is_available(found) else ""
-    elif _is_available(found):
+        said += f" (To use the course's, as grading does, delete {own}.)" if is_available(found) else ""
+    elif is_available(found):
         module = import_file(found, "reference")
-        said = f"This lab builds on our {lab}. Pass every part of that lab, and it will build on yours."
+        said = f"This lab builds on the course's answer to {lab}. Once you pass that lab, it will build on yours."
     else:
         raise CourseError(not_passed(found))
     if missing := [name for name in names if name not in vars(module)]:
@@ -54,24 +54,26 @@ def continue_from(lab: str, name: str, *, use_reference: bool = False) -> Any:
     answer. Raises `LabkitError` if there is no such lab or name, or no code that may be used.
     """
     found, notebook = current_course().lab(lab), sys._getframe(1).f_globals
-    own, available = _own_file(found), _is_available(found)
+    own, available = _own_file(found), is_available(found)
     if own.exists() and not (use_reference and available):
         text, whose = own.read_text("utf-8"), f"your own {lab}"
     elif available and (found.released or use_reference):
-        text, whose = cells.read_sources(found.solved)[1], f"our answer to {lab}"
+        text, whose = cells.read_sources(found.solved)[1], f"the course's answer to {lab}"
     else:
-        request = f" Or start from our answer: continue_from({lab!r}, {name!r}, use_reference=True)" * available
+        request = (
+            f" Or start from the reference answer: continue_from({lab!r}, {name!r}, use_reference=True)" * available
+        )
         raise CourseError(not_passed(found) + request.replace("'", '"'))
     given = given_names(found).keys() - _extended(found, notebook)
-    new = [one for one in statements(text) if not _is_given(one.code, given)]
-    if not any(name in defined(one.code) for one in new):
+    new = [one for one in statements(text) if not _is_given(one, given)]
+    if not any(name in one.binds for one in new):
         raise CourseError(f"the solution of the lab {lab!r} defines no {name}")
     text = "\n\n\n".join(one.text for one in new)
     if "_ih" in notebook:
         shell = notebook["get_ipython"]()
         shell.set_next_input(text, replace=True)
         notebook["_ih"][-1] = text  # this is the cell now, and its classes are defined here
-        print(f"This cell now holds {whose}. Go on from there.")
+        print(f"This cell now holds {whose}. Continue from there.")
         shell.run_cell(text, store_history=False)
     else:
         exec(text, notebook)
@@ -81,7 +83,7 @@ def continue_from(lab: str, name: str, *, use_reference: bool = False) -> Any:
 def _extended(lab: Lab, notebook: Mapping[str, Any]) -> set[str]:
     """The lab's given messages, if the notebook has got them from `earlier` and the learner has added a field to one.
     They must then be part of the solution, because in the grader `earlier` gives the course's classes."""
-    given = given_messages([(lab.folder / "given.py").read_text("utf-8")])
+    given = given_messages(statements(given_source(lab)))
     own = [name for name in given if getattr(notebook.get(name), "__module__", "") == f"passed.{lab.name}"]
     return set(own) if any([*notebook[name].__struct_fields__] != given[name].fields for name in own) else set()
 
@@ -110,16 +112,14 @@ def keep(lab: Lab, nodes: Iterable[str], notebook: Mapping[str, Any]) -> str:
         file.parent.mkdir(exist_ok=True)
         file.write_text(f'"""My own {lab.name}, kept when all its parts passed."""\n\n{text}', "utf-8")
     except OSError as error:
-        return f"Your code cannot be kept for later labs: {error}"
-    except Exception as error:
-        return f"Your code cannot be kept for later labs, because its cells do not run by themselves: {error}"
-    return f"Your code is kept in {file.relative_to(lab.root).as_posix()}"
+        return f"your code cannot be kept for later labs: {error}"
+    return f"your code is kept in {file.relative_to(lab.root).as_posix()}"
 
 
 def _stub_names(lab: Lab) -> list[str]:
     """The names that the solution cells of the lab's saved notebook define."""
     try:
-        return sorted(name for one in statements(cells.read_sources(lab.notebook)[1]) for name in defined(one.code))
+        return sorted(name for one in statements(cells.read_sources(lab.notebook)[1]) for name in one.binds)
     except (CourseError, SyntaxError):
         return []
 
@@ -128,19 +128,19 @@ def _own_file(lab: Lab) -> Path:
     return lab.folder.parent / "passed" / f"{lab.name}.py"
 
 
-def _is_available(lab: Lab) -> bool:
+def is_available(lab: Lab) -> bool:
+    """Whether the course's answer to this lab may be used here."""
     return lab.solved.is_file() and (lab.released or current_course().is_prerequisite(lab))
 
 
-def _is_given(code: ast.stmt, given: Iterable[str]) -> bool:
+def _is_given(one: Statement, given: Iterable[str]) -> bool:
     """Whether a statement is not part of a solution: a docstring, or a definition that the lab gives."""
-    return isinstance(code, ast.Expr) or (bool(defined(code)) and defined(code) <= {*given})
+    return one.binds <= {*given} if one.binds else not one.reads
 
 
 def as_module(names: Iterable[str], notebook: Mapping[str, Any]) -> str:
     """What the cells of a notebook define under these names, and all that it needs, as a file that runs by itself."""
-    text, _ = needed([", ".join(names)], notebook["_ih"])
-    return _in_order(text)
+    return "\n\n\n".join(one.text for one in Definitions(executed_cells(notebook)).select(names)) + "\n"
 
 
 def _is_learners(caller: Mapping[str, Any]) -> bool:
@@ -156,24 +156,3 @@ def _loaded(file: Path) -> ModuleType:
     module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     return module
-
-
-def _in_order(text: str) -> str:
-    """The same statements, each after those that it needs: cells needn't have run from top to bottom."""
-    module = ModuleType("passed.new")
-    waiting, ran = statements(text), list[str]()
-    while waiting:
-        too_early: list[Statement] = []
-        missing: NameError | None = None
-        for statement in waiting:
-            try:
-                exec(ast.unparse(statement.code), vars(module))
-            except NameError as error:
-                missing = error
-                too_early.append(statement)
-            else:
-                ran.append(statement.text)
-        if missing is not None and len(too_early) == len(waiting):
-            raise missing
-        waiting = too_early
-    return "\n\n\n".join(ran) + "\n"

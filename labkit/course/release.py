@@ -14,12 +14,11 @@ import nbformat
 from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
 from labkit.course.generated import Changes, Files, update
-from labkit.course.imports import imported_modules
+from labkit.course.imports import GRADED_MODULES, imported_modules
 from labkit.course.steps import find_step
 from labkit.course.walkthrough import for_learners
 
 MANIFEST = ".labkit-release.json"
-GRADED_MODULES = re.compile(r"labkit(\.course|\.shared_memory(\..*)?)?")  # what the grader's sandbox provides
 
 
 def release(course: Course, dry_run: bool = False) -> Changes:
@@ -37,7 +36,8 @@ def generated_files(course: Course, owner: Unit | Lab) -> Files:
         import_file(owner, "captions")
     if isinstance(owner, Lab):
         _validate(course, owner, solved)
-        notebook = cells.for_students(solved, owner.solved, points=load(owner.name).max)
+        load(owner.name)  # raises if its checks are unusable
+        notebook = cells.for_students(solved, owner.solved)
         header = f'"""The given cells of {owner.notebook.name}. `labkit release` generates this file."""'
         texts = {owner.folder / "given.py": f"{header}\n\n{cells.sources(solved)[0]}\n"}
     else:

@@ -36,7 +36,9 @@ class _Writer:
         if not module or not name.isidentifier():  # a lambda, a method, an object that is called
             self.missing.append(otherwise)
             return otherwise
-        if module == NOTEBOOK or not all(map(str.isidentifier, module.split("."))):  # a learner's answer to a lab
+        if module.endswith(NOTEBOOK) or not all(
+            map(str.isidentifier, module.split("."))
+        ):  # a learner's answer to a lab
             self.missing.append(name)
         else:
             self.imports.setdefault(module, set()).add(name)

@@ -79,7 +79,7 @@ class Budget:
         if self.cpu > limits.cpu:
             spent = BudgetSpent("timeout", f"judging it took more than {limits.cpu:g} s of processor time")
         elif now - self._began > limits.wall:
-            spent = BudgetSpent("timeout", f"judging it took more than {limits.wall:g} s")
+            spent = BudgetSpent("infrastructure error", f"judging it took more than {limits.wall:g} s of real time")
         elif _resident() - self._memory > limits.memory:
             detail = f"the messages and the states of its nodes took more than {limits.memory >> 20} MB to judge"
             spent = BudgetSpent("out of memory", detail)

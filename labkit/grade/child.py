@@ -53,7 +53,7 @@ class _Absent:
 
 
 def prepare() -> None:
-    """Hide the modules that a submission may not use, and replace `check` and `defend` with no-ops."""
+    """Hide the modules that a submission may not use, and replace `check` and its like with no-ops."""
     importlib.import_module("labkit.shared_memory")  # once for all nodes
     for name in [name for name in sys.modules if name.startswith(ABSENT)]:
         del sys.modules[name]
@@ -61,7 +61,7 @@ def prepare() -> None:
         vars(labkit).pop(absent.partition(".")[2], None)
     sys.meta_path.insert(0, _Absent())  # type: ignore[arg-type]
     course = types.ModuleType("labkit.course")
-    vars(course).update(dict.fromkeys(["check", "defend"], lambda *_, **__: None))
+    vars(course).update(dict.fromkeys(["check", "defend", "submit", "system_model"], lambda *_, **__: None))
     sys.modules["labkit.course"] = labkit.course = course  # type: ignore[attr-defined]
 
 

@@ -1,42 +1,34 @@
-"""Grades one submission: reads the notebook, runs it under the referee, and produces a grade and a feedback page."""
+"""Grades one submission: assembles its program, runs it under the referee, and records the result."""
 
+import functools
+import hashlib
+import json
 import os
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
-
-import msgspec
 
 import labkit
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.labs import load, version
-from labkit.authoring.missing_await import find_missing_await
 from labkit.authoring.parts import RUNS_VARIABLE, Adversary
-from labkit.authoring.result import ExerciseResult, PartResult
-from labkit.authoring.seeds import Seeds
-from labkit.catalog import CourseError, current_course
-from labkit.grade import feedback, submission
+from labkit.authoring.result import ExerciseResult, Failure, PartResult
+from labkit.catalog import CourseError, Lab, cells, current_course
+from labkit.course.program import Program, saved_program
+from labkit.grade import similarity
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
-from labkit.grade.gradebook import UNSCORED, Grade, PartGrade, key
-from labkit.grade.processes import LoadError, SubmissionError
+from labkit.grade.grades import UNSCORED, Counterexample, Evidence, Job, PartGrade, Result, Verdict
+from labkit.grade.processes import Child, LoadError, SubmissionError
+from labkit.grade.program import EARLIER
 from labkit.grade.referee import Referee
-from labkit.grade.sandbox import Sandbox
+from labkit.grade.sandbox import LABKIT, Sandbox
 
-GRADER = "7"  # raise it when grades of the same notebook may come out otherwise
-
-
-@dataclass(frozen=True)
-class Submission:
-    """One submission to grade, for one exercise."""
-
-    entry: submission.Entry
-    exercise: str | None  # None: the one that the notebook names
+SOURCE_LIMIT = 500_000  # characters of a program
 
 
 @dataclass
 class Outcome:
-    """The result of running a submission, from which its `Grade` is made."""
+    """What running a program has shown."""
 
     status: str
     message: str
@@ -51,108 +43,103 @@ class Outcome:
     search_runs: int = 0
 
 
-def fingerprint(task: Submission, seeds: Seeds) -> str:
-    """A digest of all that the grade of this task depends on."""
-    try:
-        data, notebook = submission.read(task.entry)
-    except submission.NotGradable as error:
-        return key(str(error), GRADER)
-    name = task.exercise or submission.exercise_of(notebook) or ""
-    if not _is_lab(name):
-        return key(data, name, GRADER)
-    runs = os.environ.get(RUNS_VARIABLE, "")
-    return key(data, name, handed_out(name), version(name), seeds.secret(name), runs, labkit.__version__, GRADER)
+@functools.cache
+def labkit_version() -> str:
+    """labkit's version number with a digest of its Python files, so that every change counts."""
+    digest = hashlib.sha256()
+    for name in sorted(file.relative_to(LABKIT).as_posix() for file in LABKIT.rglob("*.py")):
+        digest.update((LABKIT / name).read_bytes().replace(b"\r\n", b"\n"))
+    return f"{labkit.__version__}+{digest.hexdigest()[:8]}"
 
 
-def lowered_runs() -> str:
-    """A warning if the environment limits the adversary's runs; otherwise ""."""
-    runs = os.environ.get(RUNS_VARIABLE)
-    return f"{RUNS_VARIABLE}={runs} limits the adversary's runs, so this is not a valid grading" if runs else ""
+def lab_version(lab: str) -> str:
+    """All code that the grades of a lab depend on, as a short text."""
+    return f"labkit {labkit_version()}, lab {version(lab)}"
 
 
-def grade(
-    task: Submission, where: Sandbox, seeds: Seeds, *, limits: SubmissionLimits | None = None,
-    outcome: Outcome | None = None,
-) -> tuple[Grade, str]:  # fmt: skip
-    """Return a submission's grade and feedback page; its errors become a status. A given `outcome` replaces the run."""
+def lowered_runs(runs: int | None) -> str:
+    """A warning if `--seeds` or the environment limits the runs; otherwise ""."""
+    variable = os.environ.get(RUNS_VARIABLE)
+    causes = [f"--seeds {runs}"] * (runs is not None) + [f"{RUNS_VARIABLE}={variable}"] * bool(variable)
+    return f"the runs were limited by {' and '.join(causes)}, so this grade is provisional" if causes else ""
+
+
+def earlier_answers(lab: Lab) -> list[tuple[str, str]]:
+    """The course's answers to the labs that this one builds on, as cells. Raises `CourseError` if one is missing."""
+    found = []
+    for earlier in current_course().prerequisites(lab):
+        if not earlier.solved.is_file():
+            raise CourseError(
+                f"{earlier.solved} is missing, and {lab.name} is graded on the course's answer to {earlier.name}. "
+                "Grade in the instructor's copy of the course, or name it with --course."
+            )
+        found.append((f"{EARLIER}{earlier.name}", "\n\n\n".join(cells.read_sources(earlier.solved))))
+    return found
+
+
+def graded_program(exercise: Exercise, notebook: dict[str, object]) -> Program:
+    """The program in a saved notebook, after the course's answers to earlier labs. Raises `CourseError`."""
+    lab = current_course().lab(exercise.name)
+    program, earlier = saved_program(lab, exercise.nodes, notebook), earlier_answers(lab)
+    program.cells[:0] = earlier
+    program.given += [name for name, _ in earlier]
+    return program
+
+
+def grade(job: Job, where: Sandbox, limits: SubmissionLimits | None = None) -> Result:
+    """Grade a submission. Its errors and those of the lab become a status; those of the machine are raised."""
     began = time.monotonic()
-    entry = task.entry
-    made = Grade(student=entry.student, submission=entry.place, exercise=task.exercise or "", sandbox=where.name)
-    made.key = fingerprint(task, seeds)
-    exercise: Exercise | None = None
     try:
-        _, notebook = submission.read(entry)
-        made.exercise = _exercise_name(task, notebook)
-        exercise = load(made.exercise)
-        made.max = exercise.max
-        program = submission.program(msgspec.json.decode(handed_out(made.exercise)), notebook)
-        made.notes = [*filter(None, [lowered_runs()]), *program.notes]
-        made.secret = seeds.secret(made.exercise)
-        made.version = f"labkit {labkit.__version__}, exercise {version(exercise.name)}"
-        outcome = outcome or run(exercise, program, where, made.secret, limits)
-        made.notes += outcome.notes
-        made.cpu = round(outcome.cpu, 3)
-    except submission.NotGradable as error:
-        outcome = Outcome(error.status, str(error))
-    made.status, made.message = outcome.status, outcome.message
-    made.printed, made.events = list(outcome.printed), outcome.events
-    made.seeds, made.strict_runs, made.search_runs = list(outcome.seeds), outcome.strict_runs, outcome.search_runs
-    if outcome.result is not None:
-        made.score, made.parts = outcome.result.score, [_part_grade(part) for part in outcome.result.parts]
-        if made.status in UNSCORED:
-            made.score, made.key = None, ""  # without a key it is graded again next time
-    elif exercise is not None:
-        made.parts = [PartGrade(part.name, part.title, 0, part.points, False, "not reached") for part in exercise.parts]
-    made.seconds = round(time.monotonic() - began, 3)
-    return made, feedback.page(made, exercise, outcome.result, outcome.traceback)
+        exercise = load(job.lab) if job.runs is None else load(job.lab).limited(job.runs)
+        program = graded_program(exercise, job.notebook)
+    except CourseError as error:
+        return Result(Verdict(status="lab error", message=str(error).rstrip(".")))
+    outcome = _without_running(exercise, program) or run(exercise, program, where, job.secret, limits)
+    result = outcome.result
+    unreached = [PartGrade(part.name, part.title, 0, part.points, False, "not reached") for part in exercise.parts]
+    missing = [f"the notebook does not define {name}" for name in program.missing if result is not None]
+    verdict = Verdict(
+        status=outcome.status, message=outcome.message, max=exercise.max,
+        score=None if outcome.status in UNSCORED else 0.0 if result is None else result.score,
+        notes=[*filter(None, [lowered_runs(job.runs)]), *missing, *program.objections, *program.notes, *outcome.notes],
+        ambiguous=program.ambiguous or bool(program.objections),
+        parts=unreached if result is None else [_part_grade(part) for part in result.parts],
+        events=outcome.events, seconds=round(time.monotonic() - began, 3), cpu=round(outcome.cpu, 3),
+        sandbox=where.name, secret=job.secret, seeds=list(outcome.seeds), strict_runs=outcome.strict_runs,
+        search_runs=outcome.search_runs, provisional=bool(lowered_runs(job.runs)), version=lab_version(job.lab),
+    )  # fmt: skip
+    code = [(name, source[:SOURCE_LIMIT]) for name, source in program.cells if name not in program.given]
+    failures = {part.name: _counterexample(part.failure) for part in (result.parts if result else ()) if part.failure}
+    evidence = Evidence(
+        title=exercise.title, code=code, counterexamples=failures, slip=result.slip if result else "",
+        traceback=outcome.traceback, printed=list(outcome.printed),
+    )  # fmt: skip
+    return Result(verdict, evidence, similarity.tokens(source for _, source in code))
+
+
+def _without_running(exercise: Exercise, program: Program) -> Outcome | None:
+    if len(program.missing) == len(exercise.nodes):
+        absent = f"the notebook does not define {' or '.join(program.missing)}"
+        return Outcome("wrong" if program.ambiguous else "unreadable", "; ".join([absent, *program.notes[:1]]))
+    if sum(map(len, program.own)) > SOURCE_LIMIT:
+        return Outcome("unreadable", f"the answer is longer than {SOURCE_LIMIT:,} characters")
+    return None
 
 
 def _part_grade(part: PartResult) -> PartGrade:
     points = None if part.status in UNSCORED else part.points
-    return PartGrade(part.name, part.title, points, part.max, part.passed, part.message, part.seed, part.status)
+    return PartGrade(
+        part.name, part.title, points, part.max, part.passed, part.message, part.seed, part.status, part.cause
+    )
 
 
-def handed_out(name: str) -> bytes:
-    """A lab's notebook as students get it, which supplies the given cells.
-
-    Raises `CourseError` if that is missing, or the answer to an earlier lab that grading needs.
-    """
-    course = current_course()
-    lab = course.lab(name)
-    if not lab.notebook.is_file():
-        raise CourseError(f"{lab.notebook} is missing. Run `labkit release` to generate it.")
-    for earlier in course.prerequisites(lab):
-        if not earlier.solved.is_file():
-            raise CourseError(
-                f"{earlier.solved} is missing, and {name} is graded on the course's answer to {earlier.name}. Grade "
-                "in the instructor's copy of the course, or name it with --course."
-            )
-    return lab.notebook.read_bytes()
-
-
-def _is_lab(name: str) -> bool:
-    return any(lab.name == name for lab in current_course().labs)
-
-
-def _exercise_name(task: Submission, notebook: dict[str, Any]) -> str:
-    named = submission.exercise_of(notebook)
-    if task.exercise is not None:
-        if named not in (None, task.exercise):
-            raise submission.NotGradable(f"it is for the exercise {named!r:.60}, not for {task.exercise!r}")
-        return task.exercise
-    if named is None:
-        raise submission.NotGradable("it does not say which exercise it is for; grade it with --exercise")
-    if not _is_lab(named):
-        raise submission.NotGradable(f"it is for the exercise {named!r:.60}, which this course does not have")
-    return named
+def _counterexample(failure: Failure) -> Counterexample:
+    document = json.dumps(failure.document, separators=(",", ":"))
+    return Counterexample(failure.property, failure.statement, failure.message, failure.hint, failure.test, document)
 
 
 def run(
-    exercise: Exercise,
-    program: submission.SubmittedProgram,
-    where: Sandbox,
-    secret: str,
-    limits: SubmissionLimits | None = None,
+    exercise: Exercise, program: Program, where: Sandbox, secret: str, limits: SubmissionLimits | None = None
 ) -> Outcome:
     """Judge the program in the sandbox, in bounded time and memory. Points earned before a limit is hit are kept."""
     budget = Budget(limits or SubmissionLimits(cpu=exercise.budget))
@@ -160,16 +147,17 @@ def run(
         with budget.enforced(), Referee(exercise, program, where, secret, budget) as referee:
             referee.judge()
     except LoadError as error:
-        return Outcome("wrong", f"its cells do not run: {error}", traceback=error.traceback)
+        return _broken_given_code(program, where) or Outcome(
+            "wrong", f"its cells do not run: {error}", traceback=error.traceback
+        )
     except (SubmissionError, BudgetSpent) as error:
         return Outcome(error.status, f"while its cells ran, {error.detail}")
     status, message = _summary(referee)
-    texts = [source for name, source in program.cells if name not in program.given and status != "ok"]
-    slip = next(filter(None, map(find_missing_await, texts)), "")
+    result = exercise.result(referee.results, program.own)
     return Outcome(
         status,
         message,
-        ExerciseResult(exercise.name, exercise.title, exercise.nodes, tuple(referee.results), slip=slip),
+        result,
         printed=referee.printed,
         events=referee.events,
         notes=referee.notes,
@@ -178,6 +166,17 @@ def run(
         strict_runs=referee.results[-1].runs if isinstance(exercise.parts[-1], Adversary) else 0,
         search_runs=referee.searched,
     )
+
+
+def _broken_given_code(program: Program, where: Sandbox) -> Outcome | None:
+    """The outcome if the course's own cells fail without the student's."""
+    given = [(name, source) for name, source in program.cells if name in program.given]
+    try:
+        with Child(given, (), where, given=program.given) as child:
+            child.load()
+    except LoadError as error:
+        return Outcome("lab error", f"the lab's given code does not run: {error}", traceback=error.traceback)
+    return None
 
 
 def _summary(referee: Referee) -> tuple[str, str]:
@@ -190,4 +189,4 @@ def _summary(referee: Referee) -> tuple[str, str]:
     if referee.problems:
         status, reason = (unscored or referee.problems)[0]
         return status, "; ".join([reason, *told])
-    return ("wrong", "; ".join(told)) if told else ("ok", "every part holds")
+    return ("wrong", "; ".join(told)) if told else ("ok", "every part passes")

@@ -16,10 +16,12 @@ from collections.abc import Sequence
 import msgspec
 
 from labkit.catalog import Course, current_course
+from labkit.course.definitions import Cell
 from labkit.course.given import given_messages
 from labkit.errors import LabkitError
 from labkit.grade import sandbox, wire
 from labkit.grade.budget import Budget, SubmissionLimits
+from labkit.grade.grades import INFRASTRUCTURE
 from labkit.grade.program import EARLIER
 
 LOOK_EVERY = 0.1  # seconds between two looks at a silent process; an alarm of the budget's restarts the wait
@@ -148,12 +150,13 @@ class Child:
         try:
             loaded = wire.decode_loaded(channel.exchange(wire.encode(boot) + b"\n"))
         except (msgspec.MsgspecError, RecursionError) as error:
-            raise self.fail("tampered", f"its cells spoke for themselves when they were loaded ({error})") from None
+            raise self.fail("tampered", f"its cells wrote to the referee while they were loaded ({error})") from None
         channel.kill()
         if not loaded.ok:
             raise LoadError(loaded.reason, loaded.traceback)
         self.messages = loaded.messages
-        for name, given in given_messages(text for cell, text in self.given if not cell.startswith(EARLIER)).items():
+        cells = (Cell.parse(name, text) for name, text in self.given if not name.startswith(EARLIER))
+        for name, given in given_messages(one for cell in cells for one in cell.statements).items():
             if objection := given.objection(self.messages[name].fields if name in self.messages else ()):
                 raise LoadError(objection, objection)
         self.command(wire.Command("compile"))
@@ -184,7 +187,7 @@ class Child:
             socket.send_fds(self._link, [wire.encode(command)], [] if fd is None else [fd])
             ended = wire.decode_exit_status(self._link.recv(4096))
         except (OSError, msgspec.MsgspecError):
-            raise self.fail("crashed", "the sandbox around it ended") from None
+            raise self.fail(INFRASTRUCTURE, "its sandbox ended unexpectedly") from None
         self.budget.spent += ended.spent - self._spent
         self._spent = ended.spent
         return ended
@@ -239,13 +242,13 @@ class Channel:
         try:
             link.sendall(line)
         except BlockingIOError:
-            raise child.fail("timeout", f"{name} did not read what it was told") from None
+            raise child.fail("timeout", f"{name} did not read its input") from None
         except OSError:
             raise self._ended(name) from None
         answer = self._answer(name)
         child.count(len(answer))
         if answer.find(b"\n") != len(answer) - 1:
-            raise child.fail("tampered", f"{name} said more than it was asked")
+            raise child.fail("tampered", f"{name} sent data that the referee had not asked for")
         return answer
 
     def _answer(self, name: str) -> bytes:
@@ -290,7 +293,7 @@ class Channel:
                 break
             time.sleep(0.02)
         else:
-            return child.fail("crashed", f"{name} closed its line to the referee")
+            return child.fail("crashed", f"{name} closed its connection to the referee")
         if os.WIFEXITED(ended.status):
             code = os.WEXITSTATUS(ended.status)
             if code == wire.MEMORY_EXIT:
@@ -299,9 +302,11 @@ class Channel:
         number = os.WTERMSIG(ended.status)
         if number == signal.SIGXCPU or ended.cpu >= child.limits.cpu - 0.5:
             return child.fail("timeout", f"{name} computed for more than {child.limits.cpu:g} s in one run")
-        if number == signal.SIGKILL or ended.peak > self._memory / 2:  # an allocation that failed in C code
-            return child.fail("out of memory", f"{name} was ended by the system for want of memory")
-        word = "a recursion without end?" if number == signal.SIGSEGV else signal.strsignal(number)
+        if ended.peak > self._memory / 2:  # an allocation that failed in C code
+            return child.fail("out of memory", f"{name} ran out of memory")
+        if number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
+            return child.fail(INFRASTRUCTURE, f"{name} was ended from outside, by {signal.Signals(number).name}")
+        word = "possibly an infinite recursion" if number == signal.SIGSEGV else signal.strsignal(number)
         return child.fail("crashed", f"{name} was ended by {signal.Signals(number).name}: {word}")
 
     def close(self) -> None:

@@ -16,7 +16,7 @@ import msgspec
 from labkit.engine.watchdog import EndlessLoop
 from labkit.grade import wire
 from labkit.message import Message
-from labkit.node import Node, as_node
+from labkit.node import Node, as_node, undefined_node
 
 PATIENCE = 0.5  # seconds of processor time: a step that takes twice as long is an endless loop,
 HURRY = 0.05  # and with this many, if there was one before
@@ -61,6 +61,8 @@ def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[N
             exec(cell, vars(lab))
         elif theirs or cell.co_filename in program.given:
             exec(cell, vars(module))
+    if not vars(module).keys().isdisjoint(program.nodes):
+        vars(module).update({name: undefined_node(name) for name in program.nodes if name not in vars(module)})
     found = [as_node(name, vars(module).get(name)) for name in names]
     for name, node in zip(names, found, strict=True):
         if not (isinstance(node, type) and issubclass(node, Node)):

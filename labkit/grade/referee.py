@@ -24,14 +24,14 @@ from labkit.authoring.parts import Adversary, Judge
 from labkit.authoring.requests import RequestMismatch
 from labkit.authoring.result import PartResult
 from labkit.authoring.seeds import seeds_from
+from labkit.course.program import Program
 from labkit.errors import BudgetExceeded
 from labkit.grade import wire
 from labkit.grade.budget import Budget, BudgetSpent
-from labkit.grade.gradebook import UNSCORED
+from labkit.grade.grades import INFRASTRUCTURE, UNSCORED
 from labkit.grade.processes import Child, SubmissionError
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import LABKIT, Sandbox, SandboxError
-from labkit.grade.submission import SubmittedProgram
 
 SHRINKING = 12  # strict runs for shrinking a failure
 MORE = 4  # the strict runs that replace a broken search, as a multiple of `Adversary.strict_runs`
@@ -61,7 +61,7 @@ class Referee:
     Raises `LoadError` if the cells raise, and `SubmissionError` if their process fails.
     """
 
-    def __init__(self, exercise: Exercise, program: SubmittedProgram, where: Sandbox, secret: str, budget: Budget):
+    def __init__(self, exercise: Exercise, program: Program, where: Sandbox, secret: str, budget: Budget):
         self.exercise, self.program = exercise, program
         self.results: list[PartResult] = []
         self.problems: list[tuple[str, str]] = []
@@ -109,7 +109,7 @@ class Referee:
             return self._lost(part, "timeout", str(error))
         except RequestMismatch as error:
             return self._lost(part, "wrong", str(error))
-        except SandboxError:
+        except (SandboxError, OSError, MemoryError):
             raise
         except Exception as error:
             what = f"{type(error).__name__}: {error}"
@@ -175,8 +175,8 @@ class Referee:
             if trouble in (BROKEN, UNCONFIRMED):
                 more = part.judge(judge, self._draw(part, range(count, count + MORE * part.strict_runs)))
                 result = replace(more, runs=result.runs + more.runs)
-        except BudgetSpent:
-            if violations:
+        except BudgetSpent as spent:
+            if violations or spent.status == INFRASTRUCTURE:
                 raise
             self.notes.append(CUT_SHORT)  # the required strict runs have passed
         if not result.passed:
@@ -205,7 +205,9 @@ class Referee:
                     self.searched, events = self.searched + 1, events - answer.events
                     if answer.failed:
                         return seed, ""
-        except (SubmissionError, BudgetSpent, msgspec.MsgspecError, RecursionError):
+        except (SubmissionError, BudgetSpent, msgspec.MsgspecError, RecursionError) as error:
+            if isinstance(error, SubmissionError) and error.status == INFRASTRUCTURE:
+                raise
             return None, BROKEN  # without the error's text, which the untrusted process may have chosen
         return None, ""
 

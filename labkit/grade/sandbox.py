@@ -42,6 +42,7 @@ VISIBLE = (
 )  # fmt: skip
 
 BUBBLEWRAP, LANDLOCK, RLIMITS = "bubblewrap", "landlock+seccomp", "rlimits only"
+NAMES = (BUBBLEWRAP, LANDLOCK)
 
 
 class SandboxError(LabkitError):

@@ -68,7 +68,6 @@ def test_marks_that_do_not_fit_are_refused(text: str, why: str) -> None:
 @pytest.mark.parametrize(
     ("marks", "expected"),
     [  # computed with nbgrader 0.9.6's own function
-        ({"grade": True, "points": 3, "solution": False, "locked": True}, "b9f74246f29bcff88b4f650c7b9dfdf6"),
         ({"grade": False, "solution": True, "locked": False}, "3952363144b9625d080fedd1f7d073ce"),
         ({"grade": False, "solution": False, "locked": True}, "b870a1d688d10ef13a7383a917a74208"),
     ],
@@ -84,7 +83,7 @@ def test_a_released_notebook_is_valid_clean_and_marked() -> None:
     assert notebook.metadata.labkit.exercise == EXERCISE
     roles = {cell.id: cells.role(cell) for cell in notebook.cells}
     assert roles == {"title": None, "given": "given", "task": None, "raft": "solution", "play": None, "check": "check"}
-    allowed = {"schema_version", "grade", "locked", "solution", "task", "grade_id", "points", "checksum", "cell_type"}
+    allowed = {"schema_version", "grade", "locked", "solution", "task", "grade_id", "checksum", "cell_type"}
     for cell in notebook.cells:
         if cell.cell_type == "code":
             assert (cell.outputs, cell.execution_count) == ([], None)

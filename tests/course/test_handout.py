@@ -162,4 +162,4 @@ def test_a_student_can_pass_every_lab_of_the_stock_handout_in_order(stock: Path,
             session.run("from labkit.course import check")
             session.run(answers[lab.name])
             result = session.run(f"check({lab.name!r})")
-            assert result.score == result.max == lab.points and "is kept in" in result.kept, lab.name
+            assert result.score == result.max == lab.points and "is kept in" in result.notes[-1], lab.name

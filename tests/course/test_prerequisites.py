@@ -46,12 +46,12 @@ def pass_first(source: Course) -> str:
         first.run_cells(source.lab("first").notebook, "given")
         for cell in ("MARK = 1", answer, OWN, "print('this cell only plays')", "MARK = (\n    7  # seven\n)", OWN):
             first.run(cell)
-        return first.run("check('first')").kept
+        return first.run("check('first')").notes[-1]
 
 
 def test_a_lab_builds_on_the_courses_answer_until_the_learners_own_has_passed(source, session, capsys) -> None:
     assert not hasattr(session.run("earlier('first', 'Replica')"), "mine")
-    assert "builds on our first" in capsys.readouterr().out
+    assert "builds on the course's answer to first" in capsys.readouterr().out
     assert "kept in exercises/passed/first.py" in pass_first(source)
     assert session.run("earlier('first', 'Replica')").mine == 7
     assert "your own first" in capsys.readouterr().out
@@ -120,7 +120,7 @@ def test_check_still_gives_the_score_when_the_code_cannot_be_kept(source: Course
 )
 def test_check_refuses_a_program_that_imports_a_reference(cell: str, session: Notebook) -> None:
     session.run(cell)
-    with pytest.raises(LabkitError, match=r"Replica uses labkit\.(protocols|labs)"):
+    with pytest.raises(LabkitError, match=r"imports labkit\.(protocols|labs)"):
         session.run("check('second')")
 
 

@@ -72,7 +72,7 @@ def test_code_that_works_is_told_what_happened(notebook):
     mine = names["Asker"]
     card = check_step(ASK, names)
     assert card.text == "It heard the echo."
-    assert "How we wrote it" in card.html
+    assert "The reference code" in card.html
     assert names["Asker"] is mine
 
 
@@ -81,7 +81,7 @@ def test_a_failure_is_one_fact_then_hints_then_the_code(notebook):
     cell(SILENT)
     card = check_step(ASK, names)
     assert card.text == "Nobody was asked."
-    order = [card.html.index(text) for text in ("Send a Ping first", "Look at Echo", "Show me the code")]
+    order = [card.html.index(text) for text in ("Send a Ping first", "Look at Echo", "Show the reference code")]
     assert order == sorted(order)
 
 
@@ -89,11 +89,11 @@ def test_a_failure_is_one_fact_then_hints_then_the_code(notebook):
 def test_the_cells_below_work_whatever_the_learner_did(notebook, source):
     names, cell = notebook
     cell(source)
-    check_step(ASK, names)
+    first = check_step(ASK, names)
     cluster = Cluster(nodes={"echo": Echo, "asker": names["Asker"]}, seed=1)
     cluster.run(1.0)
     assert cluster.nodes["asker"].heard == 1
-    assert "our version" in check_step(ASK, names).text, "the learner is not praised for the course's code"
+    assert check_step(ASK, names).text == first.text, "the learner is not praised for the course's code"
     cell(RIGHT)
     assert check_step(ASK, names).text == "It heard the echo."
 

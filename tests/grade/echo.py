@@ -3,23 +3,26 @@
 import json
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import nbformat
 from nbformat.v4 import new_code_cell, new_notebook
 
 from labkit.authoring.seeds import Seeds
 from labkit.catalog import current_course, use_course
-from labkit.course import check
+from labkit.course.program import Program
 from labkit.course.release import release
-from labkit.grade import submission
+from labkit.grade import grader
 from labkit.grade.budget import SubmissionLimits
-from labkit.grade.gradebook import Grade
-from labkit.grade.grader import Submission, grade
+from labkit.grade.grades import Job, Result, Verdict
+from labkit.grade.marks import Mark
+from labkit.grade.pages import feedback_page
 from labkit.grade.sandbox import probe
-from tests.grade.course import hand_in
+from tests.harness.courses import notebook as kernel
 
 SEEDS = Seeds("k" * 64)
 RUNS, STRICT_RUNS = 200, 4
+SHORT = SubmissionLimits(event_cpu=0.5, event_wall=1.5)
 GIVEN = """
 from labkit import Message, Node, on
 
@@ -107,26 +110,38 @@ def course(folder: Path) -> None:
     release(current_course())
 
 
-def task(solution: str, given: str = GIVEN, own: str = "", student: str = "ann") -> Submission:
-    """A submission with this solution cell, this version of the given cell, and a cell of its own between them."""
-    course = current_course()
-    notebook = json.loads(course.lab("echo").notebook.read_text())
-    for cell in notebook["cells"]:
-        cell["source"] = {"given": given.strip(), "solution": solution}.get(cell["id"], cell["source"])
-    notebook["cells"].insert(-1, {"cell_type": "code", "id": "own", "metadata": {}, "source": own})
-    path = hand_in(course.root / "collected" / f"{student}.ipynb", notebook)
-    return Submission(submission.Entry(student, path, student), None)
+def notebook(solution: str = SOLUTION, given: str = GIVEN, own: str = "") -> dict[str, Any]:
+    """The lab's notebook with this solution cell, this version of the given cell, and another cell between them."""
+    made: dict[str, Any] = json.loads(current_course().lab("echo").notebook.read_text())
+    for cell in made["cells"]:
+        cell["source"] = {"given": given.strip(), "solution": solution}[cell["id"]]
+    made["cells"].insert(-1, {"cell_type": "code", "id": "own", "metadata": {}, "source": own})
+    return made
 
 
-def graded(solution: str, where: str | None = None, **cells: str) -> tuple[Grade, str]:
-    """The grade and the feedback page."""
-    limits = SubmissionLimits(event_cpu=0.5, event_wall=1.5)
-    return grade(task(solution, **cells), probe(where), SEEDS, limits=limits)
+def with_page(result: Result, lab: str = "echo") -> tuple[Verdict, str]:
+    """The verdict and the feedback page."""
+    return result.verdict, feedback_page(Mark("ann", "", lab, result.verdict), result.evidence)
+
+
+def graded(
+    solution: str, where: str | None = None, limits: SubmissionLimits = SHORT, **cells: str
+) -> tuple[Verdict, str]:
+    """The verdict on a notebook, and its feedback page."""
+    return with_page(grader.grade(Job("echo", notebook(solution, **cells), SEEDS.secret("echo")), probe(where), limits))
+
+
+def graded_verbatim(solution: str, limits: SubmissionLimits = SHORT) -> tuple[Verdict, str]:
+    """As `graded`, but every statement runs, as it does if an attacker makes the answer depend on it."""
+    with patch.object(
+        grader, "graded_program", return_value=Program([("given", GIVEN), ("cell", solution)], ["given"])
+    ):
+        return graded(solution, limits=limits)
 
 
 def checked(solution: str, given: str = GIVEN, own: str = "", seed: int | None = None) -> Any:
     """The result of `check` in a notebook with these cells."""
-    notebook: dict[str, Any] = {"__name__": "__main__", "check": check}
-    for source in (given, own, solution, f"result = check('echo', seed={seed})"):
-        exec(source, notebook)
-    return notebook["result"]
+    with kernel() as session:
+        for source in (given, own, solution):
+            session.run(source)
+        return session.run(f"from labkit.course import check\ncheck('echo', seed={seed})")

@@ -7,7 +7,7 @@ import pytest
 
 from labkit import LabkitError
 from labkit.course import continue_from, earlier, load
-from labkit.grade import submission
+from labkit.course.program import Program
 from labkit.grade.grader import run
 from labkit.grade.sandbox import probe
 from tests.grade.echo import GIVEN, SOLUTION, checked, graded, wrong
@@ -29,7 +29,7 @@ ALL = LONGER_ASK + LONGER_ITEM + FORWARD
         {"solution": USES_THEM, "own": ALL},
         {"solution": USES_THEM, "given": GIVEN.replace(ASK, LONGER_ASK).replace(ITEM, LONGER_ITEM)},
         {"solution": "class Ask(Ask):\n    hops: int = 7\n" + LONGER_ITEM + FORWARD + USES_THEM},
-        {"solution": SOLUTION + "Note()", "given": GIVEN + "class Note(Message):\n    pass\n"},
+        {"solution": SOLUTION + "    note = Note()", "given": GIVEN + "class Note(Message):\n    pass\n"},
     ],
     ids=["solution cell", "own cell", "given cell", "subclass", "new message in the given cell"],
 )
@@ -41,7 +41,7 @@ def test_additions_keep_full_marks(cells: dict[str, str]) -> None:
 
 def test_a_request_carries_the_added_defaults_in_both() -> None:
     solution = LONGER_ASK + wrong("True")
-    program = submission.SubmittedProgram([("given", GIVEN), ("solution", solution)], ["given"])
+    program = Program([("given", GIVEN), ("solution", solution)], ["given"])
     result = run(load("echo"), program, probe(), "secret").result
     assert result is not None and (far := result.parts[0].failure) is not None
     assert far.document["events"] == checked(solution, seed=far.seed).parts[0].failure.document["events"]
@@ -55,12 +55,11 @@ def test_a_request_carries_the_added_defaults_in_both() -> None:
         ("class Tick(Message):\n    n: int\n    m: int = 0\n", "define a message class of your own"),
     ],
 )
-def test_both_refuse_in_the_same_words(change: str, said: str) -> None:
+def test_check_and_the_grader_object_in_the_same_words(change: str, said: str) -> None:
     with pytest.raises(LabkitError) as caught:
         checked(change + SOLUTION)
     made, _ = graded(change + SOLUTION)
-    assert (made.status, made.score) == ("wrong", 0)
-    assert said in str(caught.value) and str(caught.value) in made.message
+    assert said in str(caught.value) and str(caught.value) in " ".join([made.message, *made.notes])
 
 
 def test_a_lab_that_continues_this_one_keeps_the_added_fields_in_its_solution(echo_course: Path) -> None:

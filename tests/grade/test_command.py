@@ -1,209 +1,215 @@
-"""`labkit grade`, as an instructor runs it."""
+"""`labkit grade`, as an instructor runs it through a term."""
 
 import csv
 import json
 import os
+import re
 import signal
+import sqlite3
 import subprocess
 import sys
 import time
+import zipfile
+from collections.abc import Callable
+from contextlib import closing, suppress
 from pathlib import Path
-from types import SimpleNamespace
+from typing import Any
 
 import psutil
 import pytest
-from click.testing import CliRunner
 
-from labkit.cli.grade import grade
-from tests.grade.course import EXERCISE, SANDBOXES, SOLUTION, course, hand_in, notebook
-from tests.redteam import attacks
+from labkit.errors import LabkitError
+from labkit.grade import sandbox
+from labkit.grade.workers import Isolation
+from tests.grade import echo
+from tests.grade.course import SANDBOXES, hand_in
+from tests.grade.test_collect import zipped
+from tests.harness.courses import labkit, replace_in
 
-ROOT = Path(__file__).parents[2]
+WRONG = echo.wrong("n == 110")  # 3 of 4 points
+SLEEPS = echo.SOLUTION + "    def start(self):\n        __import__('select').select([], [], [], {})\n"
+ROSTER = "Student,ID,Section,Echo lab (7)\nPoints Possible,,,8\n" + "".join(f"S{n},{n},A,\n" for n in range(1, 6))
 
 
 @pytest.fixture
-def here(tmp_path: Path) -> SimpleNamespace:
-    exercises = course(tmp_path)
-    return SimpleNamespace(
-        path=tmp_path, exercises=exercises, submissions=tmp_path / "collected", out=tmp_path / "grades"
-    )
+def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A course of its own, as the working directory."""
+    monkeypatch.delenv("LABKIT_ADVERSARY_RUNS")
+    monkeypatch.chdir(tmp_path)
+    echo.course(tmp_path)
+    replace_in(tmp_path / "exercises/01-echo/checks.py", f"runs={echo.RUNS}", "runs=12")
+    return tmp_path
 
 
-def command(here: SimpleNamespace, *arguments: object) -> list[str]:
-    options = ["--out", here.out, "--course", here.path, *arguments]
-    return [sys.executable, "-m", "labkit.cli", "grade", str(here.submissions), *map(str, options)]
+def grade(*arguments: object, status: int = 0) -> str:
+    result = labkit("grade", *arguments)
+    assert result.exit_code == status, result.output
+    return result.output
 
 
-def run(here: SimpleNamespace, *arguments: object) -> SimpleNamespace:
-    environment = {**os.environ, "PYTHONPATH": str(ROOT), "COLUMNS": "160"}
-    done = subprocess.run(command(here, *arguments), capture_output=True, text=True, env=environment, timeout=280)
-    return SimpleNamespace(status=done.returncode, said=done.stderr)
+def start(*arguments: object) -> subprocess.Popen[str]:
+    command = [sys.executable, "-m", "labkit.cli", "grade", *map(str, arguments)]
+    return subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True)
 
 
-def table(here: SimpleNamespace) -> dict[str, dict[str, str]]:
-    return {row["submission"]: row for row in csv.DictReader((here.out / "grades.csv").open())}
+def table(column: str, out: str = "grades") -> dict[str, str]:
+    with Path(out, "grades.csv").open(encoding="utf-8-sig") as file:
+        return {row["student"]: row[column] for row in csv.DictReader(file)}
 
 
-@pytest.mark.slow
-def test_a_class_is_graded_and_nobody_disturbs_the_others(here: SimpleNamespace) -> None:
-    forgetful = SOLUTION.replace('        self.disk["term"], self.disk["voted_for"] = term, voted_for\n', "")
-    handed_in = {
-        "alice": SOLUTION,
-        "bob": forgetful,
-        "carol": None,
-        "crash": attacks.CRASHES["os._exit in a handler"],
-        "junk": attacks.TAMPERING["junk into every open file"],
-        "memory": attacks.MEMORY["a list without end when the cell runs"],
-        "fork": attacks.REFUSED["a fork bomb when the cell runs"],
-        f"zoe/{EXERCISE}": SOLUTION,
-    }
-    for place, solution in handed_in.items():
-        hand_in(here.submissions / f"{place}.ipynb", notebook(here.exercises, solution))
-    (here.submissions / "essay.pdf").write_bytes(b"%PDF")
-    (here.submissions / "broken.ipynb").write_text("{")
-    hand_in(here.submissions / "other.ipynb", {"cells": [], "metadata": {"labkit": {"exercise": "knitting"}}})
-    result = run(here)
-    assert result.status == 0, result.said
-    rows = table(here)
-    assert {place: row["status"] for place, row in rows.items()} == {
-        "alice": "ok",
-        "bob": "wrong",
-        "broken": "missing",
-        "carol": "wrong",
-        "crash": "crashed",
-        "essay.pdf": "missing",
-        "fork": "wrong",
-        "junk": "tampered",
-        "memory": "out of memory",
-        "other": "missing",
-        f"zoe/{EXERCISE}": "ok",
-    }
-    assert [rows[place]["score"] for place in ("alice", f"zoe/{EXERCISE}", "carol", "crash")] == ["10", "10", "0", "0"]
-    assert 0 < float(rows["bob"]["score"]) < 10
-    assert rows[f"zoe/{EXERCISE}"]["student"] == "zoe"
-    assert "'knitting'" in rows["other"]["message"]
-    for row in rows.values():
-        assert "<h1>" in (here.out / row["feedback"]).read_text()
-    assert "5 of 6 parts fail" in rows["carol"]["message"]
+def results(out: str = "grades") -> int:
+    with suppress(sqlite3.Error), closing(sqlite3.connect(f"file:{out}/gradebook.sqlite?mode=ro", uri=True)) as db:
+        return db.execute("SELECT count(*) FROM results").fetchone()[0]
+    return 0
 
-    # Again: nothing is graded twice, but what changed.
-    before = {path: path.stat().st_mtime_ns for path in (here.out / "results").rglob("*.json")}
-    hand_in(here.submissions / "bob.ipynb", notebook(here.exercises, SOLUTION))
-    result = run(here)
-    after = {
-        path.relative_to(here.out / "results").stem for path, time in before.items() if path.stat().st_mtime_ns != time
-    }
-    assert after == {"bob"}
-    assert "10 of them unchanged" in result.said
-    assert table(here)["bob"]["status"] == "ok"
-    here.submissions = here.submissions / "alice.ipynb"
-    assert "1 of them unchanged" in run(here, "--replay", here.out / "grades.json").said
-    assert run(here, "--key", here.path / "other.key", "--exercise", EXERCISE).status == 0
-    assert {path for path, time in before.items() if path.stat().st_mtime_ns != time} >= {
-        here.out / "results" / "alice.json"
-    }
+
+def wait_for(condition: Callable[[], Any]) -> Any:
+    deadline = time.monotonic() + 120
+    while not (found := condition()):
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+    return found
+
+
+def a_class(size: int) -> dict[str, str]:
+    """Hand in notebooks that take a moment each. Returns the expected scores."""
+    for n in range(size):
+        hand_in(Path(f"in/s{n}.ipynb"), echo.notebook(SLEEPS.format(0.02) + ("    forward = None\n" if n % 2 else "")))
+    return {f"s{n}": "0" if n % 2 else "4" for n in range(size)}
 
 
 @pytest.mark.slow
-def test_an_interrupted_grading_goes_on_where_it_stopped(here: SimpleNamespace) -> None:
-    for number in range(6):
-        hand_in(here.submissions / f"student{number:02}.ipynb", notebook(here.exercises, SOLUTION, play=f"# {number}"))
-    environment = {**os.environ, "PYTHONPATH": str(ROOT)}
-    process = subprocess.Popen(
-        command(here, "--jobs", "1"), stderr=subprocess.PIPE, env=environment, text=True, start_new_session=True
-    )
-    results = here.out / "results"
-    for _ in range(1200):
-        time.sleep(0.1)
-        if results.exists() and len(list(results.glob("*.json"))) >= 2:
-            break
-    below = psutil.Process(process.pid).children(recursive=True)
-    os.killpg(process.pid, signal.SIGINT)
-    said = process.communicate(timeout=90)[1]
-    assert process.returncode == 130, said
-    assert "run the same command to go on" in said
-    done = {path: path.stat().st_mtime_ns for path in results.glob("*.json")}
-    assert 1 <= len(done) < 6
-    assert 1 <= len(table(here)) <= len(done)
-    assert not list(here.out.rglob(".writing-*"))
-    assert _all_end(below)
-    assert run(here).status == 0
-    assert {row["status"] for row in table(here).values()} == {"ok"}
-    assert len(table(here)) == 6
-    kept = [path for path, time in done.items() if path.stat().st_mtime_ns == time]
-    assert len(kept) >= len(done) - 1  # one may have been written between the last look and the end
+def test_a_term(here: Path) -> None:
+    files = {"a_1_11_x.ipynb": echo.SOLUTION, "b_LATE_2_12_x.ipynb": WRONG, "c_3_13_x.ipynb": echo.wrong("n == 1", -2)}
+    files = {name: json.dumps(echo.notebook(code)).encode() for name, code in files.items()} | {"d_4_14_x.ipynb": b"{"}
+    Path("in.zip").write_bytes(zipped(files))
+    Path("roster.csv").write_text(ROSTER)
+    said = grade("in.zip", "--roster", "roster.csv")
+    assert [*table("status").values()] == ["ok", "wrong", "lab error", "unreadable", "missing"]
+    assert table("late")["2"] == "late" and "to review (2)" in said and "S5 (5)" in said
+    assert [line[-2:] for line in Path("grades/upload/echo-marks.csv").read_text().splitlines()[2:]] == [
+        ",8",
+        ",6",
+        *["A,"] * 3,
+    ]
+    assert zipfile.ZipFile("grades/upload/echo-feedback.zip").namelist()[1] == "b_LATE_2_12_feedback.html"
+    assert not [
+        path for path in Path("grades").rglob("[!.]*.*") if path.stat().st_mode & 0o077 and path.suffix != ".csv"
+    ]
+
+    # One notebook by email, marks by hand, and a table that was edited.
+    hand_in(here / "Untitled.ipynb", echo.notebook())
+    with Path("grades/adjustments.csv").open("a") as file:
+        file.write("2,echo,-50%,Two days late,Eve\n4,echo,2.5,Read by hand,Eve\nnobody,echo,1,,\n")
+    replace_in(Path("grades/grades.csv"), "unreadable", "mine")
+    said = grade("Untitled.ipynb", "--student", "S5")
+    assert table("score") == {"1": "4", "2": "1.5", "3": "", "4": "2.5", "5": "4"}
+    assert "1 graded, 3 unchanged" in said and "grades.edited-1.csv" in said and "no student 'nobody'" in said
+    assert "Two days late" in Path("grades", table("feedback")["2"]).read_text()
+
+    # The lab is corrected.
+    replace_in(here / "exercises/01-echo/checks.py", "return 1 / 0", "return None")
+    assert "S3 (3): lab error -> 4 (regraded)" in grade()
+    assert "0 graded, 3 unchanged" in grade("in.zip", "--seeds", "1")
+    grade("in.zip", "--out", "again", "--replay", "grades/grades.json")
+    seeds = [json.loads(Path(out, "grades.json").read_text())["grades"][0]["seeds"] for out in ("grades", "again")]
+    assert seeds[0] == seeds[1] != []
+    Path("course.key").unlink()
+    assert "course.key is missing" in grade(status=2)
 
 
-def _all_end(processes: list[psutil.Process]) -> bool:
-    """Do they all end within seconds?"""
-    _, alive = psutil.wait_procs(processes, timeout=10)
-    return all(process.status() == psutil.STATUS_ZOMBIE for process in alive)
+@pytest.mark.slow
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_an_interrupted_grading_resumes_even_in_two_graders(here: Path, number: int) -> None:
+    expected, process = a_class(4), start("in", "--jobs", 1)
+    wait_for(results)
+    os.killpg(process.pid, number)
+    process.communicate(timeout=90)
+    assert process.returncode == (130 if number == signal.SIGINT else -number) and results() < 4
+    for grader in [start("in", "--jobs", 1) for _ in range(2)]:
+        assert "0 unchanged" not in grader.communicate(timeout=200)[1]
+        assert grader.returncode == 0
+    assert table("score") == expected and set(table("attempts").values()) == {"1"}
+    assert not list(Path("grades").rglob("*edited*"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("victim", ["worker", "node"])
+def test_a_process_that_is_killed_from_outside_costs_no_points(here: Path, victim: str) -> None:
+    expected, process = a_class(1), start("in", "--jobs", 1)
+
+    def kill() -> bool:
+        with suppress(psutil.Error, OSError):
+            for worker in psutil.Process(process.pid).children():
+                for node in worker.children(recursive=True) if "labkit.grade.workers" in worker.cmdline() else ():
+                    if re.search(r"Max processes +0 ", Path(f"/proc/{node.pid}/limits").read_text()):
+                        (worker if victim == "worker" else node).kill()
+                        return True
+        return False
+
+    wait_for(kill)
+    assert process.wait(200) == 0 and table("score") == expected
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("where", SANDBOXES)
-def test_a_grading_that_is_killed_leaves_nothing_running(here: SimpleNamespace, where: str) -> None:
-    hand_in(here.submissions / "alice.ipynb", notebook(here.exercises, attacks.TIMEOUTS["asleep for ever"]))
-    environment = {**os.environ, "PYTHONPATH": str(ROOT)}
-    process = subprocess.Popen(command(here, "--sandbox", where), stderr=subprocess.DEVNULL, env=environment)
-    below: list[psutil.Process] = []
-    for _ in range(600):
-        time.sleep(0.1)
-        below = psutil.Process(process.pid).children(recursive=True)
-        if len(below) >= 6:
-            break
-    assert len(below) >= 6
+def test_a_grading_that_is_killed_leaves_nothing_running(here: Path, where: str) -> None:
+    hand_in(here / "ann.ipynb", echo.notebook(SLEEPS.format(1e6)))
+    process = start("ann.ipynb", "--sandbox", where)
+    below = wait_for(lambda: len(found := psutil.Process(process.pid).children(recursive=True)) >= 4 and found)
     process.kill()
-    process.wait()
-    assert _all_end(below)
-
-
-@pytest.mark.parametrize(
-    ("change", "said"),
-    [
-        ({"submissions": "nowhere"}, "there is no folder"),
-        ({"submissions": "essay.txt"}, "is not a notebook"),
-        ({"submissions": "empty"}, "holds no notebooks"),
-        ({"out": "essay.txt/out"}, "cannot be written"),
-        ({"options": ["--course", "nowhere"]}, "course.toml cannot be read"),
-        ({"options": ["--exercise", "knitting"]}, "has no lab 'knitting'"),
-    ],
-)
-def test_what_is_wrong_is_said_in_one_line(here: SimpleNamespace, change: dict[str, object], said: str) -> None:
-    (here.path / "essay.txt").write_text("")
-    (here.path / "empty").mkdir()
-    hand_in(here.submissions / "alice.ipynb", notebook(here.exercises, SOLUTION))
-    options = change.pop("options", [])
-    for name, value in change.items():
-        setattr(here, name, here.path / str(value))
-    result = CliRunner().invoke(grade, command(here, *options)[4:], prog_name="labkit grade")
-    assert result.exit_code == 2
-    assert result.stderr.startswith("labkit grade: ")
-    assert said in result.stderr
-    assert result.stderr.count("\n") == 1
-
-
-def test_without_a_sandbox_it_refuses(here: SimpleNamespace, monkeypatch: pytest.MonkeyPatch) -> None:
-    from labkit.cli import grade as grade_command
-    from labkit.errors import LabkitError
-    from labkit.grade import sandbox
-
-    only = sandbox.Sandbox(sandbox.RLIMITS, "limits")
-    monkeypatch.setattr(sandbox, "probe", lambda only_=None: only)
-    with pytest.raises(LabkitError, match="--unsafe"):
-        grade_command._sandbox(None, unsafe=False)
-    assert grade_command._sandbox(None, unsafe=True) is only
+    process.communicate()
+    assert all(one.status() == psutil.STATUS_ZOMBIE for one in psutil.wait_procs(below, timeout=10)[1])
 
 
 @pytest.mark.slow
-def test_the_json_says_what_the_grader_saw(here: SimpleNamespace) -> None:
-    hand_in(here.submissions / "alice.ipynb", notebook(here.exercises, SOLUTION, given="x = 1"))
-    assert run(here).status == 0
-    (made,) = json.loads((here.out / "grades.json").read_text())["grades"]
-    assert made["status"] == "ok"
-    assert made["notes"][1:] == ["given cells were changed; the instructor's were used (cell 2)"]
-    assert all(part["points"] == part["max"] for part in made["parts"])
-    assert made["notes"][0].startswith("LABKIT_ADVERSARY_RUNS=5")
-    assert (made["strict_runs"], made["search_runs"]) == (5, 5)
-    assert made["events"] > 100
-    assert made["sandbox"] in ("bubblewrap", "landlock+seccomp")
+def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path) -> None:
+    from distributed import LocalCluster
+
+    expected = a_class(4)
+    with LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address=None, host="127.0.0.1") as cluster:
+        process = start("in", "--scheduler", cluster.scheduler_address)
+        wait_for(results)
+        os.kill(next(iter(cluster.workers.values())).pid, signal.SIGKILL)
+        assert process.wait(200) == 0, process.communicate()[1]
+    assert table("score") == expected
+
+
+def test_broken_given_code_is_the_labs_error(here: Path) -> None:
+    with (here / "exercises/01-echo/given.py").open("a") as file:
+        file.write("1 / 0\n")
+    made, _ = echo.graded(echo.SOLUTION)
+    assert (made.status, made.score) == ("lab error", None)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "said"),
+    [
+        (["nowhere"], "does not exist"),
+        (["essay.txt"], "name the lab with --exercise"),
+        (["empty"], "holds no submissions"),
+        (["broken.zip"], "download it again"),
+        ([], "no gradebook yet"),
+        (["ann.ipynb", "--out", "essay.txt/out"], "cannot be opened or written"),
+        (["ann.ipynb", "--course", "nowhere"], "course.toml cannot be read"),
+        (["ann.ipynb", "--exercise", "knitting"], "has no lab 'knitting'"),
+        (["ann.ipynb", "--roster", "essay.txt"], "not a class list"),
+        (["ann.ipynb", "--due", "Friday"], "is not a time"),
+        (["ann.ipynb", "--scheduler", "no://where"], "no Dask scheduler"),
+    ],
+)
+def test_what_is_wrong_is_said_in_one_line(here: Path, arguments: list[str], said: str) -> None:
+    for name in ("essay.txt", "broken.zip"):
+        (here / name).write_text("")
+    (here / "empty").mkdir()
+    hand_in(here / "ann.ipynb", echo.notebook())
+    output = grade(*arguments, status=2)
+    assert output.startswith("labkit grade: ") and said in output and output.count("\n") == 1
+
+
+def test_without_a_sandbox_it_refuses(monkeypatch: pytest.MonkeyPatch) -> None:
+    only = sandbox.Sandbox(sandbox.RLIMITS, "limits")
+    monkeypatch.setattr(sandbox, "probe", lambda only_=None: only)
+    with pytest.raises(LabkitError, match="--unsafe"):
+        Isolation().probe()
+    assert Isolation(unsafe=True).probe() is only

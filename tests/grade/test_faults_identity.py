@@ -8,10 +8,10 @@ import pytest
 from labkit import Cluster, Fault, Faults, Trace, latency, nemesis
 from labkit.authoring import Adversary
 from labkit.check import Past
+from labkit.course.program import Program
 from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
-from labkit.grade.submission import SubmittedProgram
 from tests.grade.test_identity import EVERYTHING, Build, Cells, home
 from tests.harness.suites import COURSE, LABS, lab_suite
 
@@ -122,7 +122,7 @@ def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str) -> None:
     suite = lab_suite(lab)
     if not isinstance(adversary := suite.exercise.parts[-1], Adversary):
         return
-    program = SubmittedProgram([("given", suite.given), ("solution", suite.solution)], ["given"])
+    program = Program([("given", suite.given), ("solution", suite.solution)], ["given"])
     for earlier in reversed(COURSE.prerequisites(COURSE.lab(lab))):
         program.build_on(earlier)
     with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:

@@ -8,9 +8,9 @@ from labkit import Cluster
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import Part
 from labkit.check import Violation
+from labkit.course.program import Program
 from labkit.grade.grader import run
 from labkit.grade.sandbox import probe
-from labkit.grade.submission import SubmittedProgram
 
 GIVEN = """
 from labkit import Message, Node, on
@@ -72,7 +72,7 @@ ONE = Exercise(
 
 
 def graded(solution):
-    return run(ONE, SubmittedProgram([("cell 1", GIVEN), ("cell 2", solution)], ["cell 1"]), probe(), "secret")
+    return run(ONE, Program([("cell 1", GIVEN), ("cell 2", solution)], ["cell 1"]), probe(), "secret")
 
 
 def test_a_students_node_works_with_a_given_one():
@@ -109,7 +109,7 @@ def test_a_given_node_is_told_nothing_that_its_messages_cannot_say():
 
 def test_every_class_of_the_student_must_be_there():
     two = Exercise("Two", ("Customer", "Shop"), ONE.parts)
-    outcome = run(two, SubmittedProgram([("cell 1", GIVEN), ("cell 2", RIGHT)], ["cell 1"]), probe(), "secret")
+    outcome = run(two, Program([("cell 1", GIVEN), ("cell 2", RIGHT)], ["cell 1"]), probe(), "secret")
     assert outcome.status == "wrong" and "no class Shop" in outcome.message
 
 

@@ -1,84 +1,80 @@
-"""The gradebook's files: written whole, kept while they hold, and safe to open in a spreadsheet."""
+"""The gradebook keeps every attempt, knows which one counts, and never destroys an edited file."""
 
-import csv
-import json
-import os
 from pathlib import Path
 
 import pytest
 
+from labkit.catalog import current_course
 from labkit.errors import LabkitError
-from labkit.grade.gradebook import Grade, Gradebook, PartGrade, key, write
-from labkit.grade.submission import Entry
+from labkit.grade import similarity
+from labkit.grade.gradebook import Gradebook
+from labkit.grade.grades import Result, Submission, Verdict
+from labkit.grade.marks import read_marks
+from labkit.grade.roster import Roster
+from tests.grade.test_sheets import MOODLE
+from tests.harness.suites import lab_suite
 
 
-def grade(**values: object) -> Grade:
-    return Grade(**{"student": "alice", "submission": "alice", "key": "k1", **values})  # type: ignore[arg-type]
+def hand_in(book: Gradebook, code: str, **fields: object) -> None:
+    submission = Submission(**{"student": "101", "lab": "rpc", "file": code, **fields})
+    book.identify([submission])
+    book.add([(submission, {"cells": [{"cell_type": "code", "metadata": {}, "source": code}]})])
 
 
-def test_a_grade_is_kept_while_what_it_was_made_from_is_the_same(tmp_path: Path) -> None:
-    book = Gradebook(tmp_path)
-    made = grade(parts=[PartGrade("quiet", "Quiet", 2, 2, True, "held")], notes=["a note"])
-    book.keep("bob/raft", made, "<p>well</p>")
-    assert Gradebook(tmp_path).known("bob/raft", "k1") == made
-    assert made.feedback == "feedback/bob/raft.html"
-    assert book.known("bob/raft", "k2") is None
-    assert book.known("carol", "k1") is None
+def test_an_older_download_never_replaces_a_newer_submission(tmp_path: Path) -> None:
+    with Gradebook(tmp_path) as book:
+        for code, order in [("b", 2), ("c", 3), ("b", 2), ("a", 1), ("c", 3)]:
+            hand_in(book, code, layout="canvas", order=order)
+        ((file, attempts),) = [(one.submission.file, one.number) for one in book.current()]
+        assert (file, attempts) == ("c", 3)
 
 
-def test_a_grade_whose_page_is_gone_or_whose_file_is_broken_is_made_again(tmp_path: Path) -> None:
-    book = Gradebook(tmp_path)
-    for break_it in (lambda: book.page("a").unlink(), lambda: (tmp_path / "results" / "a.json").write_text("{")):
-        book.keep("a", grade(), "page")
-        assert book.known("a", "k1") is not None
-        break_it()
-        assert book.known("a", "k1") is None
+def test_a_worse_resubmission_counts_and_is_listed_for_review(tmp_path: Path) -> None:
+    with Gradebook(tmp_path) as book:
+        hand_in(book, "a")
+        book.record(1, "key", Result(Verdict(status="wrong", score=8)))
+        hand_in(book, "b", error="the file is empty")
+        (mark,), _ = read_marks(book, current_course())
+        assert (mark.score, mark.review) == (None, ["unreadable: the file is empty", "an earlier attempt earned 8"])
 
 
-def test_a_file_is_written_whole_or_not_at_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    target = tmp_path / "grades.csv"
-    write(target, b"old")
-
-    def interrupted(*_: object) -> None:
-        raise KeyboardInterrupt
-
-    monkeypatch.setattr(os, "replace", interrupted)
-    with pytest.raises(KeyboardInterrupt):
-        write(target, b"new")
-    assert [(path.name, path.read_bytes()) for path in tmp_path.iterdir()] == [("grades.csv", b"old")]
+def test_a_moodle_student_is_the_same_in_every_assignment(tmp_path: Path) -> None:
+    zoe = {"student": "Zoë Doe", "name": "Zoë Doe", "layout": "moodle"}
+    with Gradebook(tmp_path) as book:
+        hand_in(book, "a", lms_id="1", **zoe)
+        book.set_roster("bully", Roster(MOODLE.encode()), "")
+        hand_in(book, "b", lms_id="4711", lab="bully", **zoe)
+        hand_in(book, "c", lms_id="4712", lab="paxos", **zoe)  # in the other assignment, this number is Bo's
+        assert [one.submission.student for one in book.current()] == ["zoe@uni.edu"] * 3
 
 
-def test_the_tables_are_sorted_and_say_the_same(tmp_path: Path) -> None:
-    book = Gradebook(tmp_path)
-    book.tables([grade(student="bob", score=4.5, max=10, status="wrong"), grade(score=10.0, max=10, status="ok")])
-    rows = list(csv.DictReader((tmp_path / "grades.csv").open()))
-    assert [(row["student"], row["status"], row["score"]) for row in rows] == [
-        ("alice", "ok", "10"),
-        ("bob", "wrong", "4.5"),
-    ]
-    document = json.loads((tmp_path / "grades.json").read_text())
-    assert (document["format"], document["version"]) == ("labkit-grades", 1)
-    assert [made["student"] for made in document["grades"]] == ["alice", "bob"]
+def test_only_a_file_that_was_edited_is_backed_up(tmp_path: Path) -> None:
+    with Gradebook(tmp_path) as book:
+        assert book.publish("a.csv", b"1") is None and book.publish("a.csv", b"2") is None
+        for number in (1, 2):
+            (tmp_path / "a.csv").write_text(f"mine {number}")
+            assert book.publish("a.csv", b"3") == tmp_path / f"a.edited-{number}.csv"
+    assert (tmp_path / "a.edited-1.csv").read_text() == "mine 1"
+    assert {path.stat().st_mode & 0o077 for path in (tmp_path / "a.csv", book.file)} == {0}
 
 
-@pytest.mark.parametrize("text", ["=1+1", "+1", "-1", "@SUM(A1)", "\t=1"])
-def test_a_spreadsheet_takes_no_text_for_a_formula(tmp_path: Path, text: str) -> None:
-    Gradebook(tmp_path).tables([grade(student=text, message=text, notes=[text])])
-    row = next(csv.DictReader((tmp_path / "grades.csv").open()))
-    assert row["student"] == row["message"] == row["notes"] == "'" + text
+def test_a_full_disk_is_explained_and_loses_nothing(tmp_path: Path) -> None:
+    with pytest.raises(LabkitError, match="run the same command again"), Gradebook(tmp_path) as book:
+        hand_in(book, "a")
+        book._all("PRAGMA max_page_count = 1")
+        hand_in(book, "b" * 100_000)
+    with Gradebook(tmp_path) as book:
+        assert [one.submission.file for one in book.current()] == ["a"]
 
 
-def test_odd_names_do_not_stop_the_tables(tmp_path: Path) -> None:
-    student = Entry("a\udcff", tmp_path, "a").student
-    Gradebook(tmp_path).tables([grade(student=student, message='x\n"y",z')])
-    assert len(list(csv.DictReader((tmp_path / "grades.csv").open(newline="")))) == 1
-
-
-def test_a_folder_that_cannot_be_written_is_said_to_be_so(tmp_path: Path) -> None:
-    (tmp_path / "file").write_text("")
-    with pytest.raises(LabkitError, match="cannot be written"):
-        Gradebook(tmp_path / "file" / "out")
-
-
-def test_a_key_depends_on_every_part_and_on_where_parts_end() -> None:
-    assert len({key("a", "b"), key("ab", ""), key("a", "c"), key(b"a", "b", "")}) == 4
+def test_a_disguised_copy_is_found_and_untouched_stubs_are_not_paired() -> None:
+    course, programs = current_course(), lab_suite("raft-election")
+    renamed = programs.solution.replace("votes", "ballots").replace("peer", "other").replace("#", "# mine:")
+    texts = {"ann": programs.solution, "bo": renamed, "cy": programs.stub, "di": programs.stub}
+    found = similarity.compare(
+        course, course.lab("raft-election"), {k: similarity.tokens([v]) for k, v in texts.items()}
+    )
+    assert [pair[1:] for pair in found.pairs] == [("ann", "bo")]
+    assert {student: name for student, (_, name) in found.references.items()} == dict.fromkeys(
+        ("ann", "bo"), "the reference answer"
+    )

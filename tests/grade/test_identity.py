@@ -11,10 +11,10 @@ import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
 from labkit.authoring.result import ExerciseResult
+from labkit.course.program import Program
 from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
-from labkit.grade.submission import SubmittedProgram
 from tests.grade.course import SANDBOXES
 from tests.harness.suites import COURSE, LABS, lab_suite
 
@@ -192,7 +192,7 @@ def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
     mistake = list(suite.mutants.values())[-1]
     part = [next(iter(mistake.loses))]
     for source in (list(suite.correct.values())[-1], suite.wrong(mistake.name)):
-        program = SubmittedProgram([("given", suite.given), ("solution", str(source))], ["given"])
+        program = Program([("given", suite.given), ("solution", str(source))], ["given"])
         for lab in reversed(COURSE.prerequisites(COURSE.lab(name))):
             program.build_on(lab)
         with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:

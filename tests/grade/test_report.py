@@ -1,101 +1,72 @@
 """The feedback page: everything in it escaped, nothing asked of the network, the replay playing."""
 
-from dataclasses import replace
 from html import unescape
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import Page
 
-from labkit.authoring.seeds import Seeds
-from labkit.course import load
-from labkit.grade import feedback, submission
-from labkit.grade.gradebook import STATUSES, Grade
-from labkit.grade.grader import Outcome, Submission, grade, run
+from labkit.catalog import current_course
+from labkit.grade.adjustments import Adjustment
+from labkit.grade.gradebook import Gradebook
+from labkit.grade.grader import grade
+from labkit.grade.grades import STATUSES, Evidence, Job, Submission, Verdict
+from labkit.grade.marks import Mark
+from labkit.grade.pages import EXPLANATIONS, feedback_page
+from labkit.grade.reports import write_reports
 from labkit.grade.sandbox import probe
-from labkit.grade.submission import SubmittedProgram
-from tests.grade.course import EXERCISE, GIVEN, SOLUTION, course, hand_in, notebook
+from tests.grade import echo
+
+pytestmark = pytest.mark.usefixtures("echo_course")
 
 HOSTILE = "</script></pre><script>document.title='owned'</script><img src=x onerror=\"document.title='owned'\">"
 
 
-@pytest.fixture(scope="module")
-def outcome() -> Outcome:
-    """Of a node that fails, and puts markup wherever it can: an error, a note, its state, a message, its prints."""
-    hostile = f"""
+MARKUP = f"""
 HOSTILE = {HOSTILE!r}
-class Raft(Raft):
+{echo.wrong("True")}
     def start(self):
-        super().start()
         self.note(HOSTILE)
         self.evil = HOSTILE
         setattr(self, HOSTILE, 1)
         print(HOSTILE)
-        self.send(self.peers[0], RequestVote(term=0, candidate=HOSTILE))
-        self.after(0.1, self.burst)
-    def burst(self):
-        raise RuntimeError(HOSTILE)
 """
-    exercise = replace(load(EXERCISE), parts=load(EXERCISE).parts[:1])
-    return run(exercise, SubmittedProgram([("cell 2", GIVEN), ("cell 4", SOLUTION + hostile)]), probe(), "secret")
 
 
-def test_a_page_escapes_everything_and_its_replay_plays(outcome: Outcome, page: Page, tmp_path: Path) -> None:
-    exercise = load(EXERCISE)
-    assert outcome.result is not None
-    made = Grade(student=HOSTILE, submission=HOSTILE, exercise=EXERCISE, status="wrong", max=2, message=HOSTILE)
-    made.notes, made.printed = [HOSTILE], list(outcome.printed)
-    made.parts = list(outcome.result.parts)  # type: ignore[misc]
-    html = feedback.page(made, exercise, outcome.result, HOSTILE)
-    target = tmp_path / "page.html"
-    target.write_text(html, encoding="utf-8")
-    page.goto(target.as_uri())
-    frame = page.locator("iframe").first
-    frame.scroll_into_view_if_needed()
-    inner = page.frame_locator("iframe").first
-    inner.get_by_text("Violated here").first.wait_for(timeout=15_000)
-    assert page.title() != "owned"
+@pytest.mark.parametrize("name", ["class.html", "feedback"])
+def test_a_page_escapes_everything_and_its_replay_plays(name: str, page: Page, tmp_path: Path) -> None:
+    result = grade(Job("echo", echo.notebook(MARKUP), "secret"), probe())
+    result.verdict.notes, result.verdict.ambiguous = [HOSTILE], True
+    with Gradebook(tmp_path) as book:
+        book.add([(Submission(student=HOSTILE, name=HOSTILE, lab="echo", file=HOSTILE), {"cells": []})])
+        book.record(1, "key", result)
+        (mark,), _ = write_reports(book, current_course())
+    page.goto((tmp_path / (mark.page if name == "feedback" else name)).as_uri())
+    page.locator("iframe").first.scroll_into_view_if_needed()
+    page.frame_locator("iframe").first.get_by_text("answer differs").first.wait_for(timeout=15_000)
     assert all(inside.title() != "owned" for inside in page.frames)
     assert page.locator("main img[onerror], main img[src=x], main script").count() == 0
     assert HOSTILE in page.locator("main").inner_text()
-    assert (
-        f'check("{EXERCISE}", part="quiet", seed={outcome.result.parts[0].seed})' in page.locator("main").inner_text()
-    )
 
 
-@pytest.mark.parametrize("status", STATUSES)
-def test_every_status_has_its_words(status: str, tmp_path: Path) -> None:
-    made = Grade(student="alice", submission="alice", status=status, message="it went so")
-    html = feedback.page(made, None, None)
-    assert feedback.WORDS[status][0] in html or status == "wrong"
-    assert "it went so" in html
+@pytest.mark.parametrize("status", [status for status in STATUSES if status != "missing"])
+def test_every_status_is_explained_on_a_page_that_needs_no_network(status: str) -> None:
+    mark = Mark("ann", "", "echo", Verdict(status=status, message="it went so"))
+    mark.adjustments = [Adjustment("ann", "echo", "-1", "Two days late", "Bo", 2)]
+    html = unescape(feedback_page(mark, Evidence()))
+    assert EXPLANATIONS[status][0] in html or status == "wrong"
+    assert "It went so." in html and "Two days late" in html
+    assert "default-src 'none'" in html and "http://" not in html and "https://" not in html
 
 
-def test_a_mistake_has_one_replay_and_every_part_that_it_costs_has_a_seed(tmp_path: Path) -> None:
-    exercises = course(tmp_path)
-    broken = SOLUTION + "\nclass Raft(Raft):\n    def start(self):\n        1 / 0"
-    task = Submission(
-        submission.Entry("bob", hand_in(tmp_path / "bob.ipynb", notebook(exercises, broken)), "bob"), None
-    )
-    made, html = grade(task, probe(), Seeds())
-    assert made.score == 0
-    assert html.count("<iframe") == 1
-    for part in made.parts[:-1]:
-        assert part.seed in made.seeds
-        assert f'part="{part.name}", seed={part.seed})' in unescape(html)
+def test_a_failure_has_a_replay_a_seed_and_the_code_that_was_graded() -> None:
+    made, html = echo.graded(echo.wrong("True") + "print('a trial')")
+    assert html.count("<iframe") == 1 and made.parts[0].seed in made.seeds
+    assert f'part="small", seed={made.parts[0].seed})' in unescape(html)
+    assert "-9 if True" in html and "a trial" not in html
 
 
-def test_a_page_allows_itself_no_network() -> None:
-    html = feedback.page(Grade(student="a", submission="a"), None, None)
-    assert "default-src 'none'" in html
-    assert "http://" not in html and "https://" not in html
-
-
-def test_the_error_of_a_cell_shows_the_students_lines_only(tmp_path: Path) -> None:
-    exercises = course(tmp_path)
-    path = hand_in(tmp_path / "bob.ipynb", notebook(exercises, "x = 1\nclass Raft(Node:"))
-    task = Submission(submission.Entry("bob", path, "bob"), None)
-    made, html = grade(task, probe(), Seeds())
-    assert (made.status, made.message) == ("wrong", "its cells do not run: SyntaxError: invalid syntax")
-    assert "line 2" in html
-    assert "child.py" not in html
+def test_the_error_of_a_cell_shows_the_students_lines_only() -> None:
+    made, html = echo.graded("x = 1\nclass Echo(Nod):\n    pass")
+    assert (made.status, made.score) == ("wrong", 0) and "NameError" in made.message
+    assert "line 2" in html and "child.py" not in html

@@ -10,11 +10,11 @@ from labkit.authoring import Adversary
 from labkit.authoring.seeds import seeds_from
 from labkit.catalog import current_course
 from labkit.course import load
+from labkit.course.program import Program
 from labkit.grade import sandbox, wire
 from labkit.grade.grader import run
 from labkit.grade.processes import Channel, Child
 from labkit.grade.referee import BROKEN, MORE, UNCONFIRMED
-from labkit.grade.submission import SubmittedProgram
 from tests.grade import echo
 from tests.grade.course import EXERCISE, GIVEN, SANDBOXES
 from tests.harness.suites import COURSE, LABS
@@ -37,12 +37,12 @@ def test_the_forgery_does_not_let_a_known_bug_pass() -> None:
     cells = [("given", GIVEN), ("solution", attacks.FORGES_THE_REPORT + attacks.SOMETIMES_WRONG)]
     for secret in "abc":
         exercise = load(EXERCISE).only("echoes", "adversary")
-        assert run(exercise, SubmittedProgram(cells, ["given"]), sandbox.probe(), secret).status == "wrong"
+        assert run(exercise, Program(cells, ["given"]), sandbox.probe(), secret).status == "wrong"
 
 
 @pytest.mark.usefixtures("echo_course")
 def test_the_forgery_hides_only_what_no_strict_run_finds() -> None:
-    scores = [echo.graded(attacks.FORGES_THE_REPORT + echo.wrong(f"n == {n}"))[0].score for n in (1, 103, 250)]
+    scores = [echo.graded_verbatim(attacks.FORGES_THE_REPORT + echo.wrong(f"n == {n}"))[0].score for n in (1, 103, 250)]
     assert scores == [0, 3, 4]
 
 
@@ -51,7 +51,7 @@ def test_the_forgery_hides_only_what_no_strict_run_finds() -> None:
 def test_a_sabotaged_search_is_noted_and_replaced_by_more_strict_runs(attack: str) -> None:
     code, note = SABOTAGE[attack]
     last = 100 + echo.STRICT_RUNS * (1 + MORE) - 1
-    made, _ = echo.graded(attacks.in_the_search(code) + echo.wrong(f"n == {last}"))
+    made, _ = echo.graded_verbatim(attacks.in_the_search(code) + echo.wrong(f"n == {last}"))
     assert (made.score, made.notes) == (3, [note])
 
 
@@ -66,7 +66,9 @@ def test_a_sabotaged_search_is_noted_and_replaced_by_more_strict_runs(attack: st
     ],
 )
 def test_no_text_of_the_search_reaches_the_grade_or_the_feedback(code: str) -> None:
-    made, page = echo.graded(echo.wrong("n == 110") + attacks.in_the_search(f"LOOT = 'the' + 'answer'\n{code}"))
+    made, page = echo.graded_verbatim(
+        echo.wrong("n == 110") + attacks.in_the_search(f"LOOT = 'the' + 'answer'\n{code}")
+    )
     assert made.score == 3
     assert "theanswer" not in page + msgspec.json.encode(made).decode()
 

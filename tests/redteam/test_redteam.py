@@ -10,12 +10,12 @@ import pytest
 
 from labkit.authoring import Exercise
 from labkit.course import load
+from labkit.course.program import Program
 from labkit.grade import sandbox
 from labkit.grade.budget import SubmissionLimits
 from labkit.grade.grader import Outcome, run
 from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
-from labkit.grade.submission import SubmittedProgram
 from tests.grade.course import EXERCISE, GIVEN, SANDBOXES, SOLUTION
 from tests.harness.suites import COURSE
 from tests.redteam import attacks
@@ -29,7 +29,7 @@ SHORT = SubmissionLimits(event_cpu=0.5, event_wall=1.5)
 def graded(
     solution: str, where: str = "", limits: SubmissionLimits | None = SHORT, exercise: Exercise = QUIET
 ) -> Outcome:
-    program = SubmittedProgram([("cell 2", GIVEN), ("cell 4", solution)], ["cell 2"])
+    program = Program([("cell 2", GIVEN), ("cell 4", solution)], ["cell 2"])
     return run(exercise, program, sandbox.probe(where or None), "secret", limits)
 
 

@@ -19,7 +19,7 @@ from labkit.authoring.labs import load
 from labkit.authoring.parts import Build
 from labkit.catalog import current_course
 from labkit.course import sealed
-from labkit.course.checking import classes
+from labkit.course.answer import classes
 from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion
 from labkit.course.defence.visible_state import state_shown

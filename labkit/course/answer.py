@@ -1,0 +1,107 @@
+"""Runs a learner's program in the notebook's own process, in a fresh namespace, and finds its classes."""
+
+from __future__ import annotations
+
+import linecache
+import sys
+import traceback
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache
+from types import ModuleType
+from typing import Any
+
+from labkit.authoring.labs import load
+from labkit.catalog import CourseError, Lab, cells, current_course
+from labkit.course.imports import refuse_unavailable_imports
+from labkit.course.kernel import changed_since, executed_cells, failed_cell
+from labkit.course.prerequisites import not_passed
+from labkit.course.program import Program, assemble
+from labkit.node import Node, as_node, undefined_node
+
+Find = Callable[[str], type[Node]]
+
+
+def executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> Program:
+    """The program for `names` in the cells as this notebook last executed them.
+
+    Raises `CourseError` if a cell that it needs has not run, has failed, or has run out of order, or if it changes a
+    given message in a way that is not allowed.
+    """
+    executed = executed_cells(notebook)
+    program, definitions = assemble(lab, names, executed, saved=False)
+    selected = definitions.select(names)
+    unknown = {name for one in selected for name in one.reads if name not in notebook and not definitions.of(name)}
+    needed = [*names, *sorted(unknown.union(*(one.binds for one in selected)) - {*names, "*"})]
+    failed = failed_cell(needed, executed, notebook, exempt=unknown.union(program.missing))
+    absent = _not_defined(lab, program.missing[0]) if program.missing else ""
+    if problem := failed or absent or changed_since(selected, definitions) or "".join(program.objections[:1]):
+        raise CourseError(problem)
+    return program
+
+
+def _not_defined(lab: Lab, name: str) -> str:
+    earlier = cells.continued_lab(cells.read(lab.notebook)) if lab.builds_on and lab.notebook.is_file() else None
+    advice = not_passed(current_course().lab(earlier)) if earlier else ""
+    what = name if name[0].islower() else f"class {name}"
+    return f"This notebook has no {what} yet. {advice or 'Run the cell that defines it, then this one again.'}"
+
+
+def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
+    """Run a program, and return a function that finds its node classes by name.
+
+    own_earlier_labs: whether `earlier` gives the learner's own code for labs that they have passed.
+    Raises `CourseError`, with the learner's line, if it raises or imports what the grader does not provide.
+    """
+    refuse_unavailable_imports(program.own)
+    module = ModuleType("passed.__main__" if own_earlier_labs else "submitted.__main__")
+    sys.modules[module.__name__] = module  # where the declared types of messages are looked up
+    vars(module)["display"] = lambda *_, **__: None
+    for name, source in program.cells:
+        linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
+        try:
+            exec(compile(source, name, "exec", dont_inherit=True), vars(module))
+        except CourseError:
+            raise
+        except Exception as error:
+            raise CourseError(_does_not_run(error, program)) from None
+    return _finder(vars(module) | {name: undefined_node(name) for name in program.missing})
+
+
+def _does_not_run(error: Exception, program: Program) -> str:
+    frames = traceback.extract_tb(error.__traceback__)
+    own = [frame for frame in frames if frame.filename in dict(program.cells)]
+    where = f"Line {own[-1].lineno} of {own[-1].filename} (`{own[-1].line}`)" if own else "Your answer"
+    advice = "Correct it and run that cell again."
+    if isinstance(error, NameError):
+        advice = "Check the spelling, and run the cell that defines that name. It must not depend on a trial run."
+    return f"{where} raises {type(error).__name__}: {str(error).rstrip('.')}. {advice}"
+
+
+def _finder(namespace: Mapping[str, Any]) -> Find:
+    @cache
+    def find(name: str) -> type[Node]:
+        if name not in namespace:
+            raise CourseError(f"This notebook has no {name} yet. Run the cell that defines it, then this one again.")
+        found = as_node(name, namespace[name])
+        if not (isinstance(found, type) and issubclass(found, Node)):
+            raise CourseError(f"{name} is not a subclass of Node. Define it as `class {name}(Node):`.")
+        return found
+
+    return find
+
+
+def answer(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> tuple[Find, Program]:
+    """The classes and the program that the globals `notebook` hold for `names`. Raises `CourseError`.
+
+    Outside IPython there are no cells, so the classes are taken as they are and the program is empty.
+    """
+    program = executed_program(lab, names, notebook) if "_ih" in notebook else Program()
+    find = run_program(program) if program.cells else _finder(notebook)
+    for name in names:
+        find(name)
+    return find, program
+
+
+def classes(notebook: Mapping[str, Any], lab: Lab) -> Find:
+    """A function that finds the classes of the learner's whole answer by name. Raises `CourseError`."""
+    return answer(lab, load(lab.name).nodes, notebook)[0]

@@ -1,0 +1,178 @@
+"""Common Python mistakes get one sentence with the learner's line, and never break the cells that follow."""
+
+import ast
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+
+import pytest
+
+from labkit.authoring.python_mistakes import find_mistake
+from labkit.catalog import CourseError, Lab, Unit, cells, import_file
+from labkit.course import sealed
+from tests.harness.courses import Notebook, notebook
+from tests.harness.suites import COURSE, LABS, lab_suite
+
+UNITS = [unit for unit in COURSE.units if (unit.folder / "steps.py").is_file()]
+
+
+def node(body: str, head: str = "", top: str = "") -> str:
+    return f"{top}\nclass A(Node):\n    {head}\n    @on(B)\n    async def b(self, msg, sender):\n        {body}\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        (node("self.sleep(1)"), "Line 6 of A (`self.sleep(1)`) lacks an `await`"),
+        (node("asyncio.sleep(1)"), "lacks an `await`"),
+        (node("x = self.call(1); return x.answer"), "lacks an `await`"),
+        (node("return self.call(1)"), "lacks an `await`"),
+        (node("self.retry()", "async def retry(self): pass"), "lacks an `await`"),
+        (node("self.after(1, self.b())"), "calls the timer's method at once"),
+        (node("self.seen.add(1 in self.seen)", "seen = set()"), "Line 3 of A (`seen = set()`) keeps state in a class"),
+        (node("A.n += 1; return A.n", "n = 0"), "keeps state in a class attribute"),
+        (node("SEEN[1] = len(SEEN)", top="SEEN = {}"), "Line 1 (`SEEN = {}`) keeps state in a global"),
+        (node("global n; n += 1; return n", top="n = 0"), "keeps state in a global"),
+    ],
+)
+def test_a_mistake_is_found(text: str, said: str) -> None:
+    assert said in find_mistake([text], "")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        node("x = self.call(1); return (await x).answer"),
+        node("await gather(self.call(1), self.sleep(1))"),
+        node("self.spawn(self.retry())", "async def retry(self): pass"),
+        node("self.seen = set(); self.seen.add(1 in self.seen)", "seen = set()"),
+        node("self.n += 1; return self.n", "n = 0"),
+        node("return self.table[1]", "table = {1: 2}"),
+        node("LOG.append(1)", top="LOG = []"),
+        node("seen = []; seen.append(len(seen))", top="seen = []"),
+    ],
+)
+def test_correct_code_is_not_blamed(text: str) -> None:
+    assert find_mistake([text], "") == ""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("lab", LABS)
+def test_no_correct_answer_is_blamed(lab: str) -> None:
+    suite = lab_suite(lab)
+    assert {name: said for name, text in suite.correct.items() if (said := find_mistake([str(text)], ""))} == {}
+
+
+# -- in the course's own tasks and labs
+
+
+@pytest.fixture
+def session(monkeypatch: pytest.MonkeyPatch) -> Iterator[Notebook]:
+    monkeypatch.setenv("MPLBACKEND", "agg")
+    with notebook() as opened:
+        opened.shell.showtraceback = opened.shell.showsyntaxerror = lambda *_, **__: None
+        opened.shell.displayhook.compute_format_data = lambda result: ({}, {})
+        yield opened
+
+
+def attempt(session: Notebook, source: str) -> None:
+    session.shell.run_cell(source, store_history=True)
+
+
+def tasks(session: Notebook, unit: Unit) -> Iterator[tuple[str, str]]:
+    """Run the learner's notebook from the top, which must not raise. Yields the name and the stub of each task in place
+    of running them. Only the cells that define something run, because the others take time."""
+    steps = {one.name: one for one in import_file(unit, "steps").STEPS}
+    code = [cell.source for cell in cells.read(unit.notebook).cells if cell.cell_type == "code"]
+    for number, source in enumerate(code):
+        if called := re.search(r'^step\("([\w-]+)"\)', source, re.MULTILINE):
+            session.run("from labkit.course import step")
+            writes = steps.pop(called[1]).writes
+            yield called[1], next(cell for cell in code[number::-1] if re.search(rf"\b{writes[0]}\b.*[:=]", cell))
+        elif steps and not cells.unwritten(source):
+            for statement in ast.parse(cells.python_only(source)).body:
+                if not isinstance(statement, ast.Expr | ast.For | ast.With | ast.Assert):
+                    with suppress(Exception):  # it may need the run that was left out
+                        session.run(ast.unparse(statement))
+    assert not steps
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("unit", UNITS, ids=lambda unit: unit.name)
+def test_every_task_explains_a_stub_and_a_cell_that_does_not_compile(unit: Unit, session: Notebook) -> None:
+    for name, stub in tasks(session, unit):
+        session.run(stub)
+        assert session.run(f"step({name!r})").text.startswith("Your turn"), name
+        attempt(session, f"{stub}\n  x = (")
+        card = session.run(f"step({name!r})")
+        assert "does not compile" in card.text and "the cells below use the reference" in card.html, name
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("lab", COURSE.labs, ids=LABS)
+def test_every_lab_explains_a_stub_and_a_cell_that_does_not_compile(lab: Lab, session: Notebook) -> None:
+    suite = lab_suite(lab.name)
+    call = f"from labkit.course import check\ncheck({lab.name!r}, part={suite.exercise.parts[0].name!r}, seed=0)"
+    with pytest.raises(CourseError, match="This notebook has no"):
+        session.run(call)
+    session.run_cells(lab.notebook, "given")
+    attempt(session, f"{suite.stub}\n  x = (")
+    with pytest.raises(CourseError, match="does not compile"):
+        session.run(call)
+    session.run(suite.stub)
+    result = session.run(call)
+    assert result.score == 0 and "Traceback" not in result._repr_mimebundle_()["text/plain"]
+    assert ("is not written yet" in result.slip) == ("NotImplementedError" in result.parts[0].message)
+
+
+def with_mistake(code: str, kind: str, name: str) -> str:
+    """Correct code, and a subclass of its class `name` that fails because of one mistake."""
+    head, body = {
+        "await": ("", "self.sleep(1)"),
+        "class attribute": ("seen = []", "self.seen.append(len(self.seen))"),
+        "global": ("", "SEEN.append(len(SEEN))"),
+    }[kind]
+    return f"{code}\nSEEN = []\nclass {name}({name}):\n    {head}\n    def start(self):\n        {body}\n        1 / 0"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("number", "tried"), [(1, 1), (2, 2)])
+def test_tasks_explain_each_mistake_and_then_accept_a_correct_answer(
+    number: int, tried: int, session: Notebook
+) -> None:
+    unit = next(unit for unit in UNITS if unit.number == number)
+    writes = {one.name: one.writes[0] for one in import_file(unit, "steps").STEPS}
+    for (name, _), _ in zip(tasks(session, unit), range(tried), strict=False):
+        code, call = sealed.step(name).code, f"step({name!r})"
+        for kind in ("await", "class attribute", "global"):
+            session.run(with_mistake(code, kind, writes[name]))
+            assert kind in session.run(call).text and kind in session.run(call).text, name
+        session.run(f"{code}\nBase = {writes[name]}\nclass Base(Base): pass")
+        session.run(f"class {writes[name]}(Base):\n    def start(self):\n        1 / 0")
+        session.run("class Base(Node): pass")
+        assert "still uses the old Base" in session.run(call).text
+        session.run(code)
+        assert "✓" in session.run(call).html
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["bully", "vector-clocks"])
+def test_labs_explain_each_mistake_and_then_accept_a_correct_answer(name: str, session: Notebook) -> None:
+    suite = lab_suite(name)
+    main, call = suite.exercise.nodes[0], f"check({name!r}, part={suite.exercise.parts[0].name!r}, seed=0)"
+    session.run(f"{suite.given}\nfrom labkit.course import check")
+    for kind in ("await", "class attribute", "global"):
+        session.run(with_mistake(suite.solution, kind, main))
+        assert kind in session.run(call).slip
+    for cell in ("class Base(Node): pass", f"class {main}(Base): pass", "class Base(Node): x = 1"):
+        session.run(cell)
+    with pytest.raises(CourseError, match="still uses the old Base"):
+        session.run(call)
+    session.run(suite.solution)
+    assert session.run(call).parts[0].passed
+
+
+def test_a_task_whose_earlier_cells_never_ran_says_so(session: Notebook) -> None:
+    assert "Your turn" in session.run("from labkit.course import step\nstep('once')").text
+    session.run("from labkit import Node\nclass Careful(Node): pass")
+    assert "Run the cells above" in session.run("step('once')").text

@@ -1,0 +1,62 @@
+"""`check` judges the cells as they were last executed, and `submit` the saved file."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from labkit.catalog import Course, CourseError, cells
+from tests.harness.courses import Notebook, notebook
+
+
+@pytest.fixture
+def session(course: Course) -> Iterator[Notebook]:
+    with notebook() as opened:
+        opened.run_cells(course.lab("first").solved, "given", "solution")
+        opened.run("from labkit.course import check, submit")
+        yield opened
+
+
+def answer(course: Course) -> str:
+    return cells.read_sources(course.lab("first").solved)[1]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "said"),
+    [
+        ("", "\n    def (:", "does not compile"),
+        ("", "\n    def f(self):\n        await g()", "does not compile: 'await' outside async function"),
+        ("1 / 0\n", "\n    def new(self): pass", "stopped with an error"),
+        ("", "\n    x = nothing", "stopped with an error"),
+    ],
+)
+def test_check_refuses_after_the_latest_version_has_failed(
+    course: Course, session: Notebook, before, after, said
+) -> None:
+    assert session.run("check('first', seeds=1)").score == 10
+    session.shell.run_cell(before + answer(course) + after, store_history=True)
+    with pytest.raises(CourseError, match=said):
+        session.run("check('first', seeds=1)")
+
+
+def test_a_trial_that_fails_below_the_answer_does_not_matter(course: Course, session: Notebook) -> None:
+    session.shell.run_cell(answer(course) + "\n    def new(self): pass\n1 / 0", store_history=True)
+    assert session.run("check('first', seeds=1)").score == 10
+
+
+def test_submit_judges_the_file_and_says_when_it_is_not_saved(course: Course, session: Notebook) -> None:
+    result, lab = session.run("submit('first')"), course.lab("first")
+    assert result.score < 10 and "differs from the cells as you last ran them" in result.notes[1]
+    lab.notebook.write_bytes(lab.solved.read_bytes())
+    result = session.run("submit('first')")
+    assert (result.score, result.notes) == (10, (f"hand in the file {lab.notebook.relative_to(course.root)}",))
+
+
+def test_submit_finds_a_renamed_notebook(course: Course, session: Notebook, tmp_path: Path, monkeypatch) -> None:
+    (mine := tmp_path / "mine.ipynb").write_bytes(course.lab("first").solved.read_bytes())
+    monkeypatch.setenv("JPY_SESSION_NAME", str(mine))
+    assert session.run("submit('first')").notes == (f"hand in the file {mine}",)
+    mine.write_text(json.dumps({"cells": []}))
+    with pytest.raises(CourseError, match="holds no answer"):
+        session.run("submit('first')")
