@@ -3,7 +3,7 @@
 import argparse
 from functools import partial
 
-from bench import checkers, exchange, grading, network
+from bench import checkers, exchange, gradebook, grading, network
 
 TABLES = {
     "messages": partial(exchange.measure, exchange.EVERY_WAY, 5),
@@ -11,6 +11,7 @@ TABLES = {
     "histories": checkers.measure,
     "network": network.measure,
     "grading": grading.measure,
+    "gradebook": gradebook.measure,
 }
 
 

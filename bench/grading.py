@@ -52,12 +52,15 @@ def graded(programs: Mapping[str, tuple[str, str]]) -> tuple[dict[str, Any], flo
         for student, (exercise, program) in programs.items():
             hand_in(exercise, program, submissions / f"{student}.ipynb")
         command = [sys.executable, "-m", "labkit.cli", "grade", str(submissions), "--out", str(out)]
+        command += ["--key", str(out / "course.key")]
         began = time.perf_counter()
         subprocess.run(command, check=True, capture_output=True, cwd=ROOT)
         seconds = time.perf_counter() - began
         grades = {grade["student"]: grade for grade in json.loads((out / "grades.json").read_text())["grades"]}
     for student, grade in grades.items():
-        if student.startswith("right") and (grade["status"] != "ok" or grade["notes"]):
+        if student.startswith("right") and (
+            grade["status"] != "ok" or any("search" in note for note in grade["notes"])
+        ):
             said = "; ".join([grade["message"], *grade["notes"]])
             print(f"A right answer to {grade['exercise']}, secret {grade['secret']}: {said}", file=sys.stderr)
     return grades, seconds

@@ -1,8 +1,18 @@
 """The errors that labkit raises. Each message says what happened, where, and what to do about it."""
 
+import os
+import traceback
+
 
 class LabkitError(Exception):
-    """The base class of labkit's errors."""
+    """The base class of labkit's errors. A notebook shows only the caller's own lines of the traceback."""
+
+    def _render_traceback_(self) -> list[str]:
+        library = (os.path.dirname(__file__) + os.sep, os.path.dirname(os.__file__) + os.sep)
+        frames = traceback.extract_tb(self.__traceback__)[1:]  # the first is IPython's
+        own = [frame for frame in frames if not frame.filename.startswith(library)]
+        lines = [f"Line {frame.lineno}, in {frame.name.replace('<module>', 'the cell')}: {frame.line}" for frame in own]
+        return [*lines, f"{type(self).__name__}: {self}", *getattr(self, "__notes__", ())]
 
 
 class MessageError(LabkitError):

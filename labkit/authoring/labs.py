@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import re
+import sys
+import traceback
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from labkit.authoring.exercise import Exercise
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, current_course, import_file
@@ -57,3 +61,15 @@ def with_imported(course: Course, labs: Sequence[Lab]) -> list[Unit | Lab]:
         names = set(re.findall(r"\w+", imports))
         found += [one for one in course.entries if one not in found and one.package.rpartition(".")[2] in names]
     return found
+
+
+def place_in_lab(error: BaseException) -> str:
+    """The innermost line of a lab or of a protocol's invariants on the way to an exception; else its own line."""
+    frames, package = traceback.extract_tb(error.__traceback__), Path(__file__).resolve().parents[1]
+    while error.__cause__ is not None:
+        error = error.__cause__
+        frames += traceback.extract_tb(error.__traceback__)
+    library, protocols = (f"{package}{os.sep}", sys.prefix, sys.base_prefix, "<"), str(package / "protocols")
+    own = [one for one in frames if one.filename.startswith(protocols) or not one.filename.startswith(library)]
+    frame = (own or frames)[-1]
+    return f"{'/'.join(Path(frame.filename).parts[-2:])}, line {frame.lineno}"

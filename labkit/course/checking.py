@@ -15,9 +15,11 @@ from typing import Any
 
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.failures import THOROUGH_SHRINKING
-from labkit.authoring.labs import load
+from labkit.authoring.labs import load, place_in_lab
 from labkit.authoring.parts import Part
+from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result import ExerciseResult
+from labkit.authoring.result_view import sentence
 from labkit.catalog import CourseError, Lab, current_course
 from labkit.check import Violation
 from labkit.course import sealed
@@ -25,6 +27,7 @@ from labkit.course.answer import Find, answer, run_program
 from labkit.course.kernel import executed_cells
 from labkit.course.prerequisites import is_available, keep
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
+from labkit.errors import LabkitError
 
 
 def check(name: str, *, part: str | None = None, seeds: int | None = None, seed: int | None = None) -> ExerciseResult:
@@ -106,6 +109,13 @@ def _judged(exercise: Exercise, find: Find, program: Program, seeds: Sequence[in
             builder(find, exercise.nodes[0]), seeds, progress=display.update, alert=display.alert,
             shrinking=THOROUGH_SHRINKING, texts=program.own,
         )  # fmt: skip
+    except Exception as error:
+        unexpected = (
+            f"The checks raised an exception at {place_in_lab(error)} ({type(error).__name__}: {error}). Either your "
+            "program did something that they do not expect, or the lab has a bug: tell your instructor"
+        )
+        said = str(error) if isinstance(error, LabkitError) else find_mistake(program.own, "") or unexpected
+        raise CourseError(sentence(said)) from error
     finally:
         display.show("")
     return replace(result, notes=(*program.notes, *result.notes))

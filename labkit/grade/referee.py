@@ -10,16 +10,13 @@ search that stays silent about a failure cannot be detected: it hides a bug that
 """
 
 import io
-import os
-import sys
-import traceback
 from contextlib import redirect_stderr
 from dataclasses import replace
-from pathlib import Path
 
 import msgspec
 
 from labkit.authoring.exercise import AnyPart, Exercise, skipped
+from labkit.authoring.labs import place_in_lab
 from labkit.authoring.parts import Adversary, Judge
 from labkit.authoring.requests import RequestMismatch
 from labkit.authoring.result import PartResult
@@ -31,7 +28,7 @@ from labkit.grade.budget import Budget, BudgetSpent
 from labkit.grade.grades import INFRASTRUCTURE, UNSCORED
 from labkit.grade.processes import Child, SubmissionError
 from labkit.grade.remote_cluster import builder
-from labkit.grade.sandbox import LABKIT, Sandbox, SandboxError
+from labkit.grade.sandbox import Sandbox, SandboxError
 
 SHRINKING = 12  # strict runs for shrinking a failure
 MORE = 4  # the strict runs that replace a broken search, as a multiple of `Adversary.strict_runs`
@@ -114,7 +111,7 @@ class Referee:
         except Exception as error:
             what = f"{type(error).__name__}: {error}"
             return self._lost(
-                part, "lab error", f"the lab's checks raised an exception at {_place(error)} ({what:.200})"
+                part, "lab error", f"the lab's checks raised an exception at {place_in_lab(error)} ({what:.200})"
             )
         if result.status == "undecided":
             self.problems.append((result.status, f"“{part.title}” could not be decided"))
@@ -210,15 +207,3 @@ class Referee:
                 raise
             return None, BROKEN  # without the error's text, which the untrusted process may have chosen
         return None, ""
-
-
-def _place(error: BaseException) -> str:
-    """The innermost line of a lab or of a protocol's invariants on the way to an exception; else its own line."""
-    frames = traceback.extract_tb(error.__traceback__)
-    while error.__cause__ is not None:
-        error = error.__cause__
-        frames += traceback.extract_tb(error.__traceback__)
-    library, protocols = (f"{LABKIT}{os.sep}", sys.prefix, sys.base_prefix, "<"), str(LABKIT / "protocols")
-    own = [one for one in frames if one.filename.startswith(protocols) or not one.filename.startswith(library)]
-    frame = (own or frames)[-1]
-    return f"{'/'.join(Path(frame.filename).parts[-2:])}, line {frame.lineno}"

@@ -85,7 +85,7 @@ def tasks(session: Notebook, unit: Unit) -> Iterator[tuple[str, str]]:
     steps = {one.name: one for one in import_file(unit, "steps").STEPS}
     code = [cell.source for cell in cells.read(unit.notebook).cells if cell.cell_type == "code"]
     for number, source in enumerate(code):
-        if called := re.search(r'^step\("([\w-]+)"\)', source, re.MULTILINE):
+        if called := re.search(r'^step\("([^"]+)"\)', source, re.MULTILINE):
             session.run("from labkit.course import step")
             writes = steps.pop(called[1]).writes
             yield called[1], next(cell for cell in code[number::-1] if re.search(rf"\b{writes[0]}\b.*[:=]", cell))

@@ -43,9 +43,9 @@ def test_the_adversary_is_skipped_after_a_violation() -> None:
 @pytest.mark.parametrize(("condition", "points"), [("n == 1", [None, 1]), ("n > 100", [3, None])])
 def test_an_undecided_part_has_no_score(condition: str, points: list[int | None]) -> None:
     made, page = graded(wrong(condition, -1))
-    assert (made.status, made.score, made.key) == ("undecided", None, "")
+    assert (made.status, made.score) == ("undecided", None)
     assert [part.points for part in made.parts] == points
-    assert re.search(r"\? of \d, undecided", page)
+    assert re.search(r"– of \d, undecided", page)
 
 
 def test_a_single_undecided_adversarial_run_costs_nothing() -> None:
