@@ -66,7 +66,8 @@ class Client:
         """
         if self._pending is not None:
             raise LabkitError(
-                f"{self.id} still waits for {self._pending.to}; run the cluster on, or use another client"
+                f"{self.id} is still waiting for a reply from {self._pending.to}; run the cluster for longer, or use "
+                "another client"
             )
         self._cluster.check_id(to)
         self._cluster.remember("invoke", self.id, to, msg, timeout)
@@ -99,12 +100,12 @@ class Client:
         """Send a request, run the cluster until the reply arrives, and return the reply.
 
         Raises TimeoutError after `timeout` virtual seconds: the outcome is then unknown. Raises RemoteError if the
-        answer is an `Error`.
+        reply is an `Error`.
         """
         operation = self.invoke(to, msg, timeout=timeout)
         self._cluster.run(until=lambda _: operation.outcome != "pending", limit=timeout * 2 + 1)
         if operation.outcome != "ok":
-            raise TimeoutError(f"{to} did not answer {type(msg).__name__} of {self.id} within {timeout:g} s")
+            raise TimeoutError(f"{to} did not answer {self.id}'s {type(msg).__name__} within {timeout:g} s")
         if isinstance(operation.reply, Error):
             raise RemoteError(operation.reply.code, operation.reply.text)
         return operation.reply

@@ -33,5 +33,5 @@ class RemoteError(LabkitError):
     """Raised by a call whose reply is an `Error`. It has that reply's `code` and `text`."""
 
     def __init__(self, code: int, text: str = ""):
-        super().__init__(f"the answer was error {code}" + (f": {text}" if text else ""))
+        super().__init__(f"the reply was error {code}" + (f": {text}" if text else ""))
         self.code, self.text = code, text

@@ -29,9 +29,9 @@ class Message(msgspec.Struct, frozen=True, gc=False, tag_field="$", tag=True):
             n: int
             note: str = ""
 
-    Fields may be numbers, strings, bytes, booleans, None, lists, tuples, dicts, sets, enums and other messages, as
-    deep as needed. Declare them exactly (`list[Entry]`, `tuple[int, str]`, not a bare `list` that holds tuples): the
-    declared type is what the receiver gets back. Messages compare by value, and cannot be changed after they are made.
+    Fields may be numbers, strings, bytes, booleans, None, lists, tuples, dicts, sets, enums and other messages,
+    nested to any depth. Declare them exactly (`list[Entry]`, `tuple[int, str]`, not a bare `list` that holds tuples),
+    because the receiver gets the declared type. Messages are immutable and compare by value.
     """
 
 
@@ -121,8 +121,8 @@ def _copy(message: Message) -> Message:
         raise MessageError(_explain(message, error)) from None
     if len(data) > LARGEST:
         raise MessageError(
-            f"{kind.__name__} is too large: {len(data):,} bytes, and a message holds at most {LARGEST:,}; "
-            "send the data in parts"
+            f"{kind.__name__} is too large: {len(data):,} bytes, but a message may have at most {LARGEST:,}; send the "
+            "data in parts"
         )
     if copy != message:
         for field in kind.__struct_fields__:
@@ -145,11 +145,11 @@ def _explain(message: Message, error: Exception) -> str:
             data = _encode(value)
         except Exception as cause:
             return (
-                f"{kind.__name__}.{field} cannot be sent: {cause}. A message is data: numbers, strings, lists, dicts, "
-                f"other messages (it holds a {type(value).__name__})"
+                f"{kind.__name__}.{field} cannot be sent: {cause}. A message can contain only data: numbers, strings, "
+                f"lists, dicts and other messages (the field holds a {type(value).__name__})"
             )
         try:
             msgspec.msgpack.decode(data, type=hints[field])
         except Exception as cause:
-            return f"{kind.__name__}.{field} is not what it is declared to be: {cause} (it holds {value!r})"
+            return f"{kind.__name__}.{field} does not match its declared type: {cause} (it holds {value!r})"
     return f"{kind.__name__} cannot be sent: {error}"

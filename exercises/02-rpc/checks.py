@@ -188,15 +188,15 @@ def adversary(s: Scenario) -> None:
 RULES = (linearizability, progress)
 
 exercise = Exercise(
-    "A store that does what you ask, once", ("Server", "Client"),
+    "A key-value store that executes each request exactly once", ("Server", "Client"),
     (
-        Part("retries", "Every request is answered, although messages are lost", 1.5, losses, (*RULES, message_rate),
+        Part("retries", "Every request is answered despite lost messages", 1.5, losses, (*RULES, message_rate),
              roles=ROLES),
-        Part("once", "Every request is executed once, although messages are duplicated", 1.5, duplicates, RULES,
+        Part("once", "Every request is executed once despite duplicated messages", 1.5, duplicates, RULES,
              roles=ROLES),
         Part("order", "Several users share the keys, and messages are reordered", 1.5, reordering, RULES, roles=ROLES,
              runs=8),
-        Part("crash", "A crash loses no acknowledged write, and repeats none", 1.5, crashes, RULES, roles=ROLES,
+        Part("crash", "A crash neither loses nor repeats an acknowledged write", 1.5, crashes, RULES, roles=ROLES,
              runs=8),
         Part("memory", "The server's state does not grow with the number of requests", 1.5, long_run,
              (*RULES, bounded_state), roles=ROLES, runs=2),

@@ -50,7 +50,7 @@ def _reused_number(past: Past, call: Call) -> Explanation:
     for first in attempts(past, call)[:1]:
         for old in reversed(past.sent(call.node, "Request")):
             if old.seq < first.seq and old["number"] == first["number"] and old.time < call.time:
-                fact = f"{call.node} has used the number {first['number']} for an earlier request too"
+                fact = f"{call.node} has already used the number {first['number']} for an earlier request"
                 if _restarted(past, call.node, old.seq, first.seq):
                     return "number-not-durable", f"{fact}, before it restarted. Numbers must stay unique across a crash"
                 return "number-reused", f"{fact}. The server can tell requests apart only by client and number"
@@ -68,7 +68,7 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
     if reused := _reused_number(past, call):
         return reused
     if any(reply.delivered for reply in replies):
-        return "reply-ignored", f"A reply to it did reach {client}. Had its timeout already expired?"
+        return "reply-ignored", f"A reply did reach {client}. Had its timeout already expired?"
     if past.now > sent[-1].time + GAVE_UP:
         times = "once" if len(sent) == 1 else f"{len(sent)} times"
         hint = f"{client} sent it {times}, last at {sent[-1].time:.3f} s. Keep retrying, at least every 2 s"
@@ -77,7 +77,10 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
         return None
     if (done := _done(past, client)) >= number:
         fact = f"{client} sent done={done} while its request {number} was pending"
-        return "done-too-high", f"{fact}. `done` may name a number only when all requests up to it are over"
+        return (
+            "done-too-high",
+            f"{fact}. `done` may include a number only when all requests up to that number are complete",
+        )
     if replies:
         fact = f"The server's reply to Request {number} was lost, and it does not reply to the retries"
         return "silent-on-retry", f"{fact}. Send the saved reply again"
@@ -88,7 +91,7 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
     ):
         fact = f"Request {number} arrived after one with a higher number, and the server has never replied to it"
         return "overtaken", f"{fact}. Does it assume that requests arrive in order?"
-    return "server-silent", f"The server receives Request {number}, and does not reply. Which condition rejects it?"
+    return "server-silent", f"The server receives Request {number} but does not reply. Which condition rejects it?"
 
 
 def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
@@ -129,7 +132,10 @@ def _executed_again(past: Past, write: Call) -> Explanation:
     before, again = executions[:2]
     number, second = (step.message["number"] if step.message else 0 for step in (before, again))
     if number != second:
-        return "new-number", f"{write.node} sent {describe(write)} as Request {number} and {second}. Keep its number"
+        return (
+            "new-number",
+            f"{write.node} sent {describe(write)} as Request {number} and {second}. A retry must keep the same number",
+        )
     fact = f"The server executed {describe(write)} again when a copy of Request {number} arrived at {again.time:.3f} s"
     if (done := _done(past, write.node, again.seq)) >= number:
         return "late-duplicate", f"{fact}, after done={done}. Does it reject a request whose reply it has discarded?"
@@ -150,7 +156,10 @@ def _not_its_reply(past: Past, anomaly: Anomaly) -> Explanation:
         and cause.cause is not None
         and cause.cause["command"] != call.request
     ):
-        return "reply-mismatched", f"{call.node} passed on the reply to another request. Match replies by their number"
+        return (
+            "reply-mismatched",
+            f"{call.node} returned the reply that belongs to a different request. Match replies by their number",
+        )
     answers = _answers(*arrivals(past, call))
     if answer in answers[1:] and answer != answers[0]:
         fact = f"The server replied differently to two copies of Request {number}"

@@ -25,7 +25,7 @@ bounded_state = disk_limit(
 )
 message_rate = Rule(
     "Message rate",
-    f"In any second, a client sends at most {IDLE} messages, plus {PER_REQUEST} for each request that it works on.",
+    f"In any second, a client sends at most {IDLE} messages, plus {PER_REQUEST} for each request that it handles.",
     "cost",
     memory=lambda: defaultdict(deque),
 )

@@ -150,7 +150,9 @@ def adversary(s: Scenario) -> None:
 
 
 CRASHES = (shows_suspects, detected(SOON))
-ADAPTS = few_mistakes(2, "The stalls all have the same length. After a mistake, how much longer do you wait?", STALLS)
+ADAPTS = few_mistakes(
+    2, "The stalls all have the same length. After a false suspicion, how much longer do you wait?", STALLS
+)
 ASKS_OTHERS = few_mistakes(2, "Only one link is cut. Do you ask other members before you suspect one?")
 NEWEST_WINS = few_mistakes(3, "One link delivers late. How does a node tell which of two reports is newer?")
 SLOW_RULES = (shows_suspects, detected(QUICK, until=SLOW), ADAPTS, withdrawn(12.0), detected(PATIENT))
@@ -159,17 +161,17 @@ EVENTUAL = (completeness(EVENTUALLY, unnoticed), eventual_accuracy(EVENTUALLY, s
 exercise = Exercise(
     "A failure detector", ("Detector",),
     (
-        Part("dead", "Every member soon suspects a crashed member, and no other", 1.5, dead, (*CRASHES, accuracy),
+        Part("dead", "Every member soon suspects a crashed member, and no one else", 1.5, dead, (*CRASHES, accuracy),
              size=6, latency=LATENCY, runs=8,
              measure=Measure("time to detect a crash", "s", detection_time, reference=0.7, full=2.0, none=5.0)),
-        Part("slow", "When the network becomes slow, the mistakes come to an end", 1.5, slow, SLOW_RULES,
+        Part("slow", "When the network slows down, false suspicions eventually stop", 1.5, slow, SLOW_RULES,
              latency=LATENCY, measure=Measure("mistakes", "mistakes", mistakes, reference=12.2, full=4.0, none=12.0)),
         Part("few", "Few messages, even in a group of twenty", 1.5, few, (*CRASHES, withdrawn(3.0)),
              size=20, latency=LATENCY,
-             measure=Measure("messages per member and second", "messages", load, reference=7.5, full=1.25, none=3.0)),
-        Part("link", "One faulty link gets no member suspected", 1.5, link, (*CRASHES, withdrawn(3.0), ASKS_OTHERS),
+             measure=Measure("messages per member per second", "messages", load, reference=7.5, full=1.25, none=3.0)),
+        Part("link", "One faulty link causes no false suspicion", 1.5, link, (*CRASHES, withdrawn(3.0), ASKS_OTHERS),
              size=6, latency=LATENCY),
-        Part("back", "A restarted member is trusted again, despite stale news", 1.5, back,
+        Part("back", "A restarted member is trusted again, despite stale messages", 1.5, back,
              (*CRASHES, withdrawn(3.0), NEWEST_WINS), size=5, latency=LATENCY),  # the same size as "slow"
         Adversary(2.5, MODEL, adversary, (shows_suspects, accuracy, *EVENTUAL), runs=650, strict_runs=23),
     ),

@@ -24,7 +24,7 @@ def suspicions(run: Any, *, ax: Axes | None = None) -> Axes:
     """
     trace = trace_of(run)
     if not any("suspects" in event.data for event in trace.select("state")):
-        raise LabkitError("no node has an attribute suspects, the set of ids of those that it suspects")
+        raise LabkitError("no node has the attribute suspects (the set of ids that it suspects)")
     lane_height = min(0.25 + 0.11 * (len(trace.nodes) - 1), 0.9)  # inches
     ax = axes(ax, 7.0, 0.9 + lane_height * len(trace.nodes))
     lanes = rows(ax, list(trace.nodes))

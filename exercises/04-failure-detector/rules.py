@@ -19,7 +19,9 @@ from labkit.protocols.failure_detector.invariants import suspects, suspicions
 LONGEST = 0.05  # seconds that a message may take on a healthy link
 SLACK = 1e-9  # for rounding
 
-shows_suspects = Rule("Required attributes", "A node has the attribute suspects, a set of node ids, from its boot on.")
+shows_suspects = Rule(
+    "Required attributes", "A node has the attribute suspects, a set of node ids, from the moment it boots."
+)
 
 
 @shows_suspects.on_boot
@@ -50,9 +52,9 @@ def unnoticed(past: Past, node: str, down: str) -> tuple[str, str]:
         hint = f"{node} suspected it until {last.time:.2f} s"
         if last.message:
             hint += f", when a {last.message.kind} arrived that {last.message.sender} sent at {last.message.time:.2f} s"
-        return "trusts-again", f"{hint}. What counts as a sign of life, and how old may it be?"
+        return "trusts-again", f"{hint}. Which messages show that a node is alive, and how old may they be?"
     if knowing := [id for id in past.up if down in suspects(past.state[id])]:
-        return "not-spread", f"It is suspected by {', '.join(knowing)}. How does that news reach {node}?"
+        return "not-spread", f"It is suspected by {', '.join(knowing)}. How does that information reach {node}?"
     return "unnoticed", (
         f"No node suspects it. Silence is the only sign of a crash: who waits for a message from {down}, and how long?"
     )
@@ -93,11 +95,11 @@ def _mistaken(past: Past, step: Step) -> Finding | None:
     if any(past.trace.select("retime")):  # a message was held back
         return None
     if node in wrong:
-        return Finding(f"{node} suspects itself", [node], "Leave a node out of its own suspects", "itself")
-    text = f"{node} suspects {wrong[0]}, which is up, and no message has been lost or late"
+        return Finding(f"{node} suspects itself", [node], "A node must not be in its own set of suspects", "itself")
+    text = f"{node} suspects {wrong[0]}, which is up, although no message has been lost or late"
     if past.now < LONGEST:
         return Finding(text, [node, wrong[0]], "Its first message may still be in flight. Trust it at first", "at-boot")
-    hint = f"A message may take {LONGEST:g} s. How long can it be from one sign of life to the next?"
+    hint = f"A message may take {LONGEST:g} s. How long can the gap between two heartbeats be?"
     return Finding(text, [node, wrong[0]], hint, "impatient")
 
 
@@ -105,8 +107,8 @@ def still_suspected(past: Past, node: str, other: str) -> tuple[str, str]:
     """A diagnosis and a hint for a node that keeps suspecting a running one."""
     if other in past.crashed:
         return "after-restart", (
-            f"{other} restarted at {past.up[other]:.2f} s. How does {node} learn that, and how does it tell that news "
-            "from older news?"
+            f"{other} restarted at {past.up[other]:.2f} s. How does {node} learn that, and how does it tell new "
+            "reports from stale ones?"
         )
     if trusting := [id for id in past.up if id != other and other not in suspects(past.state[id])]:
         return "others-trust", f"It is trusted by {', '.join(trusting)}. How could {node} learn that it is alive?"
@@ -154,10 +156,10 @@ def few_mistakes(most: int, hint: str, stalls: int = 0) -> Rule:
             past.memory[node, other] += 1
             if past.memory[node, other] > most:
                 text = f"{node} has wrongly suspected {other} {most + 1} times"
-                text += f" since the network stalled for the {stalls}th time" * bool(stalls)
+                text += f" since stall number {stalls} of the network" * bool(stalls)
                 if message and message.time < past.up.get(other, 0.0):
                     old = f"It believed a {message.kind} that was sent before {other} restarted"
-                    return Finding(text, [node, other], f"{old}. How can it tell which news is newer?", "stale-news")
+                    return Finding(text, [node, other], f"{old}. How can it tell which report is newer?", "stale-news")
                 return Finding(text, [node, other], hint, "repeated")
         return None
 

@@ -63,7 +63,7 @@ MODEL = SystemModel(
     assumptions=(
         "The view service never crashes. No server in the first view crashes before that view is acknowledged.",
         "The `boot` in a Ping is the number of times that its sender has started, as `Member` counts them.",
-        "In addition, all servers but one may fail for good, and both servers of a view may fail at once.",
+        "In addition, all servers but one may fail permanently, and both servers of a view may fail at once.",
         "Progress is required as long as the primary of the latest view has not crashed, or that view is acknowledged "
         f"and its backup has not crashed. Then, {FAILOVER:g} s after the faults end, the view must be complete and "
         f"acknowledged, and each request must be answered within {PROGRESS:g} s.",
@@ -313,8 +313,8 @@ exercise = Exercise(
     (
         Part("views", "The view service replaces a server that fails", 2.5, views, VIEWS,
              roles={SERVICE: "ViewService", **dict.fromkeys(SERVERS, "Member")}),
-        Part("dies", "The primary dies, and nothing is lost", 1.5, primary_dies, (*STORE, few_lookups), roles=ROLES),
-        Part("restarts", "One server after another restarts, on a bad network", 2, restarts, STORE, roles=ROLES),
+        Part("dies", "The primary crashes, and no data is lost", 1.5, primary_dies, (*STORE, few_lookups), roles=ROLES),
+        Part("restarts", "Servers restart one after another on an unreliable network", 2, restarts, STORE, roles=ROLES),
         Part("apart", "An old primary does not know that it has been replaced", 2, partitions, STORE, roles=ROLES),
         Adversary(3, MODEL, adversary, STORE, runs=300, strict_runs=10),
     ),

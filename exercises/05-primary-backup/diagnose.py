@@ -106,7 +106,7 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
     if not any(is_server(one.receiver) for one in past.sent(clerk, since=past.now - GAVE_UP)):
         return "not-retrying", f"{clerk} has sent the servers nothing for {GAVE_UP:g} s. What is it waiting for?"
     if down := [id for id in view.members if id not in past.up]:
-        waits = "" if view.acknowledged else " Does it wait for an acknowledgement that cannot come?"
+        waits = "" if view.acknowledged else " Is it waiting for an acknowledgement that cannot arrive?"
         return "not-replaced", f"{down[0]} is down, and the view service has not replaced {view}.{waits}"
     if recent and all(one.receiver != view.primary for one in recent):
         return (
@@ -150,7 +150,10 @@ def _unsafe_reply(past: Past, call: Call, reply: Envelope, must_be_replicated: b
     steps = [step for step in past.steps(server, boots[-1].time) if boots[-1].seq <= step.seq <= reply.step.seq]
     roles = [step.after["role"] for step in steps if "role" in step.changed]
     if len(boots) > 1 and roles[:2] == ["idle", "primary"] and roles.count("primary") == 1:
-        return "restarted-primary", f"{fact}, having become the primary right after a restart. Where are its data from?"
+        return (
+            "restarted-primary",
+            f"{fact}, having become the primary right after a restart. Where did its data come from?",
+        )
     heard = heard and [one for one in heard if one.cause is None or one.cause.sender == server]
     if state["role"] in ("idle", "backup") and not heard:
         return "not-primary", f"{fact} while its role was {state['role']}. Check the view before and after every wait"
@@ -162,7 +165,9 @@ def _unsafe_reply(past: Past, call: Call, reply: Envelope, must_be_replicated: b
         return diagnosis, f"{fact} without hearing from its backup after the request arrived. {why}"
     for one in heard[-1:] if heard and deposed else ():
         if one.step is not None and one.cause is not None and one.step.after["role"] == "primary":
-            hint = f"{fact} on hearing from {one.sender}, which was already the primary. Does it reject an older view?"
+            hint = (
+                f"{fact} after hearing from {one.sender}, which was already the primary. Does it reject an older view?"
+            )
             return "old-view-confirmed", hint
     return None
 
@@ -188,7 +193,7 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
     restarted = any(first.seq < boot.seq < reply.seq for boot in past.boots(server))
     if first.step.after["backup"] == server and not restarted:
         fact = f"{server} was the backup when {first.sender} acknowledged that write"
-        return "backup-diverged", f"{fact}. Does it apply each request once and in order, and ignore an outdated copy?"
+        return "backup-diverged", f"{fact}. Does it apply each request once and in order, and ignore a stale copy?"
     if first.sender != server or restarted:
         fact = (
             f"Since {first.sender} acknowledged that write, {server} has {'restarted' if restarted else 'taken over'}"

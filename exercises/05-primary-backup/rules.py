@@ -13,8 +13,8 @@ LOOKUPS = 0.8  # messages from the clerks to the view service, for each one to a
 
 view_changes = Rule(
     "View changes",
-    "A view changes only when a server in it is lost or a place is free, and only a server with all the data becomes "
-    "the primary.",
+    "A view changes only when one of its servers fails or a role is vacant, and only a server with all the data "
+    "becomes the primary.",
     memory=Views,
 )
 
@@ -32,7 +32,7 @@ def _wrong_boot(past: Past, message: Envelope) -> Finding | None:
     boots = sum(not step.interrupted for step in past.boots(server))
     if message.receiver != SERVICE or (type(boot) is int and boots <= boot <= len(past.boots(server))):
         return None
-    text = f"{server} pings with boot={boot!r} in its boot number {boots}"
+    text = f"{server} pings with boot={boot!r}, but its boot number is {boots}"
     return Finding(text, [server], "`Member` counts the boots. Does the server change that count?", "wrong-boot")
 
 
@@ -55,7 +55,7 @@ def _wrong_change(views: Views, old: View | None, new: View, known: dict[str, in
     if old is None:
         return None
     if new.number <= old.number:
-        return "number", f"{new} follows {old}", "Every change begins a new view, with a higher number"
+        return "number", f"{new} follows {old}", "Every change starts a new view with a higher number"
     if not views.ever_acknowledged:
         return None  # there is no data yet
     text = f"{primary} is the primary of view {new.number}"
@@ -63,15 +63,19 @@ def _wrong_change(views: Views, old: View | None, new: View, known: dict[str, in
         return "not-a-member", f"{text}, but was not in {old}", "Only the primary and its backup have the data"
     if known.get(primary, 0) > old.boots[primary]:
         hint = "A ping with a higher boot means that the server has lost its data"
-        return "restarted", f"{text}, although the view service has heard that it restarted", hint
+        return "restarted", f"{text}, although the view service knows that it restarted", hint
     if primary != old.primary and not old.acknowledged:
         hint = "Until the primary acknowledges a view, its backup may not have all the data"
         return "unacknowledged", f"{text}, although {old.primary} has not acknowledged view {old.number}", hint
     moved = [id for id in old.members if id not in new.members or id == old.primary != primary]
     for id in old.members[1:] if new.members == old.members else moved:
         if not views.is_suspect(id, old, new.time):
-            text = f"{new} replaces {old}, although {id} has kept pinging from the same boot"
-            return "needless", text, "Begin a new view only when a server in it is lost, or a free place can be filled"
+            text = f"{new} replaces {old}, although {id} has kept pinging and has not restarted"
+            return (
+                "needless",
+                text,
+                "Start a new view only when one of its servers fails or a vacant role can be filled",
+            )
     return None
 
 
@@ -90,7 +94,7 @@ def is_recoverable(past: Past, views: Views) -> bool:
 
 failover = Rule(
     "Failover",
-    f"After {FAILOVER:g} s of a stable period, running servers are primary and backup, in a view that is acknowledged.",
+    f"After {FAILOVER:g} s without a fault, the view is acknowledged, and its primary and backup are running.",
     "liveness",
 )
 
@@ -114,7 +118,7 @@ def _incomplete(past: Past) -> Finding | None:
         hint = "Give the primary a backup as soon as a server is free"
         return Finding(f"{view.primary} has no backup {late}", [SERVICE, view.primary], hint, "no-backup")
     if not view.acknowledged:
-        diagnosis, hint = "unacknowledged", "Does it have the data, and resend them until the backup confirms?"
+        diagnosis, hint = "unacknowledged", "Does it have the data, and resend it until the backup confirms?"
         joined = [step.time for step in past.steps(view.primary) if step.changed.get("role") == "backup"]
         senders = {one.sender for one in past.received(view.primary, since=joined[-1])} if joined else {*running}
         if past.calls and not any(is_server(id) for id in senders):
@@ -135,7 +139,8 @@ progress = requests_answered(PROGRESS, able=_able, explain=why_unanswered)
 
 no_data_in_views = Rule(
     "View service traffic",
-    f"The messages to and from the view service total at most {DISTINCT:,} bytes in a run. Equal messages count once.",
+    f"The messages to and from the view service total at most {DISTINCT:,} bytes in a run. Identical messages count "
+    "once.",
     "cost",
 )
 
@@ -148,12 +153,12 @@ def _too_much(past: Past, message: Envelope) -> Finding | None:
     if (total := sum(past.memory.values())) <= DISTINCT:
         return None
     text = f"the view service has sent and received {len(past.memory)} different messages, with {total:,} bytes"
-    hint = "The view service only decides who serves. Do requests or data pass through it?"
+    hint = "The view service only assigns roles. Do requests or data pass through it?"
     return Finding(text, [message.sender, message.receiver], hint, "too-much")
 
 
 few_lookups = Rule(
-    "View lookups", f"Clerks send the view service at most {LOOKUPS:g} messages for each one to a server.", "cost"
+    "View lookups", f"Clerks send the view service at most {LOOKUPS:g} messages per message to a server.", "cost"
 )
 
 
@@ -164,4 +169,4 @@ def _too_many(past: Past) -> Finding | None:
     if len(past.calls) < 20 or lookups <= LOOKUPS * requests:
         return None
     text = f"the clerks sent {lookups} messages to the view service, and {requests} to servers"
-    return Finding(text, [SERVICE], "Remember the primary, and look it up only a few times a second", "too-many")
+    return Finding(text, [SERVICE], "Cache the primary, and look it up only a few times a second", "too-many")

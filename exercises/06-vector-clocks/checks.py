@@ -194,10 +194,10 @@ part = partial(Part, size=4, latency=LATENCY)
 exercise = Exercise(
     "Vector clocks and causal broadcast", ("Member",),
     (
-        part("stamps", "Every message carries exactly what its author knew", 1.5, in_step, (*CHAT, exact_stamps),
+        part("stamps", "Every message carries an exact vector timestamp", 1.5, in_step, (*CHAT, exact_stamps),
              latency=0.02),
-        part("compare", "Two stamps tell before, after and concurrent apart", 1.5, questions, (right_comparisons,)),
-        part("causes", "Nothing is shown before its causes", 1.5, overtaking, (*CHAT, causal_order)),
+        part("compare", "Timestamps are compared: before, after or concurrent", 1.5, questions, (right_comparisons,)),
+        part("causes", "No message is shown before its causes", 1.5, overtaking, (*CHAT, causal_order)),
         part("once", "Every message is eventually shown, and only once", 1.5, duplicates, CAUSAL),
         part("restart", "All of this holds across restarts", 1.5, restarts, (*CAUSAL, exact_stamps)),
         Adversary(2.5, MODEL, adversary, (*CAUSAL, exact_stamps, right_comparisons), runs=800, strict_runs=28),

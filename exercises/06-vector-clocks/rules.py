@@ -30,7 +30,9 @@ def _causes(past: Past, line: Line) -> list[Line]:
     return lines[: lines.index(line)] if line in lines else []
 
 
-valid_screen = Rule("Integrity", "A screen only grows, and shows only what was typed, under the name of its author.")
+valid_screen = Rule(
+    "Integrity", "A screen only grows, and shows only texts that were typed, each under its author's name."
+)
 
 
 @valid_screen.on_request("Say")
@@ -51,12 +53,12 @@ def _invalid(past: Past, step: Step) -> Finding | None:
         hint = "Call super().start() in start, and pass each Said to self.show"
         return Finding(f"{node}'s shown is not a list of Said messages", [node], hint, "wrong-type")
     if screen(step.after)[: len(before := screen(step.before))] != before:
-        hint = "Change the screen only with self.show, which appends to it and keeps it on the disk"
+        hint = "Change the screen only with self.show, which appends to it and saves it to disk"
         return Finding(f"{node} removed or moved a message on its screen", [node], hint, "rewritten")
     for author, text in _added(step):
         if (author, text) not in past.memory:
             hint = "A message's origin is the member at which its text was typed"
-            return Finding(f"{node} shows {text!r} from {author}, who did not say it", [node], hint, "invented")
+            return Finding(f"{node} shows {text!r} from {author}, who did not send it", [node], hint, "invented")
     return None
 
 
@@ -70,7 +72,9 @@ def _not_shown(past: Past, step: Step) -> None:
     past.after(0.001, lambda: None if (node, text) in screen(past.state[node]) else finding)
 
 
-exact_stamps = Rule("Exact stamps", "Entry p of a stamp counts p's messages on the author's screen, this one included.")
+exact_stamps = Rule(
+    "Exact stamps", "Entry p of a timestamp counts p's messages on the author's screen, including this one."
+)
 
 
 def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Finding | None:
@@ -81,7 +85,7 @@ def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Finding | None:
         return None
     id, entry = wrong[0], given.get(wrong[0], 0)
     if not isinstance(entry, int) or not isinstance(stamp, dict):
-        diagnosis, hint = "wrong-type", "A stamp maps each member's id to an integer"
+        diagnosis, hint = "wrong-type", "A timestamp maps each member's id to an integer"
     elif past.up[author] > 0:
         diagnosis, hint = "after-restart", f"{author} has restarted. Does its clock still count exactly what it shows?"
     elif id != author and entry < right[id]:
@@ -89,10 +93,16 @@ def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Finding | None:
     elif id != author:
         diagnosis, hint = "entry-too-high", "Does the clock count only what is shown, and not what has merely arrived?"
     elif entry < right[id]:
-        diagnosis, hint = "own-too-low", "Do you increment your own entry before you stamp? Can a merge lower it?"
+        diagnosis, hint = (
+            "own-too-low",
+            "Do you increment your own entry before you timestamp the message? Can a merge lower it?",
+        )
     else:
-        diagnosis, hint = "own-too-high", "A member's own entry counts only what it says. What else increments it?"
-    return Finding(f"{author}'s message {text!r} carries {stamp}, and should carry {right}", [author], hint, diagnosis)
+        diagnosis, hint = (
+            "own-too-high",
+            "A member's own entry counts only the messages that it sends. What else increments it?",
+        )
+    return Finding(f"{author}'s message {text!r} carries {stamp}, but should carry {right}", [author], hint, diagnosis)
 
 
 @exact_stamps.on_send("Said")
@@ -112,13 +122,13 @@ def _shows(past: Past, step: Step) -> Finding | None:
 
 
 MEANING = {
-    "equal": "Two stamps are equal if all their entries are",
-    "before": "A stamp is before another if no entry is larger, and some entry is smaller",
-    "after": "A stamp is after another if no entry is smaller, and some entry is larger",
-    "concurrent": "Two stamps are concurrent if some entry is smaller and some entry is larger",
+    "equal": "Two timestamps are equal if all their entries are equal",
+    "before": "A timestamp is before another if no entry is larger, and some entry is smaller",
+    "after": "A timestamp is after another if no entry is smaller, and some entry is larger",
+    "concurrent": "Two timestamps are concurrent if some entry is smaller and some entry is larger",
 }
 right_comparisons = Rule(
-    "Comparison", "compare tells whether a stamp is before, after, equal to or concurrent with another."
+    "Comparison", "compare tells whether a timestamp is before, after, equal to or concurrent with another."
 )
 
 
@@ -149,10 +159,10 @@ def _too_early(past: Past, step: Step) -> Finding | None:
         for origin, cause in (line for line in _causes(past, lines[place]) if line not in above):
             what = f"{node} shows {text!r} before {cause!r}, which {author} had"
             if origin == author:
-                hint = "Do you show only the next message of each author? Its stamp tells which one that is"
-                return Finding(f"{what} said earlier", [node, author], hint, "same-author")
-            hint = "Does a message wait until everything that its stamp counts is on the screen?"
-            return Finding(f"{what} read before saying it", [node, author], hint, "other-author")
+                hint = "Do you show only the next message of each author? Its timestamp tells which one that is"
+                return Finding(f"{what} sent earlier", [node, author], hint, "same-author")
+            hint = "Does a message wait until everything that its timestamp counts is on the screen?"
+            return Finding(f"{what} read before sending it", [node, author], hint, "other-author")
     return None
 
 
@@ -166,7 +176,7 @@ def _twice(past: Past, step: Step) -> Finding | None:
         if sum(message["text"] == text for message in past.received(node, "Said")) > 1:
             hint = "It arrived more than once. How can you tell that a message is already shown, or already waiting?"
             return Finding(f"{node} shows {text!r} twice", [node], hint, "duplicate")
-        hint = "Does a message stop waiting once it is shown, also on the disk?"
+        hint = "Is a message removed from the waiting ones once it is shown, including on disk?"
         return Finding(f"{node} shows {text!r} twice", [node], hint, "shown-again")
     return None
 
@@ -197,7 +207,7 @@ def _never_shown(past: Past, node: str, line: Line) -> tuple[str, str]:
     arrived = copies[-1].delivered or 0.0
     what = f"It arrived at {arrived:.3f} s"
     if _wrong_stamp(past, line, copies[-1]["vt"]):
-        return "wrong-stamp", f"{what}, but its stamp {copies[-1]['vt']} does not count what {line[0]} had shown"
+        return "wrong-stamp", f"{what}, but its timestamp {copies[-1]['vt']} does not count what {line[0]} had shown"
     if past.up[node] > arrived:
         return (
             "before-restart",
@@ -207,4 +217,4 @@ def _never_shown(past: Past, node: str, line: Line) -> tuple[str, str]:
         return "after-restart", f"{what}, after {node} restarted. Does its clock still count what is on its screen?"
     if any(step.time > arrived and set(_added(step)) & set(_causes(past, line)) for step in past.steps(node, arrived)):
         return "still-waiting", f"{what}, before one of its causes. Do you check all waiting messages after each one?"
-    return "refused", f"{what}, after all of its causes. What does it wait for? A message is not its own cause"
+    return "refused", f"{what}, after all of its causes. What is it waiting for? A message is not its own cause"

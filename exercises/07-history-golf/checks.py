@@ -16,7 +16,7 @@ VALID = "Valid history"
 GUARANTEES = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads")
 ADMITS = {  # why a model admits a history, in a few words
     "linearizable": "an order that respects real time explains every result",
-    "sequential": "one order for all clients explains every result",
+    "sequential": "a single order of all operations explains every result",
     "causal": "each client has an order that explains its reads and puts causes before effects",
     "read-your-writes": "no client reads a value older than its own write",
     "monotonic-reads": "no client reads a value older than one that it has read",
@@ -31,7 +31,7 @@ def opinions(text: str) -> tuple[int, dict[str, Any]]:
     or ambiguous."""
     history = History(text)
     if len(history) > OPERATIONS:
-        raise LabkitError(f"it has {len(history)} operations; {OPERATIONS} are enough for everything here")
+        raise LabkitError(f"it has {len(history)} operations; {OPERATIONS} are enough for every part")
     writes: dict[Any, Any] = {}
     for op in history:
         if op.completed is None:
@@ -48,7 +48,7 @@ def opinions(text: str) -> tuple[int, dict[str, Any]]:
 def drawn(answer: Any) -> list[str]:
     """The histories that a learner submitted. Raises LabkitError if they are not a short list of texts."""
     if not isinstance(answer, list | tuple) or not all(isinstance(one, str) for one in answer):
-        raise LabkitError('`histories` is a list of texts, such as ["""\\nAnn: W(x)1\\n"""]')
+        raise LabkitError('`histories` must be a list of strings, such as ["""\\nAnn: W(x)1\\n"""]')
     if len(answer) > HISTORIES:
         raise LabkitError(f"There are {len(answer)} histories; keep the best {HISTORIES}")
     if any(len(text) > CHARACTERS for text in answer):
@@ -66,7 +66,10 @@ def hole(allowed: tuple[str, ...], forbidden: tuple[str, ...], fewest: int) -> A
         except (LabkitError, WrongAnswer) as error:
             return SearchVerdict(False, str(error), VALID, diagnosis="not-a-short-list")
         best: int | None = None
-        closest, why = len(MODELS) + 1, SearchVerdict(False, "There is no history yet", VALID, diagnosis="empty")
+        closest, why = (
+            len(MODELS) + 1,
+            SearchVerdict(False, "You have not written a history yet", VALID, diagnosis="empty"),
+        )
         for number, text in enumerate(histories, 1):
             try:
                 length, said = opinions(text)
@@ -83,7 +86,7 @@ def hole(allowed: tuple[str, ...], forbidden: tuple[str, ...], fewest: int) -> A
                 closest, why = len(wrong), _objection(number, wrong[0], said[wrong[0]])
         if best is None:
             return why
-        par = "which is the minimum" if best <= fewest else f"and it can be done in {fewest}"
+        par = "which is the minimum" if best <= fewest else f"but it can be done in {fewest}"
         return SearchVerdict(True, f"{best} operations, {par}")
 
     return play
@@ -109,7 +112,7 @@ exercise = Exercise(
             ("answer", "Monotonic writes, but not writes follow reads", ("monotonic-writes",),
              ("writes-follow-reads",), 5),
             ("together", "Each of the four session guarantees, but not causal", GUARANTEES, ("causal",), 4),
-            ("nothing", "Eventual, and nothing else", ("eventual",), MODELS[:-1], 5),
+            ("nothing", "Eventual consistency, and nothing stronger", ("eventual",), MODELS[:-1], 5),
         )
     ),
 )  # fmt: skip

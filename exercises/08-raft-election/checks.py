@@ -206,7 +206,7 @@ RULES = (
 exercise = Exercise(
     "Leader election with Raft", ("Raft",),
     (
-        Part("quiet", "A quiet cluster elects one leader, and keeps it", 1.5, quiet, RULES, size=3),
+        Part("quiet", "A fault-free cluster elects one leader and keeps it", 1.5, quiet, RULES, size=3),
         Part("succession", "When the leader crashes, the others elect another", 1.5, successions, RULES),
         Part("minority", "A minority elects no leader, and an old leader steps down", 1.5, minority, RULES),
         Part("memory", "A vote survives a crash", 1.5, late_requests, RULES),

@@ -287,23 +287,23 @@ CHEAP = (
     election.few_heartbeats,
     traffic_limit(TRAFFIC, hint="Does a message carry entries that the follower already has?"),
 )
-COST = Measure("messages for each command and follower", "messages", messages_per_command, 2.2, 1.5, 4.0)
+COST = Measure("messages per command per follower", "messages", messages_per_command, 2.2, 1.5, 4.0)
 
 exercise = Exercise(
     "Log replication with Raft", ("Raft",),
     (
-        Part("quiet", "Every server applies every command, at about two messages each", 2, quiet, (*RULES, *CHEAP),
+        Part("quiet", "Every server applies every command, with few messages", 2, quiet, (*RULES, *CHEAP),
              measure=COST),
         Part("elections", "Elections work as in the previous lab", 1, elections, (*RULES, election.few_heartbeats),
              defended=False, runs=16),
         Part("followers", "Followers crash and restart; without a majority, nothing is committed", 1, followers, RULES,
              size=3),
         Part("leaders", "Leaders crash, and no committed entry is lost", 2, leaders, RULES),
-        Part("comeback", "A leader that was cut off returns with uncommitted entries", 2, comeback, RULES),
-        Part("repair", "A log that has diverged far is repaired in a few round trips", 2, repair,
+        Part("comeback", "A partitioned leader returns with uncommitted entries", 2, comeback, RULES),
+        Part("repair", "A badly diverged log is repaired in a few round trips", 2, repair,
              (*RULES, rules.fast_repair)),
         Part("restarts", "All servers restart, and nothing is lost", 2, restarts, RULES),
-        Part("figure 8", "An entry of an old term is not committed by counting replicas", 2, figure_8, RULES),
+        Part("figure 8", "An entry from an earlier term is not committed by counting replicas", 2, figure_8, RULES),
         Part("late replies", "Acknowledgements from an earlier term do not count", 1, late_replies, RULES),
         Adversary(5, MODEL, adversary, (*SAFETY, rules.applied_within(CATCH_UP)), runs=500, strict_runs=25),
     ),

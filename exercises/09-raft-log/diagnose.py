@@ -31,12 +31,12 @@ def false_acknowledgement(past: Past, answer: Envelope) -> tuple[str, str]:
         if previous > len(log) or (previous and log[previous - 1]["term"] != request["previous_term"]):
             return (
                 "no-consistency-check",
-                "It lacks the entry before the new ones. Compare its index and its term first",
+                "It lacks the entry that precedes the new ones. Check that entry's index and term first",
             )
         if answer["index"] > (end := previous + len(request["entries"])):
-            return "beyond-the-message", f"The message shows the leader's log only up to index {end}"
+            return "beyond-the-message", f"The message confirms the leader's log only up to index {end}"
     if request is not None and request.kind == "InstallSnapshot" and answer["index"] > request["last_index"]:
-        return "beyond-the-snapshot", f"The snapshot shows the leader's log only up to index {request['last_index']}"
+        return "beyond-the-snapshot", f"The snapshot confirms the leader's log only up to index {request['last_index']}"
     return "mismatch", "Where did the follower put the entries of the message?"
 
 
@@ -47,11 +47,17 @@ def false_commit(step: Step) -> tuple[str, str]:
         if index > request["commit_index"]:
             return "beyond-the-leader", f"The leader's commit index in that message is {request['commit_index']}"
         if any(one.kind == "Appended" and not one["success"] for one in step.sent):
-            return "refused-message", "It refused that message, so the leader's commit index says nothing about its log"
+            return (
+                "refused-message",
+                "It rejected that message, so the leader's commit index says nothing about its log",
+            )
         if index > (end := request["previous_index"] + len(request["entries"])):
-            hint = f"That message matches the two logs only up to index {end}. Later entries may be an earlier leader's"
+            hint = (
+                f"That message shows that the logs match only up to index {end}. Later entries may come from an "
+                "earlier leader"
+            )
             return "beyond-the-message", hint
-    return "not-committed", "From what does a server learn that an entry of its own log is committed?"
+    return "not-committed", "How does a server learn that an entry in its own log is committed?"
 
 
 def minority_commit(past: Past, step: Step, holders: list[str]) -> tuple[str, str]:
@@ -61,12 +67,12 @@ def minority_commit(past: Past, step: Step, holders: list[str]) -> tuple[str, st
         if answer["term"] < term:
             return (
                 "stale-reply",
-                f"It did so on {answer.sender}'s reply from term {answer['term']}, which is about another log",
+                f"It acted on {answer.sender}'s reply from term {answer['term']}, which describes a different log",
             )
         if answer["success"] and answer["index"] < index:
             return (
                 "match-too-high",
-                f"It did so on a reply in which {answer.sender} confirmed only index {answer['index']}",
+                f"It acted on a reply in which {answer.sender} confirmed only index {answer['index']}",
             )
     return (
         "minority",
@@ -79,10 +85,10 @@ def not_applied(past: Past, node: str, index: int) -> tuple[str, str]:
     if not (command := whole_log(past, past.state[node])[index - 1]["command"]):
         return (
             "falsy-command",
-            f"{show(command)} is false in Python, but it is a command. Is an entry tested with `is None`?",
+            f"{show(command)} is falsy in Python, but it is a valid command. Do you test entries with `is None`?",
         )
     if len(past.boots(node)) > 1 and all(place > index for place, _ in past.state[node]["applied"]):
-        return "after-restart", f"{node} has restarted. A restarted server applies the log again from its first entry"
+        return "after-restart", f"{node} has restarted. A restarted server reapplies the log from its first entry"
     return "not-applied", "When the commit index grows, is every entry up to it applied?"
 
 

@@ -78,14 +78,15 @@ def _votes_for_less(past: Past, step: Step) -> Finding | None:
         )
         hint = "Compare the terms of the last entries first. If they are equal, the longer log is more up to date"
         if step.before["discarded"]:
-            hint = "Do the discarded entries count in the comparison, with their number and their last term?"
+            hint = "Does the comparison include the discarded entries, both their count and their last term?"
         return Finding(text, [step.node, request.sender], hint, "older-term" if theirs[0] < mine[0] else "shorter")
     return None
 
 
 acknowledgements = Rule(
     "Acknowledgements",
-    "A successful Appended is true, and the entries stay, also across a crash, until a later leader replaces them.",
+    "Entries acknowledged by a successful Appended are in the log and stay there, even across a crash, until a later "
+    "leader replaces them.",
 )
 
 
@@ -100,13 +101,16 @@ def _acknowledged_entry_lost(past: Past, step: Step) -> Finding | None:
     index = next(index for index, entry in enumerate(promised, 1) if log[index - 1 : index] != [entry])
     text = f"{node} acknowledged {named(promised, index)} in term {term}"
     if step.cause == "boot":
-        hint = "Entries must be on the disk before they are acknowledged"
+        hint = "Entries must be on disk before they are acknowledged"
         if step.after["discarded"]:
             hint = "Which snapshot and which log did it find on its disk, and what did it keep of them?"
-        return Finding(f"{text}, and lost it in a restart", [node], hint, "not-durable")
+        return Finding(f"{text}, but lost it in a restart", [node], hint, "not-durable")
     if step.after["term"] == term:
-        hint = "A message may be late or short. Delete an entry only if the message has another at its index"
-        return Finding(f"{text}, and deleted it in the same term", [node], hint, "truncates")
+        hint = (
+            "A message may be stale or carry only some entries. Delete an entry only if the message has a "
+            "conflicting one at its index"
+        )
+        return Finding(f"{text}, but deleted it in the same term", [node], hint, "truncates")
     past.memory[node] = term, promised[: index - 1]
     return None
 
@@ -123,7 +127,7 @@ def _false_acknowledgement(past: Past, answer: Envelope) -> Finding | None:
         or (mine[: len(theirs)] != theirs)
         or (len(theirs) < index and answer.receiver in past.up and diagnose.leads(past, answer.receiver, term))
     ):
-        text = f"{node} told {answer.receiver} that their logs match up to index {index}, and they do not"
+        text = f"{node} told {answer.receiver} that their logs match up to index {index}, but they do not"
         diagnosis, hint = diagnose.false_acknowledgement(past, answer)
         return Finding(text, [node, answer.receiver], hint, diagnosis)
     if (term, index) > ((known := past.memory.get(node, (0, [])))[0], len(known[1])):
@@ -133,7 +137,7 @@ def _false_acknowledgement(past: Past, answer: Envelope) -> Finding | None:
 
 commit_rule = Rule(
     "Commit rule",
-    "A leader commits up to an entry of its own term that a majority holds. What is committed stays committed.",
+    "A leader commits only up to an entry of its own term that a majority holds. Committed entries stay committed.",
     memory=list,
 )
 
@@ -142,7 +146,7 @@ commit_rule = Rule(
 def _commits_too_much(past: Past, step: Step) -> Finding | None:
     node, log, index, committed = step.node, whole_log(past, step.after), step.after["commit_index"], past.memory
     if step.cause != "boot" and index < (old := step.before["commit_index"]):
-        hint = "What is committed stays committed, whatever a late message or a new term says"
+        hint = "Committed entries stay committed, regardless of late messages or new terms"
         return Finding(f"{node}'s commit index went back from {old} to {index}", [node], hint, "decreases")
     known = min(index, len(committed))
     if hearsay := index > known and step.after["role"] != "leader":  # unless a leader crashed as it committed
@@ -150,7 +154,7 @@ def _commits_too_much(past: Past, step: Step) -> Finding | None:
         hearsay = not any(one["role"] == "leader" and whole_log(past, one)[:index] == log[:index] for one in unfinished)
     if index > len(log) or log[:known] != committed[:known] or hearsay:
         wrong = next((i for i in range(1, index) if log[i - 1 : i] != committed[i - 1 : i]), index)
-        text = f"{node} takes {named(log, wrong)} as committed, but no leader has committed that entry"
+        text = f"{node} treats {named(log, wrong)} as committed, but no leader has committed that entry"
         diagnosis, hint = diagnose.false_commit(step)
         return Finding(text, [node], hint, diagnosis)
     if index <= known:
@@ -165,7 +169,7 @@ def _commits_too_much(past: Past, step: Step) -> Finding | None:
         return Finding(text, [node], hint, diagnosis)
     old_term = (term := log[index - 1]["term"]) != step.after["term"] and step.after["role"] == "leader"
     if old_term and len(holders + unseen) < len(past.nodes):
-        text = f"{node} leads term {step.after['term']}, and committed {named(log, index)}"
+        text = f"{node}, the leader of term {step.after['term']}, committed {named(log, index)}"
         text += f" of term {term} by counting replicas"
         hint = "A later leader may still overwrite it (Figure 8). Count replicas only for entries of the current term"
         return Finding(text, [node], hint, "old-term")
@@ -190,12 +194,14 @@ def _misapplied(past: Past, step: Step) -> Finding | None:
                 f"{node} applied index {index}, which holds no command", [node], "Skip no-op entries", "no-op"
             )
         if index <= previous:
-            return Finding(f"{text} after index {previous}", [node], "Remember how far you have applied", "twice")
+            return Finding(f"{text} after index {previous}", [node], "Keep track of the last applied index", "twice")
         if index > (commit := step.after["commit_index"]):
             hint = "An entry that is not committed may still be overwritten"
-            return Finding(f"{text}, and its commit index is {commit}", [node], hint, "uncommitted")
+            return Finding(f"{text}, but its commit index is {commit}", [node], hint, "uncommitted")
         if index > len(log) or repr(log[index - 1]["command"]) != repr(command):
-            return Finding(f"{text}, and its log differs there", [node], "Is your first index 1?", "wrong-index")
+            return Finding(
+                f"{text}, but its log has a different entry there", [node], "Is your first index 1?", "wrong-index"
+            )
         if skipped := [place for place in range(previous + 1, index) if log[place - 1]["command"] is not None]:
             diagnosis, hint = diagnose.not_applied(past, node, skipped[0])
             return Finding(f"{text}, but not {named(log, skipped[0])}", [node], hint, diagnosis)
@@ -203,7 +209,9 @@ def _misapplied(past: Past, step: Step) -> Finding | None:
     return None
 
 
-proposals = Rule("Proposals", "Only a leader accepts a command. It appends it, and answers at once with its index.")
+proposals = Rule(
+    "Proposals", "Only a leader accepts a command. It appends the command and replies immediately with its index."
+)
 
 
 @proposals.on_reply("Propose")
@@ -214,10 +222,10 @@ def _false_promise(past: Past, call: Any) -> Finding | None:
     text, log = f"{step.node} answered that {brief(show(command), 24)} has index {index}", whole_log(past, step.after)
     if step.after["role"] != "leader":
         hint = "Only a leader accepts commands. Other servers answer None"
-        return Finding(f"{text}, and it is a {step.after['role']}", [step.node], hint, "not-leader")
+        return Finding(f"{text}, but it is a {step.after['role']}", [step.node], hint, "not-leader")
     if not (type(index) is int and 0 < index <= len(log) and repr(log[index - 1]["command"]) == repr(command)):
         hint = "Do the discarded entries count?" if step.after["discarded"] else "Is your first index 1?"
-        return Finding(f"{text}, and its log differs there", [step.node], hint, "wrong-index")
+        return Finding(f"{text}, but its log has a different entry there", [step.node], hint, "wrong-index")
     return None
 
 
@@ -237,12 +245,10 @@ def _proposed(past: Past, step: Step) -> None:
             repr(entry["command"]) == repr(command)
             for entry in whole_log(past, past.state[node])[len(whole_log(past, step.before)) :]
         ):
-            hint = "Answer at once. The index is a promise, not a result: the command may never be committed"
-            return Finding(
-                f"{node} appended {show(command)}, and has not answered with its index", [node], hint, "late"
-            )
+            hint = "Reply immediately. The index is provisional: the command may never be committed"
+            return Finding(f"{node} appended {show(command)}, but has not replied with its index", [node], hint, "late")
         hint = "A leader appends every command. Only None means that there is no command" if not command else ""
-        return Finding(f"{node} leads, and did not accept {show(command)}", [node], hint, "refused")
+        return Finding(f"{node} is the leader, but did not accept {show(command)}", [node], hint, "refused")
 
     if step.before["role"] == "leader":
         past.after(ANSWER, unanswered)
@@ -263,7 +269,7 @@ def applied_within(seconds: float) -> Rule:
                     place < index for place, _ in past.state[node]["applied"]
                 ):
                     entry = named(whole_log(past, past.state[leader]), index)
-                    text = f"{leader} accepted {entry} at {answer.time:.2f} s, and {node} has not applied it"
+                    text = f"{leader} accepted {entry} at {answer.time:.2f} s, but {node} has not applied it"
                     diagnosis, hint = diagnose.stalled(past, leader, node, index)
                     return Finding(text, [node, leader], hint, diagnosis)
             return None
@@ -275,7 +281,10 @@ def applied_within(seconds: float) -> Rule:
 
 
 fast_repair = Rule(
-    "Fast repair", f"A follower refuses a leader at most {REFUSALS} times before its log changes.", "cost", Counter
+    "Fast repair",
+    f"A follower rejects a leader's entries at most {REFUSALS} times before its log changes.",
+    "cost",
+    Counter,
 )
 
 
@@ -292,10 +301,10 @@ def _refuses_again(past: Past, answer: Envelope) -> Finding | None:
     if past.memory[pair] <= REFUSALS:
         return None
     hint = (
-        "Can a refusal say where to continue: at the end of a short log, or before all entries of a conflicting term?"
+        "Can a rejection say where to continue: at the end of a short log, or before all entries of a conflicting term?"
     )
     return Finding(
-        f"{answer.sender} has refused {answer.receiver}'s entries {past.memory[pair]} times, and its log is unchanged",
+        f"{answer.sender} has rejected {answer.receiver}'s entries {past.memory[pair]} times, and its log is unchanged",
         pair,
         hint,
     )

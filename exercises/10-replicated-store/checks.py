@@ -57,7 +57,7 @@ MODEL = SystemModel(
     asynchronous=True,
     epoch=("raft.term", "raft.role"),
     assumptions=(
-        "Any Clerk node may be lost for good, and one that has never run must then be able to read all data.",
+        "Any Clerk node may be lost permanently, and a new one must then be able to read all data.",
         f"When the faults end, a clerk that reaches a connected majority must answer within {PATIENCE:g} s.",
     ),
 )
@@ -303,14 +303,14 @@ RULES = (
     key_value.linearizability(wrong_answer),
     requests_answered(PATIENCE, able=reaches_a_majority, explain=no_answer),
 )
-COST = Measure("messages for each request", "messages", messages_per_request, reference=17.0, full=1.75)
+COST = Measure("messages per request", "messages", messages_per_request, reference=17.0, full=1.75)
 
 exercise = Exercise(
     "Your store on Raft", ("Server", "Clerk"),
     (
         Part("quiet", "Two servers are down, and three serve many clients", 2, quiet, RULES, roles=ROLES, measure=COST),
-        Part("crashes", "The leader is lost, and so is the next", 2, crashes, RULES, roles=ROLES),
-        Part("apart", "A leader is cut off and deposed without knowing it", 1, apart, RULES, roles=ROLES, runs=8),
+        Part("crashes", "The leader fails, and so does its successor", 2, crashes, RULES, roles=ROLES),
+        Part("apart", "A leader is partitioned and deposed without knowing it", 1, apart, RULES, roles=ROLES, runs=8),
         Part("successor", "A new leader is asked before it knows what is committed", 1, successor, RULES, roles=ROLES),
         Part("usurper", "A leader is deposed within milliseconds", 1, usurper, RULES, roles=ROLES,
              latency=(0.001, 0.002)),

@@ -98,8 +98,8 @@ def _missed(past: Past, anomaly: Anomaly, reply: Envelope, request: Envelope, wr
         steps = [step for step in past.steps(server) if step.message in asked and step.seq <= reply.step.seq]
         if reply.step in steps and not _times(state, write):
             return "local-read", (
-                f"{server} answered from its own store without asking any other server. It cannot know by itself "
-                "whether it is behind, or has been deposed. The simplest remedy is to put a Get into the log too"
+                f"{server} answered from its own store without asking any other server. On its own, it cannot know "
+                "whether it is stale or has been deposed. The simplest remedy is to put a Get into the log too"
             )
         then = steps[-1].after if steps else Fields()
         own = any(entry.get("term") == then["raft.term"] for entry in _entries(then))
@@ -112,7 +112,7 @@ def _missed(past: Past, anomaly: Anomaly, reply: Envelope, request: Envelope, wr
         fact = f"{server} has committed both requests, in that order"
         if len([step for step in past.boots(server) if step.seq < reply.seq]) > 1:
             return "after-restart", f"{fact}, and has restarted. Does its Store get the whole log again?"
-        return "not-applied", f"{fact}. Does its Store execute each committed request, whether it leads or not?"
+        return "not-applied", f"{fact}. Does its Store execute each committed request, whether or not it is the leader?"
     return None
 
 
@@ -128,18 +128,17 @@ def no_answer(past: Past, call: Call) -> Explanation:
         return "no-retry", hint
     whom = sorted({one.receiver for one in recent})
     if whom and not any(past.connected(clerk, id) for id in asked if id in SERVERS):
-        hint = (
-            f"{clerk} keeps asking {' and '.join(whom)}, which it cannot reach. Without an answer, try another server"
-        )
+        hint = f"{clerk} keeps asking {' and '.join(whom)}, which it cannot reach. After a timeout, try another server"
         return "asks-the-dead", hint
     leader = next((id for id in past.majority(SERVERS) if past.state[id]["raft.role"] == "leader"), None)
     if leader is None:
-        return "no-leader", "No server of the majority leads. Does every Server start its Raft part?"
+        return "no-leader", "No server in the majority is the leader. Does every Server start its Raft part?"
     if _times(past.state[leader], tries[0]):
         return "committed", (
-            f"The request is committed, and {leader} leads. Who answers it when it is applied, also the second time?"
+            f"The request is committed, and {leader} is the leader. Who replies when it is applied, even if it is a "
+            "duplicate?"
         )
     if whom and leader not in whom:
-        hint = f"{leader} leads, and {clerk} asks {' and '.join(whom)}. How does the request reach the leader?"
+        hint = f"{leader} is the leader, but {clerk} asks {' and '.join(whom)}. How does the request reach the leader?"
         return "leader-not-asked", hint
     return None

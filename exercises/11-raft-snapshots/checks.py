@@ -40,7 +40,7 @@ MODEL = replace(
     assumptions=(
         *log.MODEL.assumptions,
         f"A server keeps at most {MOST} applied entries in its log.",
-        f"In the parts small and behind, commands have {LENGTH} characters, and a disk holds {DISK:,} bytes.",
+        f"In the parts `small` and `behind`, commands have {LENGTH} characters, and a disk holds {DISK:,} bytes.",
     ),
 )
 
@@ -256,7 +256,7 @@ SAFETY = (
     log_rules.well_formed, rules.compaction, rules.true_positions, *_INHERITED, rules.applies_once, rules.short_log,
 )  # fmt: skip
 RULES = (*SAFETY, log_rules.applied_within(log.SOON))
-SMALL = (*RULES, disk_limit(DISK, hint="Which old commands are still on the disk, and who needs them?"))
+SMALL = (*RULES, disk_limit(DISK, hint="Which old commands are still on disk, and who needs them?"))
 COST = Measure("snapshots sent", "snapshots", snapshots_sent, 2.0, 20.0, 80.0)
 
 exercise = Exercise(
@@ -265,14 +265,14 @@ exercise = Exercise(
         Part("small", "However many commands arrive, the log and the disk stay small", 2, small, SMALL, size=3,
              measure=COST, runs=2),
         Part("restarts", "All servers restart from their snapshots", 2, restarts, RULES, size=3, runs=12),
-        Part("behind", "A server that was away for long catches up", 2, behind, SMALL, size=3, measure=COST, runs=2),
-        Part("rough", "It also does so on a bad network, and with crashes", 2, rough, RULES, size=3, runs=6),
+        Part("behind", "A server catches up after a long outage", 2, behind, SMALL, size=3, measure=COST, runs=2),
+        Part("rough", "It also catches up despite an unreliable network and crashes", 2, rough, RULES, size=3, runs=6),
         Part("diverged", "A snapshot replaces a log that conflicts with it", 1, diverged, RULES, size=3),
         Part("voters", "Discarded entries count in elections", 1, voters, RULES, size=3),
         Part("elections", "Elections work as before", 0.5, elections, (*RULES, election.few_heartbeats),
              defended=False, runs=15),
         Part("replication", "Replication works as before", 1, replication, RULES, defended=False, runs=20),
-        Part("repair", "A log that has diverged far is repaired as fast as before", 0.5, log.repair,
+        Part("repair", "A badly diverged log is repaired as fast as before", 0.5, log.repair,
              (*RULES, log_rules.fast_repair), defended=False, runs=2),
         Adversary(4, MODEL, adversary, (*SAFETY, log_rules.applied_within(log.CATCH_UP)), runs=160, strict_runs=6),
     ),

@@ -16,7 +16,7 @@ from ..raft_log.rules import last, named
 
 SHOWN = 10  # messages of the chat
 MOST = 40  # applied entries that may still be in the log
-LATE = "A snapshot may arrive late. A server that has already applied more has no use for it"
+LATE = "A snapshot may arrive late. A server that has already applied more entries must ignore it"
 
 compaction = Rule(
     "Compaction", "A snapshot replaces a committed prefix of the log. All later entries stay, at their indexes."
@@ -36,9 +36,9 @@ def _compacts(past: Past, step: Step) -> Finding | None:
         committed = len(known)
     if not 0 <= discarded <= min(committed, len(known)):
         text = f"{node} has discarded its log up to index {discarded}, which is not committed"
-        return Finding(text, [node], "A snapshot holds only what is applied. Which index does it get?", "uncommitted")
+        return Finding(text, [node], "A snapshot covers only applied entries. Which index does it get?", "uncommitted")
     if discarded < earlier and (snapshot := _installs(step)) and snapshot["last_index"] == discarded:
-        text = f"{node} had discarded its log up to index {earlier}, and went back to index {discarded}"
+        text = f"{node} had discarded its log up to index {earlier}, but went back to index {discarded}"
         return Finding(text, [node], LATE, "old-snapshot")
     if (discarded != earlier or step.cause == "boot" or _installs(step)) and (found := _damage(past, step, known)):
         return found
@@ -54,29 +54,33 @@ def _damage(past: Past, step: Step, known: list[Any]) -> Finding | None:
     for index, entry in enumerate(new[discarded:], discarded + 1):
         unique = entry["command"] and old.count(entry) == 1
         if unique and [entry] not in (old[index - 1 : index], known[index - 1 : index]):
-            text = f"{node} has discarded {discarded} entries, so that it has {named(new, index)} now"
+            text = f"{node} has discarded {discarded} entries, so it now has {named(new, index)}"
             hint = f"The first entry of `log` has index {discarded + 1}. Does the list begin there?"
             if step.cause == "boot":
                 hint = "After a restart, how does the server know at which index the log on its disk begins?"
             return Finding(f"{text}. That entry had index {old.index(entry) + 1}", [node], hint, "moved")
     if step.cause == "boot" and new[: (index := step.after["commit_index"])] != known[:index]:
-        text = f"{node} restarted with commit index {index}, and its log lacks entries up to there"
-        hint = "The crash may have come between two writes. Does the log on its disk fit the snapshot there?"
+        text = f"{node} restarted with commit index {index}, but its log does not reach that index"
+        hint = "The crash may have come between two writes. Does the log on its disk match the snapshot there?"
         return Finding(text, [node], hint, "log-behind-snapshot")
     gone = len(new) + 1
     if step.cause != "boot" and gone <= len(old) and old[:gone] == known[:gone]:
         text = f"{node} dropped {named(old, gone)}, although its snapshot ends at index {discarded}"
-        return Finding(text, [node], "The entries after a snapshot stay: a leader may count on them", "drops-suffix")
+        return Finding(text, [node], "Keep the entries after a snapshot: a leader may rely on them", "drops-suffix")
     conflicts = _installs(step) and old[discarded - 1 : discarded] != known[discarded - 1 : discarded]
     if conflicts and new[discarded:] and new[discarded:] == old[discarded:] != known[discarded : len(old)]:
-        text = f"{node} installed a snapshot that contradicts its entry at index {discarded}, and kept those after it"
-        hint = "The rest of the log stays only if it has the snapshot's last entry, with the same term"
+        text = (
+            f"{node} installed a snapshot that conflicts with its entry at index {discarded}, but kept the entries "
+            "after it"
+        )
+        hint = "Keep the rest of the log only if it contains the snapshot's last entry, with the same term"
         return Finding(text, [node], hint, "keeps-conflict")
     return None
 
 
 true_positions = Rule(
-    "Indexes and terms", "The indexes and terms in a message are those of its sender's log, discarded entries included."
+    "Indexes and terms",
+    "The indexes and terms in a message are those of its sender's log, including discarded entries.",
 )
 
 
@@ -99,12 +103,12 @@ def _untrue(past: Past, message: Envelope, state: Fields) -> tuple[str, str, str
             hint = f"It has discarded the entries up to index {discarded}. A follower that needs one gets the snapshot"
             return f"claims to hold the entries after index {index}, which are gone", "discarded-entries", hint
         hint = f"{discarded} entries are discarded. Where in the list is the one with index {index + 1}?"
-        return f"holds other entries than those after index {index}", "wrong-entries", hint
+        return f"holds entries that differ from those after index {index}", "wrong-entries", hint
     if term != true:
         hint = "Which entry's term does it look up?"
         if message.kind == "InstallSnapshot" or 0 < index <= discarded:
             hint = "A snapshot keeps the term of the last entry that it replaces. Where does this term come from?"
-        return f"says that index {index} is of term {term}. It is of term {true}", "wrong-term", hint
+        return f"says that the entry at index {index} has term {term}, but it has term {true}", "wrong-term", hint
     return None
 
 
@@ -133,10 +137,10 @@ def _wrong_state(past: Past, step: Step) -> Finding | None:
     right = [[index, one["command"]] for index, one in enumerate(log[:reach], 1) if one["command"] is not None]
     from_snapshot = step.cause == "boot" or _installs(step)
     if not from_snapshot and end > max(after["commit_index"], _end(step.before)):
-        text = f"{node} applied index {end}, and its commit index is {after['commit_index']}"
+        text = f"{node} applied index {end}, but its commit index is {after['commit_index']}"
         return Finding(text, [node], "An entry that is not committed may still be overwritten", "uncommitted")
     if step.cause != "boot" and end < _end(step.before):
-        text = f"{node} had applied index {_end(step.before)}, and went back to index {end}"
+        text = f"{node} had applied index {_end(step.before)}, but went back to index {end}"
         found = ("old-snapshot", LATE) if _installs(step) else ("went-back", "Which command follows a snapshot?")
         return Finding(text, [node], found[1], found[0])
     if repr(applied) == repr(right[-SHOWN:]) and after["count"] == len(right):
@@ -144,7 +148,7 @@ def _wrong_state(past: Past, step: Step) -> Finding | None:
     if right and end < right[-1][0]:
         text = f"{node} has discarded its log up to index {discarded}, but its chat ends at index {end}"
     elif after["count"] != len(right):
-        text = f"{node} counts {after['count']} messages up to index {end}, and there are {len(right)}"
+        text = f"{node} counts {after['count']} messages up to index {end}, but there are {len(right)}"
     else:
         text = f"{node}'s chat does not show the last {SHOWN} commands up to index {end}"
     diagnosis, hint = _cause(step, log)
@@ -160,19 +164,22 @@ def _cause(step: Step, log: list[Any]) -> tuple[str, str]:
     after = step.after
     if step.cause == "boot":
         return "after-restart", (
-            "It has just restarted, perhaps between two writes. Is the snapshot on the disk before the log is "
-            "shortened, and does `restore` get it?"
+            "It has just restarted, perhaps between two writes. Is the snapshot on disk before the log is shortened, "
+            "and does `restore` get it?"
         )
     if _installs(step):
         return "after-install", "It has just received a snapshot. What is in that, and does `restore` get all of it?"
     new = [pair for pair in after["applied"] if pair not in step.before["applied"]]
     if any(0 < index <= after["discarded"] and log[index - 1]["command"] != command for index, command in new):
-        return "discarded-too-early", "It applied an index that is discarded. Up to which index does the state reach?"
+        return "discarded-too-early", "It applied an index that was discarded. Which index does the state cover?"
     if any(not 0 < index <= len(log) or log[index - 1]["command"] != command for index, command in new):
-        return "wrong-place", "Its log has another command at that index. Where in the list does it look?"
+        return "wrong-place", "Its log has a different command at that index. Where in the list does it look?"
     if after["count"] - step.before["count"] > len(new) < SHOWN:
-        return "twice", "It applied commands again. After a snapshot, the next command is the one that follows it"
-    return "wrong-state", "Is each command applied once, and before it is discarded? Only None is no command"
+        return "twice", "It reapplied commands. After a snapshot, continue with the first entry that follows it"
+    return (
+        "wrong-state",
+        "Is each command applied once, and before it is discarded? Only None means that there is no command",
+    )
 
 
 short_log = Rule("Log limit", f"A server keeps at most {MOST} applied entries in its log.", "cost")
@@ -182,5 +189,8 @@ short_log = Rule("Log limit", f"A server keeps at most {MOST} applied entries in
 def _too_long(past: Past, step: Step) -> Finding | None:
     if (kept := _end(step.after) - step.after["discarded"]) <= MOST:
         return None
-    text = f"{step.node} has applied its log up to index {_end(step.after)}, and keeps the last {kept} of these entries"
+    text = (
+        f"{step.node} has applied its log up to index {_end(step.after)}, but still keeps the last {kept} of these "
+        "entries"
+    )
     return Finding(text, [step.node], "When does it call `compact`?", "too-long")

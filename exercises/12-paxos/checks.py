@@ -177,7 +177,7 @@ class Line(NamedTuple):
 def lines_of(schedule: Any) -> list[Line]:
     """Parse a schedule. Raises LabkitError if it is not valid."""
     if not isinstance(schedule, str) or len(schedule) > CHARACTERS:
-        raise LabkitError(f"a schedule is a text of at most {CHARACTERS:,} characters")
+        raise LabkitError(f"a schedule must be a string of at most {CHARACTERS:,} characters")
     texts = [text for line in schedule.splitlines() if (text := line.partition("#")[0].strip())]
     if len(texts) > LINES:
         raise LabkitError(f"it has {len(texts)} lines; far fewer than {LINES} are enough")
@@ -217,7 +217,7 @@ def run(schedule: Sequence[Line], acceptor: type[Node] = Acceptor, proposer: typ
 def judged(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | None]:
     """Whether a schedule makes this variant choose two values, and the run. Raises LabkitError if it is not valid."""
     if not (lines := lines_of(schedule)):
-        return SearchVerdict(False, "There is no schedule yet", diagnosis="empty"), None
+        return SearchVerdict(False, "You have not written a schedule yet", diagnosis="empty"), None
     acceptor, proposer, fewest = BROKEN[name]
     past = Past.of((cluster := run(lines, acceptor, proposer)).trace)
     signs = {id: state["chosen"] for id, state in past.state.items() if state["chosen"]}
@@ -227,7 +227,7 @@ def judged(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | None]:
         text = f"{told or 'No proposal is accepted by two acceptors'}. {why}"
         return SearchVerdict(False, text, "Two values chosen", diagnosis=diagnosis), cluster
     steps = sum(len(line.acceptors) or 1 for line in lines)
-    par = "which is the minimum" if steps <= fewest else f"and it can be done with {fewest}"
+    par = "which is the minimum" if steps <= fewest else f"but it can be done with {fewest}"
     return SearchVerdict(True, f"{told}. It took {steps} deliveries and restarts, {par}"), cluster
 
 
@@ -238,7 +238,7 @@ def _ineffective(lines: Sequence[Line], past: Past) -> Iterator[tuple[str, str]]
         if line.does == "proposes" and not senders:
             yield "no-promises", f"“{line.text}” does nothing: {line.who.capitalize()} needs two promises first"
         for id in (id for id in line.acceptors if id not in senders):
-            yield "refused", f"At “{line.text}”, {id.capitalize()} refuses because of a promise that it has made"
+            yield "refused", f"At “{line.text}”, {id.capitalize()} refuses because of an earlier promise"
 
 
 def chooses_two(name: str, build: Build, seeds: Sequence[int]) -> SearchVerdict:
@@ -246,7 +246,7 @@ def chooses_two(name: str, build: Build, seeds: Sequence[int]) -> SearchVerdict:
     try:
         answer = initial_state(build, "schedules").get("answer")
         if not isinstance(answer, dict):
-            raise LabkitError('`schedules` is a dict of texts, such as {"crash": """\\nann asks alpha\\n"""}')
+            raise LabkitError('`schedules` must be a dict of strings, such as {"crash": """\\nann asks alpha\\n"""}')
         return judged(name, answer.get(name, ""))[0]
     except (LabkitError, WrongAnswer) as error:
         return SearchVerdict(False, str(error), "Valid schedule", diagnosis="invalid")
@@ -482,14 +482,14 @@ FIVE = dict.fromkeys(("n1", "n2", "n3", "n4", "n5"), "Paxos")
 PUZZLES = (
     ("crash", "Break it: a promise that does not survive a crash", 1),
     ("first", "Break it: a proposer that adopts the first value it hears of", 1),
-    ("uninvited", "Break it: an acceptor that lacks one line", 2),
+    ("uninvited", "Break it: an acceptor with one line missing", 2),
 )
 
 exercise = Exercise(
     "Paxos", ("Paxos", "schedules"),
     (
         *(ModelCheckedPart(*one, partial(chooses_two, one[0]), {"n1": "schedules"}) for one in PUZZLES),
-        Part("alone", "A single server decides, and remembers", 1, alone, RULES, roles={"n1": "Paxos"}, runs=2),
+        Part("alone", "A single server makes a durable decision", 1, alone, RULES, roles={"n1": "Paxos"}, runs=2),
         Part("one", "Proposers compete, and all clients are told the same value", 2, competition, RULES, roles=FIVE,
              runs=10),
         Part("majority", "A majority decides, and a minority waits", 2, majorities, RULES, roles=FIVE, runs=6),

@@ -64,8 +64,8 @@ def _restarted(past: Past, message: Envelope) -> bool:
 
 invariants = Rule(
     "Paxos invariants",
-    "A number has one value per slot, a proposal follows the promises of a majority, promises are kept, and a value is "
-    "chosen only when a majority has accepted one proposal.",
+    "Each proposal number has one value per slot, a proposal needs the promises of a majority, promises are kept, "
+    "and a value is chosen only when a majority has accepted one proposal.",
     memory=Ballots,
 )
 
@@ -95,10 +95,15 @@ def _proposes(past: Past, accept: Envelope) -> Finding | None:
     text = f"{first.sender} proposed {_brief(first['value'])} for slot {slot} with number {n}, and {node} proposes "
     text += f"{_brief(value)} with the same number"
     if first.sender != node:
-        return Finding(text, [node, first.sender], "No two servers may use the same number", "shared-number")
+        return Finding(text, [node, first.sender], "No two servers may use the same proposal number", "shared-number")
     if _restarted(past, first):
         return Finding(text, [node], "It has restarted. How does it know which numbers it has used?", "reused-number")
-    return Finding(text, [node], "Some acceptors may have accepted the first. What keeps it fixed?", "changed-value")
+    return Finding(
+        text,
+        [node],
+        "Some acceptors may have accepted the first value. What stops the value from changing?",
+        "changed-value",
+    )
 
 
 def _unsafe(past: Past, accept: Envelope) -> Finding | None:
@@ -112,7 +117,7 @@ def _unsafe(past: Past, accept: Envelope) -> Finding | None:
     if len(newest) < _quorum(past):
         if not any(isinstance(one["n"], int) and one["n"] < n for one in past.sent()):
             return None  # the lowest number needs no promises
-        text += f", but has its promises only from {id_list(list(newest))}"
+        text += f", but has promises only from {id_list(list(newest))}"
         return Finding(text, [node], f"Phase 1 needs {_quorum(past)} promises for this number", "too-few-promises")
     acceptor = sorted(newest, key=newest.__getitem__)[_quorum(past) - 1]
     same = max((k for k in values if k < n and values[k] == value), default=0)
@@ -123,7 +128,7 @@ def _unsafe(past: Past, accept: Envelope) -> Finding | None:
     if any(step.interrupted and step.written for step in past.steps(node)):
         return None  # it may have accepted a proposal of its own that it never sent
     text += f", although {acceptor} had accepted {_brief(values.get(bound))} with number {bound}"
-    hint = "That value may be chosen. Which of the accepted values, its own included, must a proposer adopt?"
+    hint = "That value may already be chosen. Which of the accepted values, including its own, must a proposer adopt?"
     return Finding(text, [node, acceptor], hint, "older-value" if same else "ignores-accepted")
 
 
@@ -144,13 +149,13 @@ def _promises(past: Past, promise: Envelope) -> Finding | None:
     ballots.promises[node].append(made)
     for (slot, n), voters in ballots.votes.items():
         if node in voters and slot > ballots.forgotten and made.excludes(slot, n):
-            text = f"{node} accepted proposal {n} for slot {slot}, and its Promise to {promise.receiver} omits it"
+            text = f"{node} accepted proposal {n} for slot {slot}, but its Promise to {promise.receiver} omits it"
             later = [one["n"] for one in past.sent(node) if one.seq > voters[node].seq and one["slot"] == slot]
             if reported.get(slot, 0) in later:
                 hint = f"It accepted proposal {reported[slot]} afterwards. Is that safe after a higher one?"
                 return Finding(text, [node], hint, "accepted-lower")
             if _restarted(past, voters[node]):
-                return Finding(text, [node], "It has restarted. Was its vote on the disk?", "vote-lost")
+                return Finding(text, [node], "It has restarted. Was its vote on disk?", "vote-lost")
             return Finding(text, [node], "What must a proposer learn from a promise?", "vote-not-reported")
     return None
 
@@ -167,7 +172,7 @@ def _votes(past: Past, vote: Envelope) -> Finding | None:
     whom = "itself" if broken.message.kind == "Accept" else broken.message.receiver
     text = f"{node} promised number {broken.n} to {whom}, and then accepted proposal {n} for slot {slot}"
     if _restarted(past, broken.message):
-        return Finding(text, [node], "It has restarted. Was its promise on the disk?", "promise-lost")
+        return Finding(text, [node], "It has restarted. Was its promise on disk?", "promise-lost")
     return Finding(text, [node], "Which proposals may an acceptor accept after a promise?", "promise-broken")
 
 
@@ -192,21 +197,25 @@ def _announces(past: Past, chosen: Envelope) -> Finding | None:
     if not groups:
         hint = "Where does this value come from? A value is chosen when a majority has accepted it"
         return Finding(text + "no Accept has proposed it", [node], hint, "never-proposed")
-    text += f"at most {len(voters)} of {len(past.nodes)} servers have accepted one proposal of it"
+    text += f"at most {len(voters)} of {len(past.nodes)} servers have accepted any single proposal with that value"
     if barred:
         hint = f"{node} has promised a number above {barred[0]}. Does it still count itself?"
         return Finding(text, [node], hint, "own-promise")
     answers = [(one.sender, one["n"]) for one in past.received(node, "Accepted") if one["slot"] == slot]
     if any(n != answers[0][1] for _, n in answers):
-        return Finding(text, [node], "It has votes for different numbers. Does it add them up?", "mixed-numbers")
+        return Finding(
+            text, [node], "It has votes for different proposal numbers. Does it add them up?", "mixed-numbers"
+        )
     if any(answers.count(one) > 1 for one in answers):
         return Finding(text, [node], "It has received one vote twice. Does it count both?", "duplicate-vote")
-    return Finding(text, [node], f"It takes {_quorum(past)} votes. Which did it count?", "too-few-votes")
+    return Finding(text, [node], f"A quorum is {_quorum(past)} votes. Which did it count?", "too-few-votes")
 
 
 # --- what clients see
 
-consensus = Rule("Consensus", "All clients are told the same value for a slot, and a client has proposed it there.")
+consensus = Rule(
+    "Consensus", "All clients get the same value for a slot, and some client proposed that value for that slot."
+)
 
 
 @consensus.on_reply("Propose")
@@ -216,7 +225,7 @@ def _told(past: Past, call: Call) -> Finding | None:
     if any(one.kind == "Forget" and one.request["slot"] >= slot for one in past.calls):
         return None
     if call.reply["$"] != "Chosen" or call.reply["slot"] != slot:
-        text = f"{call.client} asked {node} for slot {slot}, and the reply is not a Chosen for that slot"
+        text = f"{call.client} asked {node} for slot {slot}, but the reply is not a Chosen for that slot"
         return Finding(text, [node], "Does each reply reach the request that it answers?", "wrong-reply")
     text = f"{node} told {call.client} that {_brief(value)} is chosen for slot {slot}"
     if not any(one.request["slot"] == slot and one.request["value"] == value for one in past.calls):
@@ -228,7 +237,9 @@ def _told(past: Past, call: Call) -> Finding | None:
     if past.boots(since=first.time + 1e-9):
         hint = "A server has restarted since. Did the first value survive that?"
         return Finding(text, [node, first.node], hint, "agreement-after-restart")
-    return Finding(text, [node, first.node], "How should the second answer have followed from the first?", "agreement")
+    return Finding(
+        text, [node, first.node], "What should have forced the second answer to match the first?", "agreement"
+    )
 
 
 def _stuck(past: Past, call: Call) -> tuple[str, str] | None:
@@ -239,15 +250,15 @@ def _stuck(past: Past, call: Call) -> tuple[str, str] | None:
     if len(past.nodes) == 1:
         return "alone", "A single server is a majority. Does it wait for a message from another?"
     if rounds > 10:
-        return "livelock", f"It began phase 1 {rounds} times. Does it wait long enough, and for a random time?"
+        return "livelock", f"It started phase 1 {rounds} times. Does it wait long enough, and for a random time?"
     if not past.sent(call.node, since=past.now - WAIT / 2):
-        return "no-retry", "It has stopped sending. A message may be lost or refused: when does it try again?"
+        return "no-retry", "It has stopped sending. A message may be lost or refused: when does it retry?"
     return None
 
 
 progress = requests_answered(WAIT, able=lambda past, call: call.node in past.majority(), explain=_stuck)
 
-forgetting = Rule("Garbage collection", "A server deletes forgotten slots, at the latest at the next Forget.", "cost")
+forgetting = Rule("Garbage collection", "A server deletes forgotten slots no later than the next Forget.", "cost")
 
 
 @forgetting.on_reply("Forget")

@@ -51,11 +51,11 @@ MODEL = SystemModel(
     epoch=("config", "stores"),
     leader=lambda s: None,
     assumptions=(
-        "Safety must not depend on timing. A clerk handles one request at a time, and may be lost for good.",
-        "Orders may come before the previous move has ended. The last server never leaves, and Move names one that "
-        "has joined.",
-        f"Without faults or orders, and with the controller and all servers up, a request is answered within "
-        f"{PATIENCE:g} s, and moves end within {SETTLED:g} s. After the adversary's faults, both bounds are "
+        "Safety must not depend on timing. A clerk handles one request at a time, and may be lost permanently.",
+        "A reconfiguration may be requested before the previous move has finished. The last server never leaves, and "
+        "Move names a server that has joined.",
+        "Without faults or reconfigurations, and with the controller and all servers up, a request is answered "
+        f"within {PATIENCE:g} s, and moves finish within {SETTLED:g} s. After the adversary's faults, both bounds are "
         f"{RECOVERY:g} s.",
         "From then on, an old owner has deleted its copy, and a request needs no server but the shard's owner. A clerk "
         "that has served the shard since then does not need the controller either.",
@@ -316,23 +316,23 @@ RULES = store_rules(PATIENCE, SETTLED)
 NO_DATA = traffic_limit(
     lambda past: round(TRAFFIC * max(past.now, 1.0)), lambda node: node == CONTROLLER,
     statement=f"The controller sends and receives at most {TRAFFIC:,} bytes per second.",
-    hint="Do values pass through the controller, or is it asked too often?",
+    hint="Do values pass through the controller, or is it queried too often?",
 )  # fmt: skip
 part = partial(Part, roles=ROLES)
 
 exercise = Exercise(
     "A store that outgrows its server", ("Controller", "Server", "Clerk"),
     (
-        part("shares", "Shards are balanced, and few have to move", 1.5, shares, CONTROL,
+        part("shares", "Shards are balanced with as few moves as possible", 1.5, shares, CONTROL,
              roles={CONTROLLER: "Controller"} | dict.fromkeys(SERVERS, "Node"), runs=8),
-        part("one", "One server has everything, and restarts", 1, one, (*RULES, rules.few_queries)),
+        part("one", "One server owns every shard, and restarts", 1, one, (*RULES, rules.few_queries)),
         part("moves", "Shards move while clients read and write", 2, moves,
              (*RULES, rules.unaffected_shards(diagnose.no_reply)), runs=6),
-        part("large", "Large values move, and not through the controller", 1, large_values, (*RULES, NO_DATA),
+        part("large", "Large values move without passing through the controller", 1, large_values, (*RULES, NO_DATA),
              defended=False, runs=2),
         part("lost", "Messages are lost, duplicated and reordered", 2, lost, RULES, runs=8),
         part("crashes", "Servers crash in the middle of a move", 2, crashes, RULES, runs=8),
-        part("controller", "The controller crashes, and its old answers arrive late", 1, controller, RULES),
+        part("controller", "The controller crashes, and its stale replies arrive late", 1, controller, RULES),
         Adversary(3.5, MODEL, adversary, store_rules(RECOVERY, RECOVERY), runs=220, strict_runs=8),
     ),
 )  # fmt: skip

@@ -44,7 +44,7 @@ def wrong_reply(past: Past, anomaly: Anomaly) -> tuple[str, str] | None:
             one.receiver == reply.sender and sent < (one.delivered or 0) < reply.time for one in arrivals
         ):
             fact = f"{reply.sender} sent shard {shard} away at {sent:.3f} s, and answered for it at {reply.time:.3f} s"
-            return "served-after-transfer", f"{fact}. When must an old owner stop, also if it restarts?"
+            return "served-after-transfer", f"{fact}. When must an old owner stop, even if it restarts?"
     since = [one for one in arrivals if one.receiver == read.sender and write.time < (one.delivered or 0) < read.time]
     stayed = read.sender == write.sender and not any(
         one.sender == read.sender and write.time < one.time < read.time for one in copies
@@ -54,7 +54,7 @@ def wrong_reply(past: Past, anomaly: Anomaly) -> tuple[str, str] | None:
         return "old-copy", f"{fact}. How does it recognize a copy that is late, or a duplicate?"
     if read.sender != write.sender and not since and any(copies):
         fact = f"{write.sender} executed the write, and {read.sender} answered without having received that key since"
-        return "served-before-transfer", f"{fact}. When may a new owner begin?"
+        return "served-before-transfer", f"{fact}. When may a new owner start serving?"
     return None
 
 
@@ -74,7 +74,7 @@ def no_reply(past: Past, call: Call) -> tuple[str, str]:
         )
     if _holders(past, shard) not in (None, [server]) and (stuck := unfinished_move(past)):
         return stuck
-    return "owner-silent", f"{server} owns shard {shard} and is being asked. What is it waiting for?"
+    return "owner-silent", f"{server} owns shard {shard} and is receiving the request. What is it waiting for?"
 
 
 def _holders(past: Past, shard: int) -> list[str] | None:

@@ -53,10 +53,10 @@ def owner(past: Past, shard: int) -> Any:
 # --- the controller
 
 configurations = Rule(
-    "Configurations", "Each change makes the next configuration: balanced, with the fewest moves, and permanent.",
+    "Configurations", "Each change creates the next configuration: balanced, with the fewest moves, and immutable.",
     memory=lambda: {"known": [NOBODY], "told": {}},
 )  # fmt: skip
-DURABLE = "Is a configuration on the disk before anybody is told of it?"
+DURABLE = "Is a configuration on disk before it is announced?"
 
 
 def is_config(reply: Fields) -> bool:
@@ -104,7 +104,7 @@ def _wrong_change(order: Fields, old: Fields, new: Fields) -> tuple[str, str, st
     moved = [shard for shard in SHARDS if before[shard] != after[shard]]
     changes = before[order["shard"]] != order["to"] if move else servers != sorted(old["servers"])
     if new["number"] != old["number"] + changes:
-        hint = "Each change makes one configuration. An order that changes nothing, such as a retry, makes none"
+        hint = "Each change creates one configuration. A request that changes nothing, such as a retry, creates none"
         return f"has number {new['number']} instead of {old['number'] + changes}", "wrong-number", hint
     if sorted(new["servers"]) != servers:
         return (
@@ -117,16 +117,24 @@ def _wrong_change(order: Fields, old: Fields, new: Fields) -> tuple[str, str, st
         hint = "Only a server that joins or leaves causes rebalancing. Move affects the one shard that it names"
         return None if after == right else (f"has the owners {after} instead of {right}", "wrong-move", hint)
     if orphans := [shard for shard in SHARDS if after[shard] not in servers]:
-        return f"gives shard {orphans[0]} to {after[orphans[0]]}", "no-owner", f"An owner is one of {id_list(servers)}"
+        return (
+            f"gives shard {orphans[0]} to {after[orphans[0]]}",
+            "no-owner",
+            f"The owner must be one of {id_list(servers)}",
+        )
     poor, rich = min(servers, key=after.count), max(servers, key=after.count)
     if after.count(rich) > after.count(poor) + 1:
         text = f"gives {rich} {after.count(rich)} shards and {poor} {after.count(poor)}"
-        return text, "unbalanced", "No server may have two more than another"
+        return text, "unbalanced", "No two servers may differ by more than one shard"
     least, more = divmod(len(SHARDS), len(servers))
     shares = sorted(map(before.count, servers), reverse=True)
     needed = len(SHARDS) - sum(min(share, least + (place < more)) for place, share in enumerate(shares))
     hint = "Which servers should get the larger shares, and which shards can stay?"
-    return (f"moves {len(moved)} shards, and {needed} suffice", "too-many-moves", hint) if len(moved) > needed else None
+    return (
+        (f"moves {len(moved)} shards, but {needed} would suffice", "too-many-moves", hint)
+        if len(moved) > needed
+        else None
+    )
 
 
 few_queries = Rule(
@@ -142,7 +150,9 @@ def _too_many(past: Past) -> Finding | None:
         one.sender == call.node and call.time <= one.time <= (call.ended or 0) for call in calls for one in sent
     )
     if queries > QUERIES * len(calls) + 5:
-        hint = "Keep the configuration, and ask again when a server does not answer, or now and then"
+        hint = (
+            "Cache the configuration, and query the controller again only occasionally, or when a server does not reply"
+        )
         return Finding(
             f"the clerks sent the controller {queries} messages during {len(calls)} requests", [CONTROLLER], hint
         )
@@ -209,7 +219,7 @@ def progress(within: float, settled: float, explain: Explain) -> Rule:
         if not (_undisturbed(past, within) and past.up.get(call.node, past.now) <= call.time and able(past, call)):
             return past.after(POLL, lambda: overdue(past, first))  # type: ignore[func-returns-value, no-any-return]
         diagnosis, hint = explain(past, call)
-        text = f"{call.client}'s {call.kind} of {first.time:.3f} s has no reply after {within:g} s without a fault"
+        text = f"{call.client}'s {call.kind} at {first.time:.3f} s has no reply after {within:g} s without a fault"
         return Finding(text, [call.client, call.node], hint, diagnosis)
 
     @rule.on_request("Get", "Put", "Append", "Transact")
@@ -259,7 +269,7 @@ def garbage_collection(settled: float, explain: Callable[[Past], tuple[str, str]
                     text = f"{server} still has {keys[0]!r} {place}, although it no longer owns that shard"
                     return Finding(text, [server], hint, diagnosis)
             if (size := past.disk_size(server)) > LARGE * (COPIES * (owned := owners.count(server)) + 0.5):
-                text = f"{server} owns {owned or 'no'} shard{'s' * (owned > 1)}, and its disk holds {size:,} bytes"
+                text = f"{server} owns {owned or 'no'} shard{'s' * (owned > 1)}, but its disk holds {size:,} bytes"
                 return Finding(text, [server], hint, diagnosis)
         return None
 

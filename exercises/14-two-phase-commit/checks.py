@@ -42,7 +42,7 @@ MODEL = SystemModel(
         "Messages between clients and the coordinator are never lost or delayed.",
         rules.answered.statement,
         rules.termination.statement,
-        f"A transfer must commit if the money is there, and for {QUIET:g} s there has been no fault and no other "
+        f"A transfer must commit if there is enough money, and for {QUIET:g} s there has been no fault and no other "
         "transfer or undecided transaction on its accounts.",
     ),
 )
@@ -256,7 +256,7 @@ exercise = Exercise(
         Part("coordinator", "The coordinator crashes at any point", 2, coordinator_crashes, RULES, roles=ROLES),
         Part("alone", "The coordinator stays down, and the banks help each other", 2, coordinator_gone, RULES,
              roles=ROLES),
-        Part("cost", "Few forced writes, and the coordinator forgets", 2, busy, (*RULES, rules.forgetting),
+        Part("cost", "Few forced writes, and old decisions are deleted", 2, busy, (*RULES, rules.forgetting),
              roles=ROLES, measure=WRITES, runs=2),
         Adversary(4, MODEL, adversary, RULES, runs=850, strict_runs=30),
     ),

@@ -30,7 +30,10 @@ def contradiction(past: Past, name: str, banks: Collection[str], commit: Step, a
     if commit.node != COORDINATOR:
         return "commits-alone", f"Nobody had told {commit.node} to commit. How can it know the other votes?"
     if abort is None or len({one.sender for one in _votes(past, name, commit) if one["yes"]}) < len(banks):
-        return "missing-vote", "The coordinator says commit without a yes from every bank. What does it go by?"
+        return (
+            "missing-vote",
+            "The coordinator commits without a yes vote from every bank. What does it base its decision on?",
+        )
     if any(
         str(one["transaction"]) == name
         for one in past.sent(abort.node, "Acknowledged")
@@ -42,23 +45,26 @@ def contradiction(past: Past, name: str, banks: Collection[str], commit: Step, a
     restarted = [boot for boot in past.boots(node) if boot.seq > first or node != COORDINATOR]
     if node == COORDINATOR:
         if abort.seq < commit.seq:
-            return "abort-not-final", "The coordinator said abort, and later commit. When is a transaction decided?"
+            return "abort-not-final", "The coordinator sent abort, and later commit. When is a transaction decided?"
         if any(boot.seq <= last for boot in restarted):
             return (
                 "coordinator-restarted",
                 "The coordinator has restarted. Was its commit on the disk before it sent it?",
             )
-        return "forgets-early", "The coordinator said commit, and later abort. When may it forget a commit?"
+        return "forgets-early", "The coordinator sent commit, and later abort. When may it forget a commit?"
     if node not in banks:
         return "asks-outsider", f"The abort comes from {node}, which is not part of the transaction. Who may be asked?"
     votes = [one for one in past.sent(node, "Vote") if str(one["transaction"]) == name and one["yes"]]
     if votes and votes[0].seq > abort.seq:
-        return "yes-after-abort", f"{node} said abort, and then voted yes. Does it remember that, also across a crash?"
+        return (
+            "yes-after-abort",
+            f"{node} answered abort, and then voted yes. Does it remember that, even across a crash?",
+        )
     if any(one.step and one.step.seq < abort.seq for one in decisions(past, node, name, True)):
-        return "forgets-outcome", f"{node} had been told to commit, and now says abort. Who may still ask it?"
+        return "forgets-outcome", f"{node} had been told to commit, but now answers abort. Who may still ask it?"
     if abort.cause == "boot":
         return "vote-not-durable", f"{node} has restarted. What must be on its disk before it votes?"
-    return "aborts-after-yes", f"{node} had voted yes, and nobody had told it to abort. What made it do so?"
+    return "aborts-after-yes", f"{node} had voted yes, and had not been told to abort. Why did it abort?"
 
 
 def _votes(past: Past, name: str, before: Step) -> list[Envelope]:
@@ -75,14 +81,14 @@ def unexplained(past: Past, step: Step, change: dict[str, int], applied: Mapping
             name in (boot.after["in_doubt"] or ()) and boot.before["accounts"] != boot.after["accounts"]
             for boot in past.boots(bank)
         ):
-            hint = "It restarted with the new balances, but still in doubt. Are the two a single write?"
+            hint = "It restarted with the new balances, but still in doubt. Are both updated in a single disk write?"
             return Finding(text, [bank], hint, "torn-write")
         return Finding(text, [bank], "How does it recognize a transaction that it has applied?", "applied-twice")
     if step.cause == "boot" and step.before:
-        hint = "Is a commit on its disk before it is acknowledged or leaves in_doubt for good?"
-        return Finding(f"{bank}'s accounts change in a restart ({amounts})", [bank], hint, "commit-not-durable")
+        hint = "Is a commit on its disk before it is acknowledged or leaves in_doubt permanently?"
+        return Finding(f"{bank}'s accounts change across a restart ({amounts})", [bank], hint, "commit-not-durable")
     text = f"{bank}'s accounts change ({amounts}), and no transaction explains it"
-    return Finding(text, [bank], "Do they begin as a copy of OPENING, and change only by a commit?", "unexplained")
+    return Finding(text, [bank], "Do they start as a copy of OPENING, and change only by a commit?", "unexplained")
 
 
 def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> tuple[str, str]:

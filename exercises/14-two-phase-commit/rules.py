@@ -31,7 +31,7 @@ def in_doubt(state: Fields) -> list[str]:
     return [str(name) for name in state["in_doubt"] or ()]
 
 
-attributes = Rule("Required attributes", "A bank has the attributes accounts and in_doubt, from its boot on.")
+attributes = Rule("Required attributes", "A bank has the attributes accounts and in_doubt, from the moment it boots.")
 
 
 @attributes.on_boot
@@ -41,7 +41,7 @@ def _shows(past: Past, step: Step) -> Finding | None:
     if node == COORDINATOR or step.interrupted:
         return None
     if not isinstance(accounts, dict) or not all(type(amount) is int for amount in accounts.values()):
-        return Finding(f"{node}'s accounts are {accounts!r}", [node], "Begin with a copy of OPENING", "accounts")
+        return Finding(f"{node}'s accounts are {accounts!r}", [node], "Start with a copy of OPENING", "accounts")
     if not isinstance(doubt := step.after["in_doubt"], dict | list):
         return Finding(f"{node}'s in_doubt is {doubt!r}", [node], "Make it a dict or a list of names", "in_doubt")
     return None
@@ -87,7 +87,7 @@ def _total(bank: str, added: Iterable[Transaction], undone: Iterable[Transaction
 
 atomicity = Rule(
     "Atomicity",
-    "A transfer takes effect once at all its banks or at none, only if all voted yes, and as its client is told.",
+    "A transfer takes effect once at all its banks or at none, only if all voted yes, and as reported to its client.",
     memory=Ledger,
 )
 
@@ -187,7 +187,7 @@ def _unilateral(past: Past, step: Step, one: Transaction) -> Finding | None:
     text = f"{bank} has voted yes on transaction {one.name}, and has neither applied it nor kept it in doubt"
     if step.cause == "boot":
         return Finding(text, [bank], "It has restarted. What must be on its disk before it votes?", "vote-not-durable")
-    return Finding(text, [bank], "Nobody has told it to abort. May it decide that by itself?", "aborts-alone")
+    return Finding(text, [bank], "Nobody has told it to abort. May it decide that on its own?", "aborts-alone")
 
 
 @atomicity.on_reply("Transfer")
@@ -226,7 +226,7 @@ def _overdraws(past: Past, step: Step) -> Finding | None:
             debits = {name: amount for name, amount in debits.items() if not decisions(past, bank, name, False)}
         if sum(debits.values()) > balance and debits.keys() & new:
             promised = " and ".join(f"{amount} for transaction {name}" for name, amount in debits.items())
-            text = f"{account} has {balance} at {bank}, which promises to take {promised}"
+            text = f"{account} has {balance} at {bank}, which has promised to withdraw {promised}"
             if len(debits) == 1:
                 return Finding(text, [bank], "When is the balance checked?", "not-covered")
             if debits.keys() & in_doubt(past.boots(bank)[-1].after):
@@ -321,7 +321,7 @@ def _aborted(past: Past, call: Call) -> Finding | None:
             return None
         if any(conflicts(_changes(past, name)) for name in {name for state in states for name in in_doubt(state)}):
             return None
-    text = f"{call.client}'s transfer of {call.time:.3f} s was aborted without a fault, a conflict or a lack of money"
+    text = f"{call.client}'s transfer at {call.time:.3f} s was aborted without a fault, a conflict or a lack of money"
     for vote in past.received(COORDINATOR, "Vote", since=call.time):
         if not vote["yes"] and _changes(past, str(vote["transaction"])) == changes:
             return Finding(text, [vote.sender], f"{vote.sender} voted no. Why?", "voted-no")
@@ -336,7 +336,9 @@ def _keeps(past: Past) -> Finding | None:
     if (size := past.disk_size(COORDINATOR)) <= KEPT:
         return None
     text = f"after {len(past.calls)} transfers, the coordinator's disk still holds {size:,} bytes"
-    return Finding(text, [COORDINATOR], "Who may still ask about a decision that all have acknowledged?", "too-large")
+    return Finding(
+        text, [COORDINATOR], "Can anyone still ask about a decision that all banks have acknowledged?", "too-large"
+    )
 
 
 def per_commit(what: str, trace: Trace) -> float:

@@ -54,12 +54,12 @@ MODEL = SystemModel(
     leader=lambda s: s.leader(among=GROUPS[s.rng(f"leader/{s.now}").choice(s.nodes("??"))[0]]),
     assumptions=(
         "Safety must not depend on timing. The first part has only group a. Servers may only read configurations.",
-        "Orders may come before the previous move has ended. The last group never leaves.",
-        f"A client has one transaction at a time, whose reply may be lost. After {RETRY:g} s it retries at any server, "
-        "or gives up for good.",
-        f"Without faults or orders, and with the controller and a majority of each group up, a transaction is answered "
-        f"within {PATIENCE:g} s, and moves end within {SETTLED:g} s. After the adversary's faults, both bounds are "
-        f"{RECOVERY:g} s.",
+        "A reconfiguration may be requested before the previous move has finished. The last group never leaves.",
+        f"A client has one transaction at a time, whose reply may be lost. After {RETRY:g} s it retries at any "
+        "server, or gives up permanently.",
+        "Without faults or reconfigurations, and with the controller and a majority of each group up, a transaction "
+        f"is answered within {PATIENCE:g} s, and moves finish within {SETTLED:g} s. After the adversary's faults, "
+        f"both bounds are {RECOVERY:g} s.",
         "From then on, a transaction on one shard needs only the controller and a majority of the shard's group.",
         f"While a move is stalled, a shard that stays with a running group answers within {SOON:g} s.",
     ),
@@ -368,13 +368,13 @@ def adversary(s: Scenario) -> None:
 SAFETY = (rules.obeys_controller, rules.outcomes, rules.serializable)
 RULES = (*SAFETY, progress(PATIENCE, SETTLED, diagnose.no_reply))
 FAILOVER = Measure("Time from a crash to the next reply", "s", rules.time_to_recover, 0.47, full=3.0, none=6.0)
-COST = Measure("Log entries for each transaction", "entries", rules.entries_per_transaction, 7.5, full=4.0, none=7.0)
+COST = Measure("Log entries per transaction", "entries", rules.entries_per_transaction, 7.5, full=4.0, none=7.0)
 part = partial(Part, roles=layout("abc"), latency=LATENCY, runs=3)  # runs are long, and nearly all show a bug
 
 exercise = Exercise(
     "The store that has everything", ("Server",),
     (
-        part("one", "One group has everything, and its leader crashes", 1.5, one, RULES, roles=layout("a"),
+        part("one", "One group owns every shard, and its leader crashes", 1.5, one, RULES, roles=layout("a"),
              measure=FAILOVER),
         part("moves", "Shards move from group to group", 3, moves, (*RULES, unaffected_shards(diagnose.no_reply)),
              runs=4),

@@ -8,7 +8,7 @@ from labkit.protocols.sharded_store.invariants import one_owner, owned
 
 from ..shards.rules import PROBE, SHARDS, is_server, orders, owner, shard_of, shards_of
 
-LOCKS = "Do its keys stay locked, also against reads, until the group learns the decision that all others learn?"
+LOCKS = "Do its keys stay locked, even against reads, until the group learns the common decision?"
 QUESTIONS = {
     "needless-abort": "Is it aborted because a key is locked or a shard is moving? Does a retry get the first outcome?",
     "claim-ignored": "What does the coordinator decide if one shard votes no?",
@@ -19,7 +19,7 @@ QUESTIONS = {
 }
 AFTER_A_MOVE = {
     "applied-twice": "Does the record of what was executed move with the data?",
-    "lost": "When does the old owner stop, when does the new one begin, and how does it recognize an old copy?",
+    "lost": "When does the old owner stop, when does the new one start, and how does it recognize a stale copy?",
     "fractured": "Do prepared transactions and their locks move with the data?",
 }
 
@@ -30,7 +30,7 @@ def anomaly(past: Past, kind: str, write: Call, key: str) -> tuple[str, str]:
     if kind not in AFTER_A_MOVE:
         return kind, hint
     if both := first_violation(past.trace, [one_owner], before=past.seq):
-        return "two-owners", f"By the attribute owns, {both.message} at {both.time:.3f} s. {both.hint}"
+        return "two-owners", f"According to the attribute owns, {both.message} at {both.time:.3f} s. {both.hint}"
     shard, told = shard_of(key), [call for call in orders(past) if call.reply]
     owners = [call.reply["owners"][shard] for call in told if call.reply]
     moves = [call.time for call, old, new in zip(told[1:], owners, owners[1:], strict=False) if old != new]
@@ -54,7 +54,7 @@ def no_reply(past: Past, call: Call) -> tuple[str, str]:
     if len({id[0] for id in past.up if is_server(id)}) == 1 < len({id[0] for id in past.nodes if is_server(id)}):
         return (
             "needs-others",
-            f"Only the group that owns shard {shards_of(call)[0]} is running. Whom else does it need?",
+            f"Only the group that owns shard {shards_of(call)[0]} is running. Which other nodes does it need?",
         )
     keys = {command["key"] for command in call.request["commands"]}
     others = {one.client: one for one in past.calls if one.kind == "Transact" and one.client != call.client}

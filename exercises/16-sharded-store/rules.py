@@ -115,7 +115,12 @@ def _needless_abort(everything: list[Transaction]) -> Anomaly | None:
     for one in everything:
         rivals = (other for other in everything if not other.aborted and not one.precedes(other))
         if one.aborted and not any({*one.claims} & {*other.written} for other in rivals):
-            return "needless-abort", f"{one} was aborted, although no other had taken a key that it claims", one, ""
+            return (
+                "needless-abort",
+                f"{one} was aborted, although no other transaction had taken a key that it claims",
+                one,
+                "",
+            )
     return None
 
 
@@ -128,18 +133,18 @@ def _anomaly(this: Transaction, everything: list[Transaction]) -> Anomaly | None
             if words.count(other.word) > 1:
                 return (
                     "applied-twice",
-                    f"{other} appended {other.word!r} to {key} once, and it is there twice",
+                    f"{other} appended {other.word!r} to {key} once, but it appears twice",
                     other,
                     key,
                 )
             if other.word in words and other.aborted:
-                return "aborted-write", f"{other} was aborted, and {this} reads its {other.word!r} in {key}", other, key
+                return "aborted-write", f"{other} was aborted, but {this} reads its {other.word!r} in {key}", other, key
             if other.word in words:
                 continue
             if other.seen and other.precedes(this):
                 return (
                     "lost",
-                    f"{other} committed {other.word!r} to {key}, and {this}, which began later, misses it",
+                    f"{other} committed {other.word!r} to {key}, but {this}, which started later, does not see it",
                     other,
                     key,
                 )

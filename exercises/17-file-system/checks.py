@@ -77,11 +77,12 @@ MODEL = SystemModel(
     leader=lambda s: MASTER,
     assumptions=(
         f"A piece has 0 to {LARGE:,} characters. The name of a removed file may be used again. A client waits "
-        f"{TIMEOUT:g} s for a reply before it asks the master again, and may stop for good at any time.",
-        f"An acknowledged piece has {COPIES} copies, or one on each server that has been running for {GRACE:g} s if "
-        "those are fewer. It must survive the loss or corruption of all of them but one.",
-        f"While the master and two servers are running, a client must be served within {PATIENCE:g} s without a fault. "
-        f"After {HEALED:g} s without a fault, lost copies must be replaced, and all others deleted from the disks.",
+        f"{TIMEOUT:g} s for a reply before it asks the master again, and may stop permanently at any time.",
+        f"An acknowledged piece has {COPIES} replicas, or one on each server that has been running for {GRACE:g} s if "
+        "there are fewer such servers. It must survive the loss or corruption of all of them but one.",
+        f"While the master and two servers are running, a client must be served within {PATIENCE:g} s without a "
+        f"fault. After {HEALED:g} s without a fault, lost replicas must be replaced, and all surplus replicas deleted "
+        "from the disks.",
         "A chunk server answers Fetch for the chunks that it has, even if all other nodes are down.",
         rules.master_disk.statement,
         rules.master_traffic.statement,
@@ -306,17 +307,17 @@ BASIC = (
 )  # fmt: skip
 REPAIRED = (*BASIC, rules.repair)
 ALL = (*REPAIRED, rules.garbage)
-HEALING = Measure("time to replace a lost server's copies", "s", rules.time_to_heal, 0.4, 1.6, 4.0)
+HEALING = Measure("time to replace a lost server's replicas", "s", rules.time_to_heal, 0.4, 1.6, 4.0)
 part = partial(Part, roles=roles(5), bandwidth=BANDWIDTH)
 
 exercise = Exercise(
     "Files that survive their disks", ("ChunkServer", "Master"),
     (
-        part("quiet", "Three copies of each piece, spread evenly", 2, quiet, (*BASIC, rules.pipelining, rules.balance)),
-        part("one dies", "A lost server's copies are replaced quickly", 1, one_lost, REPAIRED, measure=HEALING),
-        part("all but two", "Servers are lost one after the other, and no data is", 2, all_but_two, REPAIRED),
+        part("quiet", "Three evenly spread replicas per piece", 2, quiet, (*BASIC, rules.pipelining, rules.balance)),
+        part("one dies", "A lost server's replicas are replaced quickly", 1, one_lost, REPAIRED, measure=HEALING),
+        part("all but two", "Servers fail one after another, and no data is lost", 2, all_but_two, REPAIRED),
         part("comeback", "Servers restart, and garbage is collected", 2, comeback, ALL),
-        part("corruption", "Disks corrupt data, and no client reads it", 2, corruption, REPAIRED),
+        part("corruption", "Disks corrupt data, but no client reads corrupt data", 2, corruption, REPAIRED),
         part("master", "The master restarts, and recovers its state", 2, master_restarts, ALL, runs=6),
         Adversary(4, MODEL, adversary, ALL, runs=200, strict_runs=7),
     ),

@@ -20,7 +20,7 @@ MASTER_DISK, PER_REQUEST = 1_000, 100  # bytes on the master's disk
 SUCCESS = {"Store": "Stored", "Fetch": "Text", "Remove": "Removed"}
 CHECKSUM = "Its disk was corrupted. Store a checksum with each chunk, and compare it after a restart"
 REUSED = "The master gave two pieces the same chunk number. Does it remember every number that it has used?"
-METADATA = "The master should only know where the chunks are. Does their text reach it?"
+METADATA = "The master should only know where the chunks are. Does their data pass through it?"
 
 
 def is_server(node: str) -> bool:
@@ -128,8 +128,10 @@ def _rule(title: str, statement: str, kind: Literal["safety", "liveness", "cost"
 integrity = _rule("Integrity", "A read returns the text that was stored.")
 replication = _rule("Replication", f"An acknowledged piece is stored on {COPIES} servers, each of which can serve it.")
 progress = _rule("Progress", f"Once the network is stable, a client is served within {PATIENCE:g} s.", "liveness")
-repair = _rule("Re-replication", f"Lost copies are replaced within {HEALED:g} s.", "liveness")
-garbage = _rule("Garbage collection", f"Copies that are not needed leave the disks within {HEALED:g} s.", "cost")
+repair = _rule("Re-replication", f"Lost replicas are replaced within {HEALED:g} s.", "liveness")
+garbage = _rule(
+    "Garbage collection", f"Replicas that are no longer needed are deleted from disk within {HEALED:g} s.", "cost"
+)
 
 
 @integrity.on_reply("Fetch")
@@ -168,7 +170,7 @@ def _audit(past: Past) -> Finding | None:
         asked = [call for call in calls if str(call.request["chunk"]) == piece.chunk and _was_up(past, call)]
         having = [call.node for call in asked if succeeded(call)]
         if asked and len(having) < (owed := piece.owed(past, [call.node for call in asked])):
-            text = f"with the master down, {len(having)} of the servers returned {piece.name}, and {owed} must have it"
+            text = f"with the master down, {len(having)} of the servers returned {piece.name}, but {owed} must have it"
             hint = "Does each server keep the text on its own disk, and serve it without another node's help?"
             return Finding(text, [call.node for call in asked], hint, "audit")
     return None
@@ -187,7 +189,7 @@ def _why_missing(past: Past, piece: Piece) -> tuple[str, str] | None:
         return REUSED, "number-reused"
     for server in running(past):
         if shown(past, server).get(piece.chunk, piece.text) != piece.text and server in corrupted(past):
-            return f"{server} has a wrong text. {CHECKSUM}", "corrupt"
+            return f"{server} has the wrong text. {CHECKSUM}", "corrupt"
     if piece.holders(past):
         return None
     for step in reversed(past.steps(since=piece.stored)):
@@ -216,7 +218,10 @@ def _still_trying(past: Past, call: Call) -> Finding | None:
     if (piece := past.memory.piece(call)) is None or piece.owed(past, servers) < 1:
         return None
     having = piece.holders(past)
-    cause = _why_missing(past, piece) or ("Does the master name a server that has it, and does that answer?", "read")
+    cause = _why_missing(past, piece) or (
+        "Does the master name a server that has it, and does that server reply?",
+        "read",
+    )
     return Finding(f"{text}read {piece.name}, which is on {id_list(having) or 'no server'}", [MASTER, *having], *cause)
 
 
@@ -226,7 +231,7 @@ def _too_few(past: Past) -> Finding | None:
     for piece in past.memory.settled(past):
         if len(having := piece.holders(past)) < min(COPIES, len(running(past))):
             text = f"after {past.stable_for:.1f} s without a fault, {piece.name} is on {id_list(having) or 'no server'}"
-            question = "Who notices that a copy is missing, and who tries again if copying fails?"
+            question = "Who notices that a replica is missing, and who retries if copying fails?"
             return Finding(text, [MASTER, *having], *(_why_missing(past, piece) or (question, "too-few")))
     return None
 
@@ -236,7 +241,7 @@ def _too_few(past: Past) -> Finding | None:
 def _too_many(past: Past) -> Finding | None:
     for piece in past.memory.settled(past):
         if len(having := piece.holders(past)) > COPIES:
-            hint = "What happens when a server returns whose chunks have been copied to others?"
+            hint = "What happens when a server returns after its chunks have been copied to other servers?"
             return Finding(f"{piece.name} is on {len(having)} servers: {id_list(having)}", having, hint, "too-many")
     for server in running(past) if MASTER in past.up else ():
         for chunk in shown(past, server):
@@ -249,13 +254,13 @@ def _too_many(past: Past) -> Finding | None:
         overhead = 500 + 100 * len(shown(past, server)) + 5 * len(past.calls)  # checksums, an index, tombstones
         if (size := past.disk_size(server)) > 1.5 * needed + damaged + overhead:
             text = f"{server}'s disk holds {size:,} bytes, although its chunks have only {needed:,}"
-            return Finding(text, [server], "Does a chunk that is deleted also leave the disk?", "left-on-disk")
+            return Finding(text, [server], "Is a deleted chunk also removed from the disk?", "left-on-disk")
     return None
 
 
 master_disk = disk_limit(
     lambda past: MASTER_DISK + PER_REQUEST * len(past.calls), MASTER.__eq__, hint=METADATA,
-    statement=f"The master's disk holds at most {MASTER_DISK:,} bytes, plus {PER_REQUEST} for each client request.",
+    statement=f"The master's disk holds at most {MASTER_DISK:,} bytes, plus {PER_REQUEST} per client request.",
 )  # fmt: skip
 master_traffic = traffic_limit(
     lambda past: round(MASTER_RATE * (past.now + 0.5)), MASTER.__eq__, hint=METADATA,

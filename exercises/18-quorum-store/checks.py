@@ -49,7 +49,8 @@ MODEL = SystemModel(
     assumptions=(
         "All clients but one may crash and never return. Messages between a user and a client are never lost.",
         f"When the faults end, a client that reaches two servers must answer each request within {PROGRESS:g} s.",
-        "Only in the part `repair`, a server loses its disk, a second after the last read on a network without loss.",
+        "Only in the part `repair` does a server lose its disk, one second after the last read, on a network without "
+        "loss.",
     ),
 )  # fmt: skip
 
@@ -308,10 +309,10 @@ COST = Measure("messages per request", "messages", messages_per_request, 6.7, 1.
 exercise = Exercise(
     "A store without a leader", ("Server", "Client"),
     (
-        Part("gone", "One of the three servers dies, and every request is answered", 1, one_dies, RULES, roles=ROLES),
-        Part("last", "A read finds the last write, although servers restart and messages are lost", 1.5, last_write,
+        Part("gone", "Every request is answered although one server fails", 1, one_dies, RULES, roles=ROLES),
+        Part("last", "A read returns the latest write despite restarts and lost messages", 1.5, last_write,
              RULES, roles=ROLES, runs=6),
-        Part("writers", "Several users write at the same time, and all agree on who was last", 1.5, writers, RULES,
+        Part("writers", "Several users write concurrently, and all agree on which write was last", 1.5, writers, RULES,
              roles=ROLES, runs=8),
         Part("back", "No read returns an older value than an earlier read", 2, power_cuts, RULES, roles=ROLES),
         Part("repair", "Reads repair a server that has missed a write", 0.75, new_disk, (read_repair, progress),

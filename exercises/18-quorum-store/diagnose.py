@@ -75,7 +75,7 @@ def why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
     if len(answered) >= MAJORITY:
         fact = f"{id_list(sorted(answered))} have answered its {phase}"
         if down := [id for id in SERVERS if id not in answered and not past.connected(client, id)]:
-            return "waits-for-all", f"{fact}. Does it wait for {down[0]}, which it may never reach again?"
+            return "waits-for-all", f"{fact}. Is it waiting for {down[0]}, which it may never reach again?"
         return "answers-ignored", f"{fact}. Did the answers come after their timeouts, or does it not count them?"
     if past.now > sent[-1].time + GAVE_UP:
         fact = f"{client} last sent its {phase} at {sent[-1].time:.3f} s, and no majority has answered"
@@ -112,7 +112,7 @@ def _bad_versions(past: Past, new: Call, version: Any, old: Call, previous: Any)
         return None
     if old.reply and (old.end_seq or 0) < new.seq and (version == previous or _less(version, previous)):
         text = f"{first} had been written with version {previous}. Then {new.node} gave {second} version {version}"
-        hint = "A write needs a version above all that a majority reports"
+        hint = "A write needs a version higher than any that a majority reports"
         if isinstance(version, list) and any(isinstance(part, float) for part in version):
             return "clock-version", text, f"{hint}. Does this one come from a clock? Clocks disagree"
         return "version-too-low", text, hint
@@ -120,7 +120,7 @@ def _bad_versions(past: Past, new: Call, version: Any, old: Call, previous: Any)
         return None
     text = f"{first} and {second} have the same version, {version}, so servers disagree on which is newer"
     if old.node != new.node:
-        return "no-tie-break", text, "Two clients may write at the same time. Let the version name its writer"
+        return "no-tie-break", text, "Two clients may write at the same time. Include the writer's id in the version"
     if any(old.seq < boot.seq < new.seq for boot in past.boots(new.node)):
         return "version-not-durable", text, f"{new.node} restarted in between. Versions must stay unique across a crash"
     return (
@@ -172,12 +172,12 @@ def _forgotten(past: Past, text: str, newer: list[Envelope], copies: list[Envelo
             continue
         since, fact = stored[-1].delivered or 0, f"{server} had received version {stored[-1]['version']}"
         if any(boot.time <= copy.time for boot in past.boots(server, since)):
-            return "lost-in-crash", text, f"{fact}, and lacked it after a restart. Is it on the disk before the reply?"
+            return "lost-in-crash", text, f"{fact}, and lacked it after a restart. Is it on disk before the reply?"
         late = (one for one in past.received(server, "Update", since=since) if (one.delivered or 0) <= copy.time)
         if any((one["key"], one["version"]) == (copy["key"], copy["version"]) for one in late):
-            return "overwritten", text, f"{fact}, and then took a lower one. A server keeps the higher version"
+            return "overwritten", text, f"{fact}, and then stored a lower one. A server must keep the higher version"
         return "not-stored", text, f"{fact}, and answered with {copy['version']}. Why did it not keep the value?"
     if wiped and (behind := [one.sender for one in copies if one.sender not in wiped]):
         fact = f"{wiped[0]} has lost its disk, and {behind[0]} never got the value"
-        return "no-repair", text, f"{fact}. Does a read update a server that is behind, even if its answer comes late?"
+        return "no-repair", text, f"{fact}. Does a read update a stale server, even if its answer comes late?"
     return "stale", text, "Which servers held the newer value, and which did the read hear from?"

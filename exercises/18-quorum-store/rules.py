@@ -26,7 +26,9 @@ linearizability = Rule(
     "Once a write has finished, or a read has returned its value, no later read returns an older value.",
 )
 read_repair = Rule(
-    "Read repair", "A second after reads have found a server behind, it holds the value that they returned.", "liveness"
+    "Read repair",
+    "Within a second after reads find a stale server, that server holds the value that they returned.",
+    "liveness",
 )
 
 

@@ -64,7 +64,7 @@ MODEL = SystemModel(
     faults=(Churn(),),
     latency=(FAST, DELAY),
     assumptions=(
-        "Messages may overtake each other. A message that arrives while its receiver is down is lost.",
+        "Messages may be reordered. A message that arrives while its receiver is down is lost.",
         "Clocks are exact, and a handler takes no time.",
         no_usurpation.statement,
         valid_leader.statement,
@@ -176,8 +176,8 @@ exercise = Exercise(
     (
         Part("highest", "All nodes agree on the highest running node", 1.5, boot, RULES),
         Part("crash", "A crashed leader is detected and replaced", 1.5, crashes, RULES),
-        Part("during", "A crash during an election blocks no node", 1.5, during, RULES, runs=16),
-        Part("return", "A restarted node rejoins, and the highest takes over", 1.5, returns, RULES, runs=20),
+        Part("during", "A crash during an election does not block any node", 1.5, during, RULES, runs=16),
+        Part("return", "A restarted node rejoins, and the highest node takes over", 1.5, returns, RULES, runs=20),
         Part("messages", "An election takes few messages", 1.5, seven, RULES, size=7, measure=COST, runs=12),
         Adversary(2.5, MODEL, adversary, RULES, runs=2400, strict_runs=80),
     ),

@@ -18,7 +18,7 @@ def usurped(past: Past, node: str, other: str, asked: list[Envelope]) -> tuple[s
             f"{other}'s Coordinator arrived at {told[-1].delivered:.3f} s. Was the election's timer still running?"
         )
     if len(asked) > 1 and asked[-2].time > past.now - 3 * DELAY:
-        return "two-elections", f"{node} began two elections in a row. Is the timer of the first one still running?"
+        return "two-elections", f"{node} started two elections in a row. Is the timer of the first one still running?"
     if answers := past.received(node, "Answer", other, last):
         return "ignored-answer", (
             f"{other}'s Answer arrived at {answers[-1].delivered:.3f} s. A node that gets an Answer must not win"
@@ -50,13 +50,17 @@ def astray(past: Past, node: str, highest: str) -> tuple[str, str]:
     if leader is None:
         return _leaderless(past, node, highest)
     if node == highest:
-        return "follows-lower", "Does a node hold an election when it boots, and when a lower node claims to lead?"
+        return (
+            "follows-lower",
+            "Does a node hold an election when it boots, and when a lower node claims to be the leader?",
+        )
     if not (told := past.received(node, "Coordinator", highest, past.up[highest])):
-        return "not-told", f"No Coordinator of {highest} has reached {node}. Does the winner tell every lower node?"
+        return "not-told", f"No Coordinator from {highest} has reached {node}. Does the winner tell every lower node?"
     if leader != node and past.received(node, "Coordinator", leader, told[-1].delivered or 0.0):
         if past.state[leader]["leader"] != leader and past.received(node, "Pong", leader, past.now - 0.5):
             return "stale-leader", (
-                f"{leader}'s Coordinator arrived after {highest}'s. {leader} no longer leads, but it still sends Pongs"
+                f"{leader}'s Coordinator arrived after {highest}'s. {leader} is no longer the leader, but it still "
+                "sends Pongs"
             )
         return "stale-coordinator", f"{leader}'s Coordinator arrived after {highest}'s. How can {node} find that out?"
     return "keeps-lower", f"{highest} announced itself at {told[-1].time:.3f} s. Why does {node} not follow it?"

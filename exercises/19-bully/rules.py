@@ -31,7 +31,7 @@ def _follows_a_non_leader(past: Past, step: Step) -> Finding | None:
         led = past.now if leader in past.up else past.crashed[leader]
     if led >= past.now - FRESH:
         return None
-    text = f"{node} regards {leader} as the leader, but {leader} does not lead"
+    text = f"{node} regards {leader} as the leader, but {leader} is not the leader"
     if step.message and (step.message.kind, step.message.sender) == ("Answer", leader):
         hint = "An Answer says only that a higher node is up. The leader announces itself with a Coordinator"
         return Finding(text, [node, leader], hint, "follows-answer")

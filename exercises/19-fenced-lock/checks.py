@@ -42,8 +42,8 @@ class Clocks(ClockSkew):
 
     def describe(self) -> str:
         return (
-            f"Clocks show different times, and never jump. A good clock runs up to {self.drift:.0%} fast or slow, "
-            f"and a faulty one up to {FAULTY:.0%}."
+            f"Clocks may be offset from each other, but never jump. A good clock runs up to {self.drift:.0%} fast or "
+            f"slow, and a faulty one up to {FAULTY:.0%}."
         )
 
 
@@ -273,7 +273,7 @@ part = partial(Part, roles=cluster_of(3), latency=LATENCY)
 exercise = Exercise(
     "A fenced lock", ("LockServer", "Storage", "Worker"),
     (
-        part("exclusion", "One worker at a time, as long as clocks are good", 2, exclusion, LOCK, runs=12),
+        part("exclusion", "One lock holder at a time, as long as clocks are good", 2, exclusion, LOCK, runs=12),
         part("crash", "A holder that crashes does not keep the lock", 1.5, crashed_holder, LOCK, runs=8),
         part("fence", "A worker that wakes up late does no harm", 2, pauses, FENCED),
         part("restart", "Tokens never decrease, whichever node restarts", 2, restarts, FENCED, runs=20),

@@ -44,7 +44,7 @@ def _overstays(past: Past, grant: Envelope) -> tuple[str, str] | None:
         return None
     if any(one.time > past.now - LONGEST for one in past.received(worker, "Granted", SERVER, arrived + 1e-9)):
         return "unknown", f"{worker} received several grants. From which request does it count its lease?"
-    what = f"{worker} asked at {asked:.3f} s for a lease of {LEASE:g} s, and holds the lock at {past.now:.3f} s"
+    what = f"{worker} asked at {asked:.3f} s for a lease of {LEASE:g} s, and still holds the lock at {past.now:.3f} s"
     if requests[-1].time > asked and past.now <= requests[-1].time + LONGEST:
         return "earlier-request", f"{what}. It asked again in between: does it count from the request that was granted?"
     if past.now <= arrived + LONGEST:
@@ -67,7 +67,10 @@ def _granted_too_soon(past: Past, first: Envelope, second: Envelope) -> tuple[st
             "does the server check which grant a Release is for?"
         )
     if second.time - first.time < LEASE / (1 + DRIFT) - MOMENT:
-        return "lease-not-over", f"{what}. Grant it again only when it is released, or when the latest lease is over"
+        return (
+            "lease-not-over",
+            f"{what}. Grant it again only when it is released, or when the latest lease has expired",
+        )
     return "drift", f"{what}. How long can a lease last on the server's clock, if that is fast and the worker's slow?"
 
 
@@ -79,7 +82,7 @@ def stalled(past: Past, job: Call, since: float) -> tuple[str, str]:
     if not past.sent(worker, since=recent):
         return "no-retry", (
             f"{worker} has sent nothing since {past.sent(worker)[-1].time:.3f} s. A message may be lost or refused, "
-            "and a lease may expire: what makes it try again?"
+            "and a lease may expire: what makes it retry?"
         )
     if not (grants := past.sent(SERVER, "Granted", since=recent)):
         if not past.received(SERVER, "Acquire", since=recent):

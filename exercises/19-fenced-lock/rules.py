@@ -83,7 +83,10 @@ def _writes(past: Past, write: Envelope) -> Finding | None:
     elif not any(grant["token"] == token for grant in past.received(worker, "Granted", SERVER)):
         diagnosis, what = "not-granted", f"under token {token}, which {SERVER} has not granted it"
     elif worked < job.request["seconds"] - MOMENT or not (held or step.after["holding"] or just_granted):
-        diagnosis, what = "too-soon", f"after holding the lock for {worked:.3f} s of its {job.request['seconds']:g} s"
+        diagnosis, what = (
+            "too-soon",
+            f"after holding the lock for only {worked:.3f} s of its {job.request['seconds']:g} s",
+        )
         if not held and not step.after["holding"]:
             diagnosis, what = "not-holding", "while `holding` is False"
     else:
@@ -101,7 +104,7 @@ def _invents(past: Past, step: Step) -> Finding | None:
     return None
 
 
-durability = Rule("Durability", "The ledger only grows, and holds every line that a client was told is done.")
+durability = Rule("Durability", "The ledger only grows, and holds every line whose job was reported as done.")
 
 
 @durability.on_reply("Job")
@@ -114,7 +117,7 @@ def _done_too_soon(past: Past, call: Call) -> Finding | None:
         return None
     told = f"{worker} told {call.client} that {text!r} is written, but the ledger does not hold it"
     if any(message["text"] == text for message in past.received(worker, "Written")):
-        hint = f"{STORAGE} sent a Written for it. Is a line on the disk before the storage confirms it?"
+        hint = f"{STORAGE} sent a Written for it. Is a line on disk before the storage confirms it?"
         return Finding(told, [worker, STORAGE], hint, "confirmed-too-soon")
     return Finding(told, [worker], "A job is done only when the Written for its own line has arrived", "unconfirmed")
 
@@ -129,7 +132,7 @@ def _loses_lines(past: Past, step: Step) -> Finding | None:
     if not (lost := lost or [text for text in past.memory.get("done", ()) if text not in texts]):
         return None
     if step.cause == "boot":
-        hint = "Is every line on the disk before it is confirmed, and read back in start?"
+        hint = "Is every line on disk before it is confirmed, and read back in start?"
         return Finding(f"after a restart, {STORAGE}'s ledger lacks {lost[0]!r}", [STORAGE], hint, "not-durable")
     return Finding(f"{STORAGE} removed or changed the line {lost[0]!r}", [STORAGE], "Only append lines", "rewritten")
 
@@ -143,9 +146,9 @@ def _stale_write(past: Past, step: Step) -> Finding | None:
         if older < newer:
             text = f"{STORAGE} accepts {second!r} under token {older}, after {first!r} under token {newer}"
             if [newer, first] in (past.boots(STORAGE)[-1].after["lines"] or ()):
-                hint = f"{STORAGE} restarted in between. Does it still know the greatest token that it has accepted?"
+                hint = f"{STORAGE} restarted in between. Does it still know the highest token that it has accepted?"
                 return Finding(text, [STORAGE], hint, "after-restart")
-            hint = "A worker may be paused, or its Write delayed. Refuse a token that is smaller than an accepted one"
+            hint = "A worker may be paused, or its Write delayed. Reject any token lower than one already accepted"
             return Finding(text, [STORAGE], hint, "stale-token")
     return None
 

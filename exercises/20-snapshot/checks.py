@@ -33,8 +33,9 @@ MODEL = SystemModel(
     latency=(0.001, LONGEST),
     epoch=("local_states",),
     assumptions=(
-        "Any branch may be asked for a snapshot at any time, under a new name. A payment may be of 0 coins, or of all.",
-        f"Without delays, a transfer must be taken within {CREDITED:g} s of its arrival, and a snapshot must be "
+        "Any branch may be asked for a snapshot at any time, under a new name. A payment may be for 0 coins, or for "
+        "the whole balance.",
+        f"Without delays, a transfer must be credited within {CREDITED:g} s of its arrival, and a snapshot must be "
         f"complete within {COMPLETE:g} s.",
         rules.overhead.statement,
     ),

@@ -113,8 +113,10 @@ def _rule(title: str, statement: str, kind: Literal["safety", "liveness", "cost"
     return rule
 
 
-conservation = _rule("Conservation", "A branch pays at once, takes each transfer once, and records what it has.")
-consistent_cut = _rule("Consistent cut", "A transfer that is taken before the cut was sent before the cut.")
+conservation = _rule(
+    "Conservation", "A branch pays immediately, credits each transfer once, and records its actual state."
+)
+consistent_cut = _rule("Consistent cut", "A transfer that is credited before the cut was sent before the cut.")
 reported_states = _rule("Reported states", "A complete snapshot has the state that each branch recorded.")
 channel_states = _rule("Channel states", "A snapshot's channels hold exactly the transfers that cross the cut.")
 
@@ -126,8 +128,10 @@ def _unpaid(past: Past, step: Step) -> Finding | None:
         return None
     if request["amount"] > min(step.before["money"], step.after["money"]):
         return None
-    text = f"{step.node} was asked to pay {request['amount']} to {request['to']}, had the money, and did not send it"
-    return Finding(text, [step.node], "The bank must keep trading during a snapshot", "not-paid")
+    text = (
+        f"{step.node} was asked to pay {request['amount']} to {request['to']}, and had the money, but did not send it"
+    )
+    return Finding(text, [step.node], "The bank must keep processing payments during a snapshot", "not-paid")
 
 
 @conservation.on_receive("Pay")
@@ -136,7 +140,7 @@ def _too_rich(past: Past, step: Step) -> Finding | None:
     if (money := step.after["money"]) <= (most := OPENING + past.memory.available[step.node]):
         return None
     text = f"{step.node} has {money} coins, but its payments and the transfers that have reached it leave {most}"
-    return Finding(text, [step.node], "Is a transfer taken twice?", "money-created")
+    return Finding(text, [step.node], "Is a transfer credited twice?", "money-created")
 
 
 @conservation.on_boot
@@ -173,14 +177,14 @@ def _from_the_future(past: Past, step: Step) -> Finding | None:
             for payment in past.memory.channels[payer, payee]:
                 if payment in states[payee].taken and payment not in theirs.sent:
                     text = f"{name} counts {payment.amount} twice: {payer} sent it after recording at "
-                    text += f"{theirs.time:.3f} s, and {payee} took it before recording at {step.time:.3f} s"
+                    text += f"{theirs.time:.3f} s, and {payee} credited it before recording at {step.time:.3f} s"
                     return Finding(text, [payer, payee], *_why_inconsistent(_marker(past, name, payer, payee), payment))
     return None
 
 
 def _why_inconsistent(marker: Envelope | None, payment: Payment) -> tuple[str, str]:
     if marker is None or marker.seq > payment.message.seq:
-        return "No marker went before this transfer. What tells its receiver to record first?", "late-marker"
+        return "No marker preceded this transfer. What tells its receiver to record first?", "late-marker"
     if _crossed(marker, payment):
         return OVERTAKEN, "overtaken"
     return "The marker arrived before this transfer. Does a branch record at the first marker?", "late-record"
@@ -192,8 +196,10 @@ def _wrong_report(past: Past, step: Step) -> Finding | None:
         return Finding(f"{step.node} no longer has {gone[0]}", [step.node], "Keep every complete snapshot", "forgotten")
     for name, reports in _new(step, "snapshots").items():
         if lacking := [id for id in past.nodes if id not in _dict(reports)]:
-            text = f"{step.node} calls {name} complete without the report of {id_list(lacking)}"
-            return Finding(text, [step.node, *lacking], "Wait for every branch's report, your own too", "incomplete")
+            text = f"{step.node} declares {name} complete without the report of {id_list(lacking)}"
+            return Finding(
+                text, [step.node, *lacking], "Wait for every branch's report, including your own", "incomplete"
+            )
         for id in past.nodes:
             state, money = past.memory.states[name].get(id), _dict(reports[id])["money"]
             if state is None or money != state.money:
@@ -214,13 +220,16 @@ def _wrong_channel(past: Past, step: Step) -> Finding | None:
             right = Counter(repr(one.amount) for one in crossing)
             if (given := Counter(map(repr, held if isinstance(held, list) else [[held]]))) == right:
                 continue
-            text = f"in {name}, the channel from {payer} to {payee} held {[one.amount for one in crossing]}, and "
+            text = f"in {name}, the channel from {payer} to {payee} held {[one.amount for one in crossing]}, but "
             text += f"{payee} reports {show(held)}"
             marker, wrong = _marker(past, name, payer, payee), (right - given) + (given - right)
             if any(repr(one.amount) in wrong and _crossed(marker, one) for one in payments):
                 return Finding(text, [payer, payee], OVERTAKEN, "overtaken")
             if right - given:
-                hint = "Is every transfer listed that a branch takes between recording and that channel's marker?"
+                hint = (
+                    "Do you list every transfer that arrives after the branch records its state and before that "
+                    "channel's marker?"
+                )
                 return Finding(text, [payer, payee], hint, "lost")
             hint = "Does a channel's list start empty when the branch records, and end at that channel's marker?"
             return Finding(text, [payer, payee], hint, "counted-twice")
@@ -229,7 +238,9 @@ def _wrong_channel(past: Past, step: Step) -> Finding | None:
 
 def progress(defer: Defer, complete: bool = True) -> Rule:
     """The rule that transfers are taken and snapshots end in time. complete: False if all branches need only record."""
-    statement = f"A transfer is taken within {CREDITED:g} s of arriving, and a snapshot ends within {COMPLETE:g} s."
+    statement = (
+        f"A transfer is credited within {CREDITED:g} s of arriving, and a snapshot completes within {COMPLETE:g} s."
+    )
     rule = _rule("Progress", statement, "liveness")
 
     def untaken(past: Past, payee: str) -> Finding | None:
@@ -237,8 +248,8 @@ def progress(defer: Defer, complete: bool = True) -> Rule:
         recent = sum(books.payments[one].amount for one in past.received(payee, since=limit) if one in books.payments)
         if (missing := OPENING + books.available[payee] - recent - past.state[payee]["money"]) <= 0:
             return None
-        text = f"{payee} has not taken {missing} coins that reached it at least {CREDITED:g} s ago"
-        hint = "Is every transfer taken, also during a snapshot? If one waits for its turn, does that turn come?"
+        text = f"{payee} has not credited {missing} coins that reached it at least {CREDITED:g} s ago"
+        hint = "Is every transfer credited, even during a snapshot? If one is held back, is it ever released?"
         return Finding(text, [payee], hint, "not-taken")
 
     def unfinished(past: Past, name: str, initiator: str) -> Finding | None:
@@ -254,7 +265,10 @@ def progress(defer: Defer, complete: bool = True) -> Rule:
                 return Finding(text, [sender, receiver], hint, "no-marker")
         reported = {one.sender for one in past.sent(kind="Report") if one["snapshot"] == name}
         if silent := [id for id in past.nodes if id not in reported and id != initiator]:
-            hint = f"All markers were sent, but no Report by {id_list(silent)}. Which channel of {name} is still open?"
+            hint = (
+                f"All markers were sent, but no Report came from {id_list(silent)}. Which channel of {name} is still "
+                "open?"
+            )
             return Finding(text, silent, hint, "no-report")
         return Finding(text, [initiator], "All others have reported. What is it waiting for?", "not-collected")
 

@@ -69,10 +69,11 @@ MODEL = SystemModel(
     clusters=(roles(3, 2), roles(4, 2), roles(4, 2), roles(6, 3)),
     faults=(Trouble(of=("Server",)), NodeLoss(of=("Server",)), NodeLoss(of=("Balancer",))),
     assumptions=(
-        "Some scripted parts have a single balancer, servers of unequal speed, or more orders than can be done.",
+        "Some scripted parts have a single balancer, servers of unequal speed, or more orders than the servers can "
+        "handle.",
         "An operator may remove servers and add them again at any time, in any order; at least three remain.",
-        f"An order is answered within {SOON:g} s while only one server is in trouble, and otherwise within "
-        f"{EVENTUALLY:g} s after the faults have ended. The orders of a lost balancer need no answer.",
+        f"An order is answered within {SOON:g} s while only one server is faulty, and otherwise within {EVENTUALLY:g} "
+        "s after the faults have ended. The orders of a lost balancer need no answer.",
         f"A server counts as healthy {SETTLED:g} s after it has recovered. No order is refused while a healthy server "
         f"has fewer than {FEW} open orders from that balancer.",
         independence.statement,
@@ -165,23 +166,25 @@ def adversary(s: Scenario) -> None:
     load(s, EVENTUALLY + 0.1)
 
 
-TAIL = Measure("the slowest twentieth of the orders", "s", rules.slowest, reference=0.915, full=2.2, none=3.0)
-LATE = Measure("orders not done in time", "of all", partial(rules.unserved, patience=PATIENCE), 0.369, 1.2, 1.6)
+TAIL = Measure("tail latency (mean of the slowest 5%)", "s", rules.slowest, reference=0.915, full=2.2, none=3.0)
+LATE = Measure(
+    "share of orders not done in time", "of all", partial(rules.unserved, patience=PATIENCE), 0.369, 1.2, 1.6
+)
 part = partial(Part, roles=roles())
 
 exercise = Exercise(
     "A balancer for slow servers", ("Balancer",),
     (
-        part("spread", "Every order is done once, and equal servers get equal work", 1.5, quiet,
+        part("spread", "Every order is processed once, and equal servers get equal work", 1.5, quiet,
              (answers, rules.spread, few_retries(1.1), served(SOON))),
-        part("tail", "Some servers are slower, and even the slowest orders are quick", 1.5, unequal,
+        part("tail", "Some servers are slower, but tail latency stays low", 1.5, unequal,
              (answers, served(20.0)), measure=TAIL),
         part("trouble", "A server crashes, slows down or fails every order, and no client notices", 1.5, trouble,
              (answers, served(SOON), rules.ejection), runs=6),  # one run for each pair of troubles
         part("sticky", "A client's orders go to the same server, unless that is full", 1.5, regulars,
              (answers, independence, routing, rules.even_homes, rules.mostly_sticky, served(SOON)),
              roles=roles(4, 2), defended=False),
-        part("overload", "With twice as many orders as can be done, as many as possible are done in time", 1.5, rush,
+        part("overload", "At twice the servers' capacity, as many orders as possible finish in time", 1.5, rush,
              (answers, few_retries(1.5)), measure=LATE),
         Adversary(2.5, MODEL, adversary, (answers, independence, routing, served(EVENTUALLY, Past.when_stable)),
                   runs=1000, strict_runs=35),

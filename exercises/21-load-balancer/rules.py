@@ -136,7 +136,9 @@ def _rule(title: str, statement: str, kind: Literal["safety", "liveness", "cost"
 
 # --- towards clients
 
-answers = _rule("Correct answers", "An order gets one answer: Done if it is, or Busy if no healthy server has room.")
+answers = _rule(
+    "Correct answers", "An order gets one answer: Done if it was processed, or Busy if no healthy server has capacity."
+)
 
 
 @answers.on_send(*ANSWERS)
@@ -151,12 +153,12 @@ def _wrong_answer(past: Past, message: Envelope) -> Finding | None:
         hint = "Clients must not notice a server's failure. Give the order to another server"
         return Finding(f"{balancer} answered {order} with Failed", [balancer], hint, "failure-passed-on")
     if message.kind == "Done" and "Done" not in order.replies.values():
-        text = f"{balancer} said that {order} is done before any server had said so"
+        text = f"{balancer} reported {order} as done before any server had done so"
         return Finding(text, [balancer], "Answer when a server has replied Done", "not-done")
     free = orders.free(past, balancer, FEW) if message.kind == "Busy" else []
     if free := [id for id in free if not order.request["customer"] or orders.trusted(past, id)]:
-        text = f"{balancer} refused {order}, while the healthy {free[0]} had {orders.open[balancer][free[0]]} open"
-        hint = f"Refuse an order only if every healthy server has at least {FEW} open orders"
+        text = f"{balancer} rejected {order}, although the healthy {free[0]} had {orders.open[balancer][free[0]]} open"
+        hint = f"Reject an order only if every healthy server has at least {FEW} open orders"
         return Finding(text, [balancer, free[0]], hint, "needless-refusal")
     return None
 
@@ -181,9 +183,17 @@ def served(seconds: float, defer: Callable[[Past, float, Callable[[], Any]], Non
 
 def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
     if not order.attempts:
-        return "it was given to no server", "Send it to a server, and answer when that has replied", "not-forwarded"
+        return (
+            "it was given to no server",
+            "Send it to a server, and answer when that server has replied",
+            "not-forwarded",
+        )
     if "Done" in order.replies.values():
-        return "a server has done it", "Is the reply passed on, even if it comes late or after a retry?", "not-relayed"
+        return (
+            "a server has processed it",
+            "Is the reply passed on, even if it comes late or after a retry?",
+            "not-relayed",
+        )
     last, times = order.attempts[-1], len(order.attempts)
     if order.open_at is None:
         return f"{last.receiver} failed it", "Give it to another server", "no-retry"
@@ -198,7 +208,7 @@ def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
 # --- towards servers
 
 spread = _rule("Even load", "Equal servers get about equal shares of the orders.", "cost")
-ejection = _rule("Ejection", "A broken server gets few orders, and gets work again when it has recovered.", "cost")
+ejection = _rule("Ejection", "A faulty server gets few orders, and gets work again once it has recovered.", "cost")
 
 
 @spread.on_send()
@@ -231,8 +241,8 @@ def few_retries(times: float) -> Rule:
             return None
         text = f"{message.sender} has sent servers {orders.attempts} requests for {len(orders.by_number)} orders"
         if past.now - order.attempts[0].time < SUSPECT:
-            return Finding(text, [message.sender], "Ask a second server only after a timeout", "broadcast")
-        hint = "Each retry adds work. Would orders time out if you admitted only what can be done in time?"
+            return Finding(text, [message.sender], "Retry on another server only after a timeout", "broadcast")
+        hint = "Each retry adds work. Would orders time out if you admitted only what can be processed in time?"
         return Finding(text, [message.sender], hint, "retry-storm")
 
     return rule
@@ -275,7 +285,8 @@ independence = Rule("Independent balancers", "Balancers send each other nothing.
 routing = _rule("Sticky routing", "A client's orders go to its home server, unless that is full or has been removed.")
 mostly_sticky = _rule(
     "Mostly sticky",
-    f"While all servers are healthy, at least {STAYING:.0%} of the orders go where their client's last went.",
+    f"While all servers are healthy, at least {STAYING:.0%} of the orders go to the same server as their client's "
+    "previous order.",
     "cost",
 )
 even_homes = _rule("Even homes", "Each server is the home of about the same number of clients.", "cost")
@@ -297,7 +308,7 @@ def _misrouted(past: Past, message: Envelope) -> Finding | None:
     servers, text = orders.servers(past, balancer), f"{balancer} gave {order} to {server}"
     if message.kind != "Order":
         text = f"{balancer} sent {order} to {server} as {message.kind}"
-        return Finding(text, [balancer, server], "Pass each Order on as it is", "not-an-order")
+        return Finding(text, [balancer, server], "Forward each Order unchanged", "not-an-order")
     if server not in servers:
         hint = "Do new orders and retries both use the latest Servers?"
         return Finding(f"{text}, which has been removed", [balancer, server], hint, "removed-server")

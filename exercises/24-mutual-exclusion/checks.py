@@ -81,7 +81,9 @@ def schedules(build: Build, seeds: Sequence[int]) -> SearchVerdict:
         found = initial_state(build, "Schedules")
         for name, lock in LOCKS.items():
             if not isinstance(schedule := found.get(name), list) or not schedule:
-                raise WrongAnswer(f"self.{name} is {schedule!r}: give a list such as [0, 1, 0], a process per step")
+                raise WrongAnswer(
+                    f"self.{name} is {schedule!r}: use a list such as [0, 1, 0], with one process per step"
+                )
             if (run := play(lock, 2, schedule)).violation is None:
                 where = ", ".join(
                     f"p{me} is in its {phase} section"
@@ -114,7 +116,7 @@ def explain_lock(finding: Counterexample) -> Explanation:
             return "idle-process", f"{idle[0]} is not trying to enter, and may never try again", hint
         return "all-wait", "all processes are waiting in acquire", "What decides who goes first if all try at once?"
     if finding.property == "Starvation freedom":
-        return "overtaken", "others overtake it again and again", "What makes a process yield to one that is waiting?"
+        return "overtaken", "other processes keep overtaking it", "What makes a process yield to one that is waiting?"
     return "", "", ""
 
 
@@ -163,7 +165,7 @@ def explain_consensus(finding: Counterexample) -> Explanation:
             return "own-value", "each decides its own proposal", "Only one can be first. What must the other decide?"
         return "swapped", "each decides the other's proposal", "Which process must keep its own value?"
     if finding.property == "Validity":
-        return "not-proposed", "", "Is the winner's proposal in a register by the time that the other reads it?"
+        return "not-proposed", "", "Is the winner's proposal in a register by the time the other reads it?"
     if finding.property == "Wait-freedom":
         return "waits", "", "The other process may never take another step. Can its value be there before it competes?"
     return "", "", ""
@@ -259,10 +261,10 @@ exercise = Exercise(
     nodes=("Schedules", "TwoLock", "ManyLock", "TwoAgree", "Replica"),
     parts=(
         ModelCheckedPart("schedules", "Break two locks, step by step", 2, schedules),
-        ModelCheckedPart("two", "A lock for two, made of registers alone", 2, two),
-        ModelCheckedPart("many", "A lock for any number, made of registers alone", 2, many),
-        ModelCheckedPart("consensus", "Two processes agree, and neither of them waits", 2, two_agree),
-        Part("register", "A register made of messages, which survives two crashes", 2, register,
+        ModelCheckedPart("two", "A lock for two processes, using only registers", 2, two),
+        ModelCheckedPart("many", "A lock for any number of processes, using only registers", 2, many),
+        ModelCheckedPart("consensus", "Wait-free consensus for two processes", 2, two_agree),
+        Part("register", "A register built on message passing that tolerates two crashes", 2, register,
              (linearizability, progress), roles=REPLICAS, runs=8),
     ),
 )  # fmt: skip

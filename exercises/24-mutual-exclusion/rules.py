@@ -53,5 +53,6 @@ def _stale(past: Past, read: Call) -> tuple[str, str, str] | None:
 
 
 progress = requests_answered(
-    ANSWER, explain=lambda past, call: ("no-reply", "A majority is running. Does it wait for more than a majority?")
+    ANSWER,
+    explain=lambda past, call: ("no-reply", "A majority is running. Does the operation wait for more than a majority?"),
 )

@@ -72,7 +72,7 @@ def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
     with _program(found, "the untouched stub") as problems, suppress(ProgramFailsToLoad):  # then it gets 0
         found.stub = suite.judge(suite.stub, few).score
         if found.stub:
-            problems.append(f"wins {found.stub:g} of {suite.exercise.max:g} points")
+            problems.append(f"earns {found.stub:g} of {suite.exercise.max:g} points")
     found.seconds = time.perf_counter() - began
     return found
 

@@ -21,7 +21,7 @@ def _all(node: str) -> bool:
 def shows_attributes(types: Mapping[str, type | tuple[type, ...]], of: Nodes = _all) -> Rule:
     """The rule that nodes have these public attributes, with these types as plain data (a set or a tuple is a list).
     Put it first, so that the other rules can rely on them. A missing attribute reads as None."""
-    rule = Rule("Required attributes", f"A node has the attributes {', '.join(types)}, from its boot on.")
+    rule = Rule("Required attributes", f"A node has the attributes {', '.join(types)}, from the moment it boots.")
 
     @rule.on_boot
     @rule.on_change(*types)
@@ -53,7 +53,7 @@ def requests_answered(
     rule = Rule("Progress", f"Once the network is stable, a request is answered within {within:g} s.", "liveness")
 
     def unanswered(past: Past, call: Call, text: str) -> Finding:
-        diagnosis, hint = explain(past, call) or ("no-reply", "Which message is it waiting for, and who resends that?")
+        diagnosis, hint = explain(past, call) or ("no-reply", "Which message is it waiting for, and who resends it?")
         return Finding(text, [call.client, call.node], hint, diagnosis)
 
     def overdue(past: Past, call: Call) -> Finding | None:
@@ -91,7 +91,10 @@ def disk_limit(limit: int | Callable[[Past], int], of: Nodes = _all, *, statemen
         if of(step.node) and (size := past.disk_size(step.node)) > (most := limit(past) if callable(limit) else limit):
             disk = past.disk[step.node]
             largest = max(disk, key=lambda key: len(str(disk[key])))
-            text = f"{step.node}'s disk holds {size:,} bytes, and {most:,} are allowed. The largest key is {largest!r}"
+            text = (
+                f"{step.node}'s disk holds {size:,} bytes, but only {most:,} are allowed. The largest key is "
+                f"{largest!r}"
+            )
             return Finding(text, [step.node], hint, "too-large")
         return None
 
@@ -110,7 +113,9 @@ def traffic_limit(
         for node in filter(of, {message.sender: None, message.receiver: None}):
             past.memory[node] += message.size
             if past.memory[node] > (most := limit(past) if callable(limit) else limit):
-                text = f"the messages to and from {node} total {past.memory[node]:,} bytes, and {most:,} are allowed"
+                text = (
+                    f"the messages to and from {node} total {past.memory[node]:,} bytes, but only {most:,} are allowed"
+                )
                 return Finding(text, [node], hint, "too-much")
         return None
 

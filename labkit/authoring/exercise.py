@@ -36,7 +36,7 @@ def skipped(part: AnyPart, earlier: Iterable[PartResult]) -> PartResult | None:
     failed = next((result for result in earlier if result.cause is not None), None)
     if failed is None or not isinstance(part, Adversary):
         return None
-    message = f"not run: it starts when no other part violates a rule, and {failed.name!r} does"
+    message = f"not run: it runs only after the other parts pass without a violation, and {failed.name!r} has one"
     return PartResult(part.name, part.title, 0, part.points, message, 0, status="skipped")
 
 
@@ -60,7 +60,7 @@ class Exercise:
 
     def __post_init__(self) -> None:
         if isinstance(self.nodes, str) or not self.nodes or not all(isinstance(name, str) for name in self.nodes):
-            raise LabkitError(f'nodes={self.nodes!r}: give the names of the learner\'s classes, such as ("Server",)')
+            raise LabkitError(f'nodes={self.nodes!r}: pass the names of the learner\'s classes, such as ("Server",)')
         names = [part.name for part in self.parts]
         if not names or len(set(names)) < len(names):
             raise LabkitError(f"an exercise needs at least one part, and no two with the same name; it has {names}")
@@ -112,7 +112,7 @@ class Exercise:
         """
         chosen: Sequence[int] | None = None if seeds is None else list(seeds)
         if chosen == []:
-            raise LabkitError("no seeds: there is nothing to judge by")
+            raise LabkitError("no seeds were given, so there is nothing to judge")
         judge, results = self.judge(build, **options), list[PartResult]()
         for part in self.parts:
             judge.progress(part, 0, len(chosen or range(part.runs)))

@@ -119,7 +119,7 @@ def runaway_failure(part: Part, run: Run) -> Failure:
     return Failure(
         violation.property, violation.message, plan.seed, part.members(plan.seed), plan.faults, run.seconds,
         violation.seq, violation.time, violation.nodes, len(told), rows, "", "", picture(run.trace, violation),
-        f"Seed {plan.seed}, the last steps before that", violation.hint,
+        f"Seed {plan.seed}, the last steps before the violation", violation.hint,
     )  # fmt: skip
 
 
@@ -142,8 +142,12 @@ def searched_failure(judged: SearchVerdict, seed: int) -> Failure:
     steps = tuple((str(n), f"p{row.process}", row.text, row.kind == "crash") for n, row in enumerate(run.rows, 1))
     shown = run.document()
     mark = shown["marks"][0]
-    length = len(steps) if run.loop is None else f"{run.loop} steps, and then {len(steps) - run.loop} for ever"
-    found = f"The shortest schedule that shows it: {length}" + ("" if run.loop is not None else " steps")
+    length = (
+        len(steps)
+        if run.loop is None
+        else f"{run.loop} steps, followed by a cycle of {len(steps) - run.loop} that repeats forever"
+    )
+    found = f"The shortest counterexample: {length}" + ("" if run.loop is not None else " steps")
     return Failure(
         judged.property, judged.message, seed, {"size": run.n}, Faults(), mark["time"], mark["seq"], mark["time"],
         tuple(mark["nodes"]), len(steps), steps, "", judged.test, shown, found, judged.hint,

@@ -87,7 +87,7 @@ class Anomaly(NamedTuple):
 
 
 QUESTIONS = {
-    "wrong-reply": "Is this the value from an earlier or a later moment, or the reply to another request?",
+    "wrong-reply": "Is this a stale or a future value, or the reply to a different request?",
     "applied-twice": "How does a server recognize a request that it has already executed?",
     "never-written": "Does each reply reach the request that it answers?",
     "stale": "How does the server that answers a read know that its state is current?",
@@ -154,7 +154,9 @@ def classify(calls: Sequence[Call], call: Call) -> Anomaly | None:
     told = f"{describe(call)} returned {_shown(answer)}"
     value = call.request["value"]
     if not isinstance(answer, str) or (call.kind == "Put" and answer != value) or not answer.endswith(value or ""):
-        return Anomaly("wrong-reply", call, None, f"{told}, which cannot be the key's value just after that request")
+        return Anomaly(
+            "wrong-reply", call, None, f"{told}, which cannot be the key's value immediately after that request"
+        )
     for word in words:
         sources = [one for one in writes if word in one.request["value"].split()]
         if not sources:

@@ -44,8 +44,12 @@ class Measure:
         mean, times = fmean(values), self.times(values)
         if math.isinf(mean):
             missing = sum(math.isinf(value) for value in values)
-            return f"{self.name}: in {missing} of {len(values)} runs it was never reached"
-        wish = "" if times <= self.full else f"; full points up to {self.full:g} times, none from {self.none:g} times"
+            return f"{self.name}: the event being measured never occurred in {missing} of {len(values)} runs"
+        wish = (
+            ""
+            if times <= self.full
+            else f"; full points up to {self.full:g} times the reference, and none from {self.none:g} times"
+        )
         return (
             f"{self.name}: {mean:.3g} {self.unit} on average over {len(values)} run{'s' if len(values) != 1 else ''}, "
             f"{times:.2f} times the reference's {self.reference:.3g} {self.unit}{wish}"

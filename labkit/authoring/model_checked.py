@@ -96,7 +96,7 @@ class ProgramUnderTest:
         except TimeoutError:
             errors = [event for event in self._cluster.trace.select("error") if event.node == "n1"]
             why = f"{errors[-1].data['error']} ({errors[-1].data['where']})" if errors else "it did not answer"
-            raise WrongAnswer(f"{self.name} cannot be asked what it does: {why}") from None
+            raise WrongAnswer(f"{self.name} could not be model-checked: {why}") from None
 
     def ask(self, setting: ModelSetting) -> Ask:
         """The model checker's callback: maps the results of a process's earlier steps to its local state."""
@@ -132,7 +132,7 @@ def stand_in(name: str, base: type[Process], found: Sequence[tuple[Any, ...]], k
     for attribute, kind, initial, domain, modulo, size in found:
         if kind not in kinds:
             allowed = " and ".join(kinds)
-            raise WrongAnswer(f"{name} declares {attribute}, a {kind}: this part is to be done with {allowed} alone")
+            raise WrongAnswer(f"{name} declares {attribute}, a {kind}: this part allows only {allowed}")
         options = {"modulo": modulo} if modulo is not None else {"domain": domain} if domain else {}
         check_plain(initial, attribute)
         one = getattr(objects, kind)(*initial) if kind == "Queue" else getattr(objects, kind)(initial, **options)
@@ -188,12 +188,12 @@ def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
         idle = before.phase == REMAINDER and before.step is not None and before.step.op != REMAINDER
         if idle or after.phase not in ROUND.get(before.phase, (after.phase,)):
             what = f"after the step {before.step} a process is {after.phase}, and it has not been in"
-            raise WrongAnswer(f"{what} the critical section: leave `run` as it is, write acquire and release")
+            raise WrongAnswer(f"{what} the critical section: leave `run` unchanged, and write only acquire and release")
     for number, local in enumerate(table.records[1:], 1):
         if local.phase == DONE and table.entered[number] != setting.rounds:
             me, left = table.owner[number][0], table.entered[number]
             raise WrongAnswer(
-                f"p{me} stops after {left} critical sections: leave `run` as it is, write acquire and release"
+                f"p{me} stops after {left} critical sections: leave `run` unchanged, and write only acquire and release"
             )
 
 
@@ -202,8 +202,8 @@ def _told(result: SearchResult, setting: ModelSetting) -> str:
     what = f"of {setting.n} processes{rounds}"
     if result.complete:
         return f"all {result.states:,} states {what}"
-    beyond = f", and {setting.random_walks} walks at random beyond" if setting.random_walks else ""
-    return f"the first {setting.limit:,} states {what}{beyond} (no end of them was reached)"
+    beyond = f", plus {setting.random_walks} random walks beyond them" if setting.random_walks else ""
+    return f"the first {setting.limit:,} states {what}{beyond} (the state space was not exhausted)"
 
 
 def _broken(finding: Counterexample, diagnosis: str, why: str, hint: str) -> SearchVerdict:

@@ -38,7 +38,7 @@ class Crashes(Nemesis):
     kinds = ("crash",)
 
     def describe(self) -> str:
-        apart = f" The next crash comes at least {self.spacing:g} s after a restart." if self.spacing else ""
+        apart = f" The next crash occurs at least {self.spacing:g} s after a restart." if self.spacing else ""
         return (
             f"{_how_many(self.at_once).capitalize()} of the {self.targets} may be down at once. A node may crash in "
             f"the middle of a handler, and restarts with its disk.{apart}"
@@ -194,7 +194,7 @@ class Delays(Nemesis):
 
     def describe(self) -> str:
         late = "arbitrarily" if self.up_to is None else f"by up to {self.up_to:g} s"
-        return f"Messages between {self.targets} may be delayed {late}, and overtake each other."
+        return f"Messages between {self.targets} may be delayed {late}, and may be reordered."
 
     def run(self, a: Attack) -> Process:
         longest, style = self.up_to or 0.4, a.rng.random()

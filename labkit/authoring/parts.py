@@ -167,7 +167,8 @@ class Part:
         assert found is not None
         if found.cause in judge.told:
             message = (
-                f"{found.property}: {found.message}. An earlier part fails in the same way; seed {seed} shows it here"
+                f"{found.property}: {found.message}. An earlier part fails in the same way; seed {seed} reproduces it "
+                "here"
             )
             return PartResult(self.name, self.title, 0, self.points, message, tried, None, seed, found.cause)
         judge.told.add(found.cause)
@@ -177,7 +178,7 @@ class Part:
 
     def unscored(self, why: str, tried: int) -> PartResult:
         """The result of this part if its runs could not be decided."""
-        message = f"No score: {why}. This does not show a mistake in your program; please tell your instructor"
+        message = f"No score: {why}. This does not indicate a mistake in your program; please tell your instructor"
         return PartResult(self.name, self.title, 0, self.points, message, tried, status="undecided")
 
 

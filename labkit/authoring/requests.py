@@ -36,8 +36,8 @@ def request(cluster: Cluster, name: str, /, **fields: Any) -> Message:
         except TypeError:
             added = ", ".join(field for field in kind.__struct_fields__ if field not in fields)
             raise RequestMismatch(
-                f"the lab's clients send {name} without the fields that you added ({added}): give each a default, as "
-                "in `hops: int = 0`"
+                f"the lab's clients send {name} without the fields you added ({added}): give each a default, as in "
+                "`hops: int = 0`"
             ) from None
     key = (name, *fields)
     if key not in _made:

@@ -32,9 +32,9 @@ def runaway(cluster: Cluster) -> Violation:
     if spent := cluster.endless:
         event = list(trace.select("error"))[-1]
         what = (
-            f"{event.node} is caught in an endless loop{loop_in(spent)}. While it runs, no message arrives and no time "
-            "passes, so what it waits for cannot happen: `await` something in the loop, or return and continue when a "
-            "message arrives"
+            f"{event.node} is stuck in an endless loop{loop_in(spent)}. While it runs, no message arrives and no time "
+            "passes, so whatever it is waiting for can never happen: `await` something in the loop, or return and "
+            "continue when a message arrives"
         )
         return Violation(PROPERTY, what, event.seq, event.time, (str(event.node),))
     return _timers(cluster) or _messages(trace)
@@ -90,8 +90,8 @@ def _standstill(cluster: Cluster) -> Violation | None:
         return None
     node, name = str(last.node), str(last.data)
     what = (
-        f"{node} sets the timer `{name}`{_line(cluster, node, name)} again and again with a delay of 0, so time stands "
-        "still: give it a delay"
+        f"{node} sets the timer `{name}`{_line(cluster, node, name)} repeatedly with a delay of 0, so time never "
+        "advances: use a positive delay"
     )
     return Violation(PROPERTY, what, last.seq, last.time, (node,))
 
@@ -105,7 +105,7 @@ def _messages(trace: Trace) -> Violation:
     """The message that is sent most, at the moment when there are too many."""
     sent = Counter((str(event.node), type(event.data).__name__) for event in trace.select("send"))
     if not sent:
-        return Violation(PROPERTY, "the cluster is busy without end, and sends nothing", len(trace) - 1, trace.now)
+        return Violation(PROPERTY, "the cluster runs endlessly without sending any messages", len(trace) - 1, trace.now)
     (node, kind), times = sent.most_common(1)[0]
     many = [event for event in trace.select("send", node=node) if type(event.data).__name__ == kind][: 10 * MANY]
     what = f"{node} sent {times:,} {kind} messages within {trace.now:.2f} s"

@@ -28,7 +28,9 @@ def read_key(path: Path) -> str:
     except (OSError, ValueError) as error:
         raise LabkitError(f"the course's key {path} can't be read or written: {error}") from None
     if len(key) < 32:
-        raise LabkitError(f"{path} holds no key: give a file of at least 32 characters, or one that doesn't exist yet")
+        raise LabkitError(
+            f"{path} does not contain a key: use a file with at least 32 characters, or one that does not exist yet"
+        )
     return key
 
 
@@ -44,7 +46,7 @@ class Seeds:
         if self.recorded is None:
             return _digest(self.key, lab).hex()
         if lab not in self.recorded:
-            raise LabkitError(f"the grades to replay hold no seeds for {lab}: was it graded then?")
+            raise LabkitError(f"the grades to replay contain no seeds for {lab}: was that lab graded?")
         return self.recorded[lab]
 
 
@@ -67,4 +69,4 @@ def recorded_seeds(path: Path) -> Seeds:
         grades = json.loads(path.read_bytes())["grades"]
         return Seeds(recorded={grade["exercise"]: grade["secret"] for grade in grades if grade["secret"]})
     except (OSError, ValueError, KeyError, TypeError) as error:
-        raise LabkitError(f"{path} can't be replayed, give a grades.json of labkit grade: {error!r}") from None
+        raise LabkitError(f"{path} cannot be replayed; pass a grades.json written by labkit grade: {error!r}") from None

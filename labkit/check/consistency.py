@@ -42,9 +42,9 @@ from labkit.errors import BudgetExceeded, LabkitError
 SHOWN = 20  # operations that are told in words; the data has all
 READS_AND_WRITES = frozenset({"read", "get", "write", "put"})
 NO_ORDER = {
-    "sequential": "explains every answer",
-    "causal": "explains what {} was told and puts causes before effects",
-    "pram": "explains what {} was told and keeps the order of each process",
+    "sequential": "explains every result",
+    "causal": "explains the results that {} saw and puts causes before effects",
+    "pram": "explains the results that {} saw and preserves each process's order",
 }
 # Each model, and the models that it implies.
 IMPLIES: dict[str, tuple[str, ...]] = {
@@ -99,7 +99,7 @@ def consistent(
     """
     history = history if isinstance(history, History) else History(history)
     if consistency not in IMPLIES:
-        raise LabkitError(f"there is no consistency model {consistency!r}: take one of {', '.join(IMPLIES)}")
+        raise LabkitError(f"unknown consistency model {consistency!r}: choose one of {', '.join(IMPLIES)}")
     if consistency == "linearizable":
         return linearizable(history, model, max_steps=max_steps)
     operations = [op for op in history if op.type != "fail"]
@@ -127,19 +127,24 @@ def _judge(operations: list[Op], model: Any, consistency: str, max_steps: int) -
             return Consistent(consistency, name, VIOLATED, why, process, tuple(core))
         found_all = found_all and answer is True
     if not found_all:
-        why = f"Not all orders could be tried in {max_steps:,} steps, and none of those tried explains the answers."
+        why = f"The search reached its limit of {max_steps:,} steps without finding an order that explains the results."
         return Consistent(consistency, name, UNKNOWN, why)
     if consistency == "causal" and views.unclear:
-        why = f"Which write it was that {next(iter(views.unclear))} saw is not known, so what caused what is not."
+        why = f"It is not known which write {next(iter(views.unclear))} saw, so the causal order cannot be determined."
         return Consistent(consistency, name, UNKNOWN, why)
-    return Consistent(consistency, name, HOLDS, "There is an order that explains the answers.")
+    return Consistent(consistency, name, HOLDS, "There is an order that explains the results.")
 
 
 def _session(operations: list[Op], views: Views, guarantee: str, budget: Budget) -> Answer:
     """Whether a history of reads and writes keeps to a session guarantee."""
     other = next((op for op in operations if op.f not in READS_AND_WRITES), None)
     if other is not None:
-        return UNKNOWN, f"Session guarantees are judged for reads and writes alone, and there is {other}.", None, ()
+        return (
+            UNKNOWN,
+            f"Session guarantees apply only to reads and writes, but the history contains {other}.",
+            None,
+            (),
+        )
     if wrong := unwritten(operations, views.model):
         return wrong
     try:
@@ -147,12 +152,12 @@ def _session(operations: list[Op], views: Views, guarantee: str, budget: Budget)
             operations, {op: sources[0] for op, sources in views.sources.items()}, guarantee, budget
         )
     except BudgetExceeded:
-        return UNKNOWN, "The budget of steps was used up before all reads were checked.", None, ()
+        return UNKNOWN, "The search reached its step limit before all reads were checked.", None, ()
     if found is not None:
         return VIOLATED, found.why, found.read.process, found.core
     if views.unclear:
-        return UNKNOWN, f"Which write it was that {next(iter(views.unclear))} saw is not known.", None, ()
-    return HOLDS, "No read shows less than its client knew of.", None, ()
+        return UNKNOWN, f"It is not known which write {next(iter(views.unclear))} saw.", None, ()
+    return HOLDS, "No read returns a value that is stale for its session.", None, ()
 
 
 @dataclass(frozen=True)
@@ -205,7 +210,7 @@ def consistency(
     for name in IMPLIES:
         stronger = next((other for other in verdicts if verdicts[other] and name in IMPLIES[other]), None)
         if stronger is not None:
-            why = f"Whatever is {stronger} is {name} too."
+            why = f"Every history that is {stronger} is also {name}."
             verdicts[name] = Consistent(name, verdicts[stronger].model, HOLDS, why)
         else:
             verdicts[name] = consistent(history, model, name, max_steps=max_steps)

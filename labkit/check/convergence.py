@@ -25,7 +25,7 @@ def eventual(operations: list[Op], model: Any) -> Answer:
         mine = [op for op in operations if op.key == key]
         updates = [op for op in mine if op.f not in reads]
         if any(op.completed is None for op in updates):
-            waits = "An update has no answer yet, and may still take effect."
+            waits = "An update is still pending and may yet take effect."
             continue
         over = max((op.completed or 0 for op in updates), default=-1)
         last: dict[Any, Op] = {}
@@ -36,15 +36,15 @@ def eventual(operations: list[Op], model: Any) -> Answer:
         for op in answers[1:]:
             if _content(op, model) != _content(answers[0], model):
                 where = "" if key is None else f" about {show(key)}"
-                why = f"{answers[0].process} and {op.process} do not agree{where} yet. They may still come to."
+                why = f"{answers[0].process} and {op.process} do not agree{where} yet. They may still converge."
                 return UNKNOWN, why, op.process, (answers[0], op)
         if updates and not answers:
-            waits = "Nobody has read since the last update."
+            waits = "There has been no read since the last update."
         elif updates and _out_of_date(answers[0], updates, model):
-            waits = f"{answers[0].process} still reads something old. That may change."
+            waits = f"{answers[0].process} still reads a stale value, but may catch up."
     if waits:
         return UNKNOWN, waits, None, ()
-    return HOLDS, "After the last update all processes read the same.", None, ()
+    return HOLDS, "After the last update, all processes read the same value.", None, ()
 
 
 def strong_eventual(operations: list[Op], model: Any) -> Answer:
@@ -100,4 +100,4 @@ def _alien(op: Op, updates: list[Op], model: Any) -> str:
         return ""
     else:
         alien = [] if op.result in values or op.result == start[0] or op.result is None else [op.result]
-    return f"{op.process} read {show(alien[0])}, which nobody wrote." if alien else ""
+    return f"{op.process} read {show(alien[0])}, which was never written." if alien else ""

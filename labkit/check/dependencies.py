@@ -214,7 +214,7 @@ def _explain(facts: VersionHistory, cycle: Cycle, name: str, suffix: str) -> Ano
     elif name == "G2-item" and alone and len(cycle) == 2:
         alias = "write skew" if len(keys) == 2 else ""
     around = " before ".join([*names, names[0]])
-    return Anomaly(name + suffix, alias, names, f"{around}: no order can have that", steps)
+    return Anomaly(name + suffix, alias, names, f"{around}: no order can satisfy this cycle", steps)
 
 
 def _both_read(facts: VersionHistory, cycle: Cycle) -> bool:
@@ -238,7 +238,7 @@ def _step(facts: VersionHistory, a: int, b: int, kind: str, why: tuple[Any, Any,
         value = show(facts.lists.get((a, key, old), old))
         words = f"{one.name} read {show(key)} = {value}, without the {show(new)} that {two.name} {did}"
     elif kind == "process":
-        words = f"process {one.op.process} did {one.name} before {two.name}"
+        words = f"process {one.op.process} executed {one.name} before {two.name}"
     else:
-        words = f"{one.name} had its answer before {two.name} began"
+        words = f"{one.name} completed before {two.name} began"
     return Dependency(one.name, two.name, kind, words, key)

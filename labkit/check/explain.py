@@ -12,27 +12,26 @@ READ, WRITTEN = ("read", "get"), ("write", "put")
 
 
 def explain_violation(verdict: Linearizability) -> str:
-    """Describe the violation in a sentence: "c2 read 3 from x after c1 had been told that 5 is stored there"."""
+    """Describe the violation in a sentence: "c2 read 3 from x after c1 had finished writing 5 there"."""
     wrong = verdict.operation
     if wrong is None:
         return verdict.why
     what = "it" if wrong.key is None else show(wrong.key)
     place, there = ("", "") if wrong.key is None else (f" from {what}", " there")
-    told = f"{wrong.process} read {_value(wrong.result)}{place}" if wrong.f in READ else f"“{wrong}” was answered"
+    told = f"{wrong.process} read {_value(wrong.result)}{place}" if wrong.f in READ else f"“{wrong}” completed"
     around = [op for op in verdict.operations if op.key == wrong.key]
     if wrong.f in READ and all(op.f in (*READ, *WRITTEN) for op in around):
         written = any(op.f in WRITTEN and op.value == wrong.result for op in around if op.invoked < _end(wrong))
         if not written and _value(wrong.result) != "nothing":
-            return f"{told}, which nobody had written{there}"
+            return f"{told}, which no client had written{there}"
         if (newer := _newer(wrong, around)) is not None:
-            seen = "read" if newer.f in READ else "been told that"
+            seen = "read" if newer.f in READ else "finished writing"
             value = _value(newer.result if newer.f in READ else newer.value)
-            stored = "" if newer.f in READ else " is stored"
             who = "it" if newer.process == wrong.process else newer.process
-            return f"{told} after {who} had {seen} {value}{stored}{there}"
+            return f"{told} after {who} had {seen} {value}{there}"
     if verdict.why.startswith("No order") or not verdict.states:
-        return f"{told}, and no order of the requests explains that together with the other answers"
-    return f"{told}, though {what} could only be {_either(verdict.states)} then"
+        return f"{told}, and no order of the requests is consistent with both this and the other results"
+    return f"{told}, although {what} could only have been {_either(verdict.states)} at that time"
 
 
 def _newer(wrong: Op, around: Sequence[Op]) -> Op | None:

@@ -99,7 +99,7 @@ class History(Displayable):
         """
         trace = run if isinstance(run, Trace) else run.trace
         if not isinstance(run, Trace) and run.history and not len(trace):
-            raise LabkitError("this cluster keeps no trace, so no history: make it without trace=False")
+            raise LabkitError("this cluster records no trace, so it has no history: create it without trace=False")
         replies = {(event.node, event.id): event for event in trace.select("ok", "info")}
         meant: dict[tuple[Any, Any], dict[str, Any] | None] = {}
         events: list[dict[str, Any]] = []
@@ -159,8 +159,8 @@ def _read(file: IO[bytes], name: str) -> tuple[list[Any], array[int]]:
         try:
             events.append(json.loads(line))
         except RecursionError:
-            raise LabkitError(f"{name}, line {number}: lists within lists, too deep to read") from None
+            raise LabkitError(f"{name}, line {number}: the lists are nested too deeply") from None
         except ValueError as error:  # also UnicodeDecodeError
-            raise LabkitError(f"{name}, line {number}: this is not JSON ({error})") from None
+            raise LabkitError(f"{name}, line {number}: invalid JSON ({error})") from None
         numbers.append(number)
     return events, numbers

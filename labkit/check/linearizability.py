@@ -48,7 +48,7 @@ class Linearizability(Verdict):
         if self.operation is not None:
             before = self.linearization
             if len(before) > 8:
-                lines.append(f"  … {len(before) - 8} operations before")
+                lines.append(f"  … {len(before) - 8} earlier operations")
             lines += [f"  {len(before) - len(before[-8:]) + n}. {op}" for n, op in enumerate(before[-8:], 1)]
             lines.append(f"  ✗  {self.operation}")
         return "\n".join(lines)
@@ -115,10 +115,12 @@ def _judge(operations: list[Op], model: Any, max_steps: int) -> Linearizability:
         found, alone = _furthest(plan, model, found)
         return _violation(key, plan, found, alone, model, name, orders, decisions)
     if all(found.ended == "found" for _, found in jobs.values()):
-        why = f"The {len(operations)} operations have an order that explains every answer."
+        why = f"There is an order of the {len(operations)} operations that explains every result."
         return Linearizability("linearizable", name, HOLDS, why, orders, operations, decisions=decisions)
-    what = "The search ran out of memory" if budget.left >= 0 else f"{max_steps:,} steps were not enough"
-    why = f"{what}: neither an order nor a proof that there is none was found ({decisions:,} decisions)."
+    what = (
+        "The search ran out of memory" if budget.left >= 0 else f"The search reached its limit of {max_steps:,} steps"
+    )
+    why = f"{what} before it could find a valid order or rule one out ({decisions:,} decisions)."
     return Linearizability("linearizable", name, UNKNOWN, why, orders, operations, decisions=decisions)
 
 
@@ -188,13 +190,16 @@ def _violation(
         states += ("a value that no client saw",)
     listed = ", ".join(states[:SHOWN]) + (f" and {len(states) - SHOWN} more" if len(states) > SHOWN else "")
     where = "" if key is None else f" of {show(key)}"
-    could = "the only possible state" if len(states) == 1 else "the possible states"
-    why = f"{wrong} cannot take effect before its answer: {could}{where} there: {listed}."
+    could = "the only possible value" if len(states) == 1 else "the possible values"
+    why = (
+        f"{wrong} cannot take effect before it returns: at that point, {could}{where} "
+        f"{'is' if len(states) == 1 else 'are'} {listed}."
+    )
     if _is_unheard(plan, found):
         value = wrong.value[0] if wrong.f == "cas" else wrong.result
-        why = f"{wrong} cannot take effect: nobody had asked to put {show(value)} there before that answer."
+        why = f"{wrong} cannot take effect: no client had tried to write {show(value)} before it returned."
     elif not alone:
-        why = f"No order explains {wrong} together with the answers after it; the states tried{where}: {listed}."
+        why = f"No order explains {wrong} together with the later results; values tried{where}: {listed}."
     return Linearizability(
         "linearizable", name, VIOLATED, why, orders, plan.operations, key, wrong, states, decisions
     )  # fmt: skip

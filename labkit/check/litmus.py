@@ -27,7 +27,7 @@ def classify(history: History | str) -> dict[str, Verdict]:
     """
     history = history if isinstance(history, History) else History(history)
     if len(history) > MOST:
-        raise LabkitError(f"{len(history)} operations are too many to try every order: take {MOST} at most")
+        raise LabkitError(f"{len(history)} operations are too many to try every order: use at most {MOST}")
     verdicts = {name: consistent(history, "kv", name, max_steps=MAX_STEPS_PER_RUN) for name in MODELS}
     if verdicts["linearizable"].outcome == VIOLATED:
         core = _too_late(history)
@@ -52,4 +52,4 @@ def _why(core: list[Op]) -> str:
                 if other.process == read.process:
                     return f"{read.process} had {done} {value(other)}, and then read {value(read)}."
                 return f"{read.process} read {value(read)}, after {other.process} had {done} {value(other)}."
-    return f"No order of these {len(core)} operations that respects the clock explains every answer."
+    return f"No order of these {len(core)} operations that respects real time explains every result."

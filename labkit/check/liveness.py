@@ -37,7 +37,9 @@ def clients_served(
         )
         if past.now < since + within:
             return None
-        return Finding(f"{client} asked in vain from {since:.3f} s on, without any fault", [call.client, call.node])
+        return Finding(
+            f"{client} has not been served since {since:.3f} s, although there was no fault", [call.client, call.node]
+        )
 
     @rule.on_reply(*kinds)
     def _served(past: Past, call: Call) -> None:

@@ -302,21 +302,25 @@ def find(model: Any, operations: Iterable[Op]) -> Any:
     operations = list(operations)
     if isinstance(model, str):
         if model not in MODELS:
-            raise LabkitError(f"there is no model {model!r}: take one of {', '.join(MODELS)}, or write your own class")
+            raise LabkitError(f"unknown model {model!r}: choose one of {', '.join(MODELS)}, or write your own class")
         model = _store_of(operations) if model == "kv" else MODELS[model]()
     if isinstance(model, type):
         model = model()
     if not hasattr(model, "start") or not callable(getattr(model, "step", None)):
-        raise LabkitError(f"{model!r} is no model: it needs a start and step(state, op, value, result)")
+        raise LabkitError(
+            f"{model!r} is not a model: it needs the attribute start and the method step(state, op, value, result)"
+        )
     if start_of(model) is None:
-        raise LabkitError(f"{type(model).__name__}.start is None, which step returns for an impossible answer: "
-                          "begin with another value")  # fmt: skip
+        raise LabkitError(
+            f"{type(model).__name__}.start is None, which step returns for an impossible result: use a different "
+            "initial state"
+        )
     known = getattr(model, "operations", ())
     for op in operations:
         if known and op.f not in known:
             raise LabkitError(f"the model {model.name} has no operation {op.f!r} ({op}); it has {', '.join(known)}")
         if known and op.f == "cas" and not (isinstance(op.value, tuple) and len(op.value) == 2):
-            raise LabkitError(f"the value of a cas is [old, new], not {show(op.value)} ({op})")
+            raise LabkitError(f"the value of a cas must be [old, new], not {show(op.value)} ({op})")
         if isinstance(model, QueueModel) and op.f == "enqueue" and op.value is None:
             raise LabkitError(f"null is what an empty queue returns, so it cannot be enqueued ({op})")
     return model

@@ -28,7 +28,9 @@ def events_of(text: str) -> list[dict[str, Any]]:
     for line in filter(str.strip, text.expandtabs().splitlines()):
         named = CLIENT.match(line)
         if named is None:
-            raise LabkitError(f"“{line.strip()}” names no client: begin the line with a name, as in “Ann: W(x)1”")
+            raise LabkitError(
+                f"“{line.strip()}” does not name a client: start the line with a name, as in “Ann: W(x)1”"
+            )
         if (client := named[1].strip()) in seen:
             raise LabkitError(f"{client} has two lines: put all operations of one client on one line")
         seen.add(client)
@@ -38,7 +40,9 @@ def events_of(text: str) -> list[dict[str, Any]]:
             found = OPERATION.match(line, at)
             if found is None:
                 wrong = line[at:].split()[0]
-                raise LabkitError(f"“{wrong}” is no operation: use W(x)1 for a write, R(x)1 or R(x)nil for a read")
+                raise LabkitError(
+                    f"“{wrong}” is not a valid operation: use W(x)1 for a write, R(x)1 or R(x)nil for a read"
+                )
             letter, key, value, _, unanswered = found.groups()
             event = {"process": client, "f": "write" if letter in "Ww" else "read", "key": key}
             written = None if value == "nil" else int(value) if value.isdecimal() else value

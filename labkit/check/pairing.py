@@ -28,7 +28,9 @@ def pair(events: list[Any], place: Place, independent: bool | None) -> list[Op]:
         time, process, kind = event.get("time"), event["process"], event["type"]
         if time is not None:
             if last is not None and time < last:
-                raise LabkitError(f"{place(number)}: time {time} comes before {last} above it; sort the events by time")
+                raise LabkitError(
+                    f"{place(number)}: time {time} is earlier than the preceding time {last}; sort the events by time"
+                )
             last = time
         if process in NEMESIS:
             continue
@@ -36,13 +38,13 @@ def pair(events: list[Any], place: Place, independent: bool | None) -> list[Op]:
             if process in pending:
                 raise LabkitError(
                     f"{place(number)}: process {process} invokes {event['f']!r} while its "
-                    f"{pending[process][1]['f']!r} ({place(pending[process][0])}) has no answer; "
-                    "a process makes one request at a time"
+                    f"{pending[process][1]['f']!r} ({place(pending[process][0])}) is still pending; a process may "
+                    "have only one pending operation"
                 )
             pending[process] = (number, event)
             continue
         if process not in pending:
-            raise LabkitError(f"{place(number)}: an {kind!r} of process {process}, which had invoked nothing")
+            raise LabkitError(f"{place(number)}: the {kind!r} event of process {process} has no matching invocation")
         start, invoke = pending.pop(process)
         found.append(_op(invoke, start, event, number, independent, place))
     for start, invoke in pending.values():
@@ -69,7 +71,7 @@ def _op(
                 yes_or_no = invoke["f"] == "contains" or (invoke["f"] in CONDITIONAL and "result" in event)
                 result = bool(result) if yes_or_no and result in (0, 1) else freeze(result)
     except RecursionError:
-        raise LabkitError(f"{place(start)}: lists within lists, too deep to read") from None
+        raise LabkitError(f"{place(start)}: the lists are nested too deeply") from None
     times = (invoke.get("time"), None if event is None else event.get("time"))
     return Op(invoke["process"], invoke["f"], key, value, result, kind, start, None if kind == "info" else end, *times)
 
@@ -78,14 +80,16 @@ def _what_does_not_fit(invoke: dict[str, Any], event: dict[str, Any]) -> str:
     if event["f"] != invoke["f"]:
         return f"process {invoke['process']} invoked {invoke['f']!r}, but {event['f']!r} completes"
     if event["type"] == "ok" and "key" in event and freeze(event["key"]) != freeze(invoke.get("key")):
-        return f"the request had key {invoke.get('key')!r}, the answer {event['key']!r}"
+        return f"the invocation has key {invoke.get('key')!r}, but the completion has key {event['key']!r}"
     return ""
 
 
 def _split(event: dict[str, Any], number: int, place: Place) -> tuple[Any, Any]:
     value = event.get("value")
     if not isinstance(value, list | tuple) or len(value) != 2:
-        raise LabkitError(f"{place(number)}: in this history a value is a pair [key, value], but here it is {value!r}")
+        raise LabkitError(
+            f"{place(number)}: in this history a value must be a pair [key, value], but here it is {value!r}"
+        )
     return value[0], value[1]
 
 
@@ -108,7 +112,7 @@ def _check(event: Any, number: int, place: Place) -> None:
 
 def _what_is_wrong(event: Any) -> str:
     if type(event) is not dict and not isinstance(event, dict):
-        return "an event is an object, such as {'process': 1, 'type': 'invoke', …}"
+        return "an event must be an object, such as {'process': 1, 'type': 'invoke', …}"
     process, kind, f = event.get("process"), event.get("type"), event.get("f")
     if process in NEMESIS:
         return ""
@@ -116,11 +120,11 @@ def _what_is_wrong(event: Any) -> str:
         if name not in event:
             return f"the event has no {name!r}"
     if kind not in TYPES:
-        return f"type {kind!r} is none of {', '.join(TYPES)}"
+        return f"type {kind!r} is not one of {', '.join(TYPES)}"
     if not isinstance(f, str):
-        return f"f is {f!r}; give the operation's name, such as 'read'"
+        return f"f is {f!r}; it must be the operation's name, such as 'read'"
     if isinstance(process, bool) or not isinstance(process, str | int):
-        return f"process {process!r} is neither a string nor a whole number"
+        return f"process {process!r} is neither a string nor an integer"
     time = event.get("time")
     if time is not None and (isinstance(time, bool) or not isinstance(time, int | float)):
         return f"time {time!r} is not a number"
@@ -134,9 +138,11 @@ def _what_is_wrong_in_transaction(event: dict[str, Any]) -> str:
     if steps is None and event["type"] in ("fail", "info"):
         return ""
     if not isinstance(steps, list | tuple):
-        return 'a transaction\'s value is a list such as [["r", "x", null], ["w", "x", 1]]'
+        return 'a transaction\'s value must be a list such as [["r", "x", null], ["w", "x", 1]]'
     for step in steps:
         if not isinstance(step, list | tuple) or len(step) != 3 or step[0] not in ("r", "w", "append"):
-            return (f'{step!r} is no part of a transaction: write ["r", key, value], '
-                    '["w", key, value] or ["append", key, value]')  # fmt: skip
+            return (
+                f'{step!r} is not a valid step of a transaction: use ["r", key, value], ["w", key, value] or '
+                '["append", key, value]'
+            )
     return ""

@@ -53,7 +53,7 @@ def judging(model: Any, operations: Iterable[Op], place: Callable[[int], str]) -
             said = f"the model {name} raised {type(error).__name__}: {error}"
             asked = _step_asked(model, error)
             if asked is None:
-                hint = "; a state has to be hashable: use tuples, not lists" if "unhashable" in str(error) else ""
+                hint = "; a state must be hashable: use tuples, not lists" if "unhashable" in str(error) else ""
                 raise LabkitError(f"{said}{hint}") from error
             state, f, value, result = asked
             op = next((o for o in operations if o.f == f and o.result is result and o.value in (value, None)), None)

@@ -47,7 +47,7 @@ def by_name(request: Any, reply: Any) -> dict[str, Any]:
     """
     fields = plain(request)
     if not isinstance(fields, dict) or "$" not in fields:
-        raise LabkitError(f"{request!r} is not a message: a history is made of the requests of clients")
+        raise LabkitError(f"{request!r} is not a message: a history consists of client requests")
     name = fields.pop("$")
     f = re.sub(r"(?<!^)(?=[A-Z])", "_", re.sub(r"(Request|Req|Msg)$", "", name) or name).lower()
     said: dict[str, Any] = {"f": _SAME.get(f, f)}
@@ -102,4 +102,4 @@ def _result(f: str, answer: Any, name: str, kind: str) -> Any:
     return True if f in ("cas", "acquire") else None
 
 
-_OR = "or pass History.of(cluster, meaning) a function that says it (see labkit.check.semantics)"
+_OR = "or pass History.of(cluster, meaning) a function that interprets it (see labkit.check.semantics)"

@@ -110,13 +110,13 @@ def serializable(
     """
     history = history if isinstance(history, History) else History(history)
     if consistency not in LEVELS:
-        raise LabkitError(f"there is no level {consistency!r} of isolation: take one of {', '.join(LEVELS)}")
+        raise LabkitError(f"unknown isolation level {consistency!r}: choose one of {', '.join(LEVELS)}")
     operations = list(history)
     if model is None:
         appends = any(step[0] == "append" for op in operations if op.f == "txn" for step in op.value or ())
         model = "list-append" if appends else "rw-register"
     if model not in WORKLOADS:
-        raise LabkitError(f"there is no workload {model!r} of transactions: take list-append or rw-register")
+        raise LabkitError(f"unknown transaction workload {model!r}: choose list-append or rw-register")
     with collector_paused():
         return _judge(operations, model, consistency, linearizable_keys, Budget(max_steps))
 
@@ -131,11 +131,11 @@ def _judge(operations: list[Op], model: str, consistency: str, linearizable_keys
     against = [anomaly for anomaly in found if consistency in rules_out(anomaly.name)]
     if outcome == VIOLATED:
         names = ", ".join(dict.fromkeys(f"{a.name} ({a.known_as})" if a.known_as else a.name for a in against))
-        why = f"It shows what {consistency} rules out: {names}."
+        why = f"The history contains anomalies that {consistency} forbids: {names}."
     elif outcome == HOLDS:
-        why = f"The {len(graph)} transactions that took effect show nothing that {consistency} rules out."
+        why = f"The {len(graph)} transactions that took effect contain no anomaly that {consistency} forbids."
     else:
-        why = "No anomaly is proved, and no order that explains every answer was found."
+        why = "No anomaly was proved, but no order was found that explains every result."
     named = {txn.name: txn.op for txn in facts.txns}
     return Isolation(consistency, model, outcome, why, levels, tuple(found), named, tuple(order))
 
@@ -202,9 +202,11 @@ def _levels(
 def _impossible(name: str, time_kind: str, graph: nx.DiGraph, facts: VersionHistory) -> Anomaly:
     """What the search for an execution proved by trying them all."""
     names = tuple(facts.txns[n - 1].name for n in sorted(graph))
-    what = "one after the other" if name == "no serial order" else "on snapshots, the first to commit a key winning,"
-    time_words = {"process": ", each process's in its order,", "realtime": ", in the order of time,"}.get(time_kind, "")
-    words = f"no run of the {len(names)} transactions {what}{time_words} gives what they read; all were tried"
+    what = "in serial order" if name == "no serial order" else "under snapshot isolation"
+    time_words = {"process": " that preserves each process's order", "realtime": " that respects real time"}.get(
+        time_kind, ""
+    )
+    words = f"no execution of the {len(names)} transactions {what}{time_words} explains their reads; all were tried"
     return Anomaly(f"{name}-{time_kind}" if time_kind else name, "", names, words)
 
 

@@ -108,12 +108,12 @@ def transactions_of(operations: Iterable[Op]) -> list[Txn]:
     txns = []
     for number, op in enumerate(operations, 1):
         if op.f != "txn":
-            raise LabkitError(f'{op} is no transaction: its "f" is {op.f!r}, not "txn"')
+            raise LabkitError(f'{op} is not a transaction: its "f" is {op.f!r}, not "txn"')
         done = op.result if op.type == "ok" and isinstance(op.result, tuple) else op.value
         steps = [(f, key, value) for f, key, value in done or ()]
         asked = [(f, key, None if f == "r" else value) for f, key, value in op.value or ()]
         if asked and [(f, key, None if f == "r" else value) for f, key, value in steps] != asked:
-            raise LabkitError(f"{op}: the answer is not to the transaction that was asked for ({show(op.value)})")
+            raise LabkitError(f"{op}: the completion does not match the invoked transaction ({show(op.value)})")
         txns.append(Txn(number, op, {"ok": True, "fail": False, "info": None}[op.type], steps))
     return txns
 
@@ -125,16 +125,18 @@ def gather(operations: Iterable[Op], model: str, linearizable_keys: bool = False
     for txn in facts.txns:
         for f, key, value in txn.steps:
             if f == ("w" if lists else "append"):
-                raise LabkitError(f"{txn}: {f!r} is no part of a {model} history")
+                raise LabkitError(f"{txn}: {f!r} is not allowed in a {model} history")
             if f == "r":
                 continue
             if value is None:
-                raise LabkitError(f"{txn} writes null to {show(key)}, which is what a key holds at first; write others")
+                raise LabkitError(
+                    f"{txn} writes null to {show(key)}, which is every key's initial value; write a different value"
+                )
             other = facts.writer.setdefault((key, value), txn)
             if other is not txn or list(txn.writes()).count((key, value)) > 1:
                 raise LabkitError(
-                    f"{other.name} and {txn.name} both write {show(value)} to {show(key)}: the order can be told only "
-                    "if each value is written to a key once"
+                    f"{other.name} and {txn.name} both write {show(value)} to {show(key)}: the order can be inferred "
+                    "only if each value is written to a key at most once"
                 )
     for txn in facts.txns:
         if txn.committed:
@@ -159,28 +161,31 @@ def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
             continue
         got = () if value is None else value
         if not isinstance(got, tuple):
-            raise LabkitError(f"{txn} read {show(value)}: in a list-append history a read gives a list")
+            raise LabkitError(f"{txn} read {show(value)}: in a list-append history a read must return a list")
         mine = own.get(key, ())
         if (key in known and got != known[key]) or got[len(got) - len(mine) :] != mine:
             wanted = f"{show(known[key])}" if key in known else f"a list that ends in {show(mine)}"
-            words = f"{txn.name} read {show(key)} = {show(got)}, but its own steps before made it {wanted}"
+            words = f"{txn.name} read {show(key)} = {show(got)}, but after its own earlier steps it should be {wanted}"
             facts.report("internal", "internal inconsistency", words, txn)
             mine = ()
         known[key] = got
         if len(set(got)) < len(got):
             twice = next(item for item in got if got.count(item) > 1)
-            words = f"{txn.name} read {show(key)} = {show(got)}, with {show(twice)} in it more than once"
+            words = f"{txn.name} read {show(key)} = {show(got)}, which contains {show(twice)} more than once"
             facts.report("duplicate elements", "", words, txn)
             continue
         theirs = got[: len(got) - len(mine)]
         if early := [item for item in theirs if facts.writer.get((key, item)) is txn]:
             if early[0] not in own.get(key, ()):
                 words = (
-                    f"{txn.name} read {show(key)} = {show(got)}, with its own {show(early[0])} before it appended that"
+                    f"{txn.name} read {show(key)} = {show(got)}, which contains its own {show(early[0])} before it "
+                    "was appended"
                 )
                 facts.report("future read", "", words, txn)
             else:
-                words = f"{txn.name} read {show(key)} = {show(got)}, with its own {show(early[0])} in a wrong place"
+                words = (
+                    f"{txn.name} read {show(key)} = {show(got)}, with its own {show(early[0])} in the wrong position"
+                )
                 facts.report("internal", "internal inconsistency", words, txn)
             continue
         version = theirs[-1] if theirs else None
@@ -198,10 +203,13 @@ def _internal_registers(txn: Txn, facts: VersionHistory) -> None:
             own.add(key)
             continue
         if key in now and now[key] != value:
-            words = f"{txn.name} read {show(key)} = {show(value)}, but its own steps before made it {show(now[key])}"
+            words = (
+                f"{txn.name} read {show(key)} = {show(value)}, but after its own earlier steps it should be "
+                f"{show(now[key])}"
+            )
             facts.report("internal", "internal inconsistency", words, txn)
         elif key not in own and facts.writer.get((key, value)) is txn:
-            words = f"{txn.name} read {show(key)} = {show(value)} before it wrote that"
+            words = f"{txn.name} read {show(key)} = {show(value)} before it wrote that value"
             facts.report("future read", "", words, txn)
         elif key not in own and key not in now:
             facts.reads.append((txn, key, value))
@@ -223,7 +231,7 @@ def _order_lists(facts: VersionHistory) -> None:
         for value, txn in seen[key]:
             if order[: len(value)] != value:
                 words = f"{by.name} read {show(key)} = {show(order)}, and {txn.name} read {show(value)}: "
-                facts.report("incompatible order", "", f"{words}neither begins with the other", by, txn)
+                facts.report("incompatible order", "", f"{words}neither is a prefix of the other", by, txn)
                 torn.add(key)
     committed: dict[Any, list[Any]] = {}
     effective = facts.took_effect()
@@ -277,7 +285,7 @@ def _order_registers(facts: VersionHistory) -> None:
         graph = nx.DiGraph(((a,), (b,)) for a, later in follows.items() for b in later)  # null can be no node
         if not nx.is_directed_acyclic_graph(graph):
             cycle = [a for (a,), _ in nx.find_cycle(graph)]
-            words = f"the versions of {show(key)} have no order: {' < '.join(show(v) for v in [*cycle, cycle[0]])}"
+            words = f"the versions of {show(key)} form a cycle: {' < '.join(show(v) for v in [*cycle, cycle[0]])}"
             facts.report("cyclic versions", "", words, *(facts.writer[key, v] for v in cycle if v is not None))
             facts.after[key] = {}
 
@@ -312,10 +320,10 @@ def _read_anomalies(facts: VersionHistory) -> None:
             if value is None:
                 continue
             if writer is None:
-                words = f"{reader.name} read {show(key)} = {shown}, but nobody wrote {show(value)}"
+                words = f"{reader.name} read {show(key)} = {shown}, but no transaction wrote {show(value)}"
                 facts.report("garbage read", "", words, reader)
             elif writer.committed is False:
-                words = f"{reader.name} read {show(key)} = {shown}, though {writer.name}, which wrote {show(value)}, "
+                words = f"{reader.name} read {show(key)} = {shown}, although {writer.name}, which wrote {show(value)}, "
                 facts.report("G1a", "aborted read", f"{words}aborted", writer, reader)
         writer = facts.writer.get((key, version))
         if writer and writer is not reader and last[writer.number, key] != version:

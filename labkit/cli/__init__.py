@@ -11,23 +11,26 @@ Commands = dict[str, tuple[str, str]]  # name: (where the click command is, its 
 
 COMMANDS: Commands = {
     "audit": ("labkit.cli.audit:command", "Test labs with correct solutions, mutants and cheats."),
-    "call": ("labkit.cli.transport:call", "Ask a node that runs in another process, and print its answer."),
-    "certificates": ("labkit.cli.transport:certificates", "Make certificates for nodes that talk TLS."),
-    "check": ("labkit.cli.check:check", "Judge a history: linearizable, serializable, causal, ..."),
+    "call": ("labkit.cli.transport:call", "Send a request to a node in another process, and print the reply."),
+    "certificates": ("labkit.cli.transport:certificates", "Create TLS certificates for nodes."),
+    "check": ("labkit.cli.check:check", "Check a history: linearizable, serializable, causal, ..."),
     "course": ("labkit.cli.course:course", "Start a course, empty or as a copy of another."),
     "defence": ("labkit.cli.defence:defence", "Mark the answers that students gave in class."),
-    "doctor": ("labkit.cli:doctor_command", "Check this computer: what is missing, and the command that gets it."),
-    "explore": ("labkit.cli.explore:explore", "Search for the run that breaks a program."),
+    "doctor": (
+        "labkit.cli:doctor_command",
+        "Check this computer for missing dependencies, and show how to install them.",
+    ),
+    "explore": ("labkit.cli.explore:explore", "Search for a run that violates a property."),
     "grade": ("labkit.cli.grade:grade", "Grade a folder of notebooks."),
     "lab": ("labkit.cli.course:lab", "Add a lab to a course."),
     "load-test": (
         "labkit.cli.load_test:load_test",
-        "Run a service for real, under load, and kill its servers.",
+        "Run a service as real processes, under load, and kill its servers.",
     ),
-    "maelstrom": ("labkit.cli:maelstrom", "Test node programs in any language, or be one."),
-    "node": ("labkit.cli.transport:node", "Run one node as a process of its own, on a real network."),
+    "maelstrom": ("labkit.cli:maelstrom", "Test node programs in any language, or run as a Maelstrom node."),
+    "node": ("labkit.cli.transport:node", "Run one node in its own process, on a real network."),
     "release": ("labkit.cli.course:release", "Generate the learners' notebooks, or a handout for a class."),
-    "trace": ("labkit.cli.trace:trace", "Look at a recorded run, or make a page of it."),
+    "trace": ("labkit.cli.trace:trace", "Inspect a recorded run, or export it as an HTML page."),
 }
 MAELSTROM: Commands = {
     "serve": ("labkit.maelstrom.serve:serve", "Run a labkit node as a Maelstrom node, on stdin and stdout."),
@@ -70,8 +73,8 @@ def maelstrom() -> None:
 @click.command("doctor")
 @click.option("--json", "json_wanted", is_flag=True, help="Print the report as JSON.")
 @click.option("--determinism", "file", metavar="FILE", help="Run a .py or .ipynb file three times and compare.")
-@click.option("--seed", type=int, help="With --determinism: the seed of every cluster, whatever the file says.")
-@click.option("--seconds", type=float, help="With --determinism: run every cluster on to this virtual time.")
+@click.option("--seed", type=int, help="With --determinism: the seed of every cluster, overriding the file.")
+@click.option("--seconds", type=float, help="With --determinism: run every cluster until this virtual time.")
 def doctor_command(file: str | None, seed: int | None, seconds: float | None, **options: Any) -> None:
     """Check this computer: what is missing, and the command that gets it.
 
@@ -86,7 +89,7 @@ def doctor_command(file: str | None, seed: int | None, seconds: float | None, **
 
         sys.exit(compare(file, seed, seconds))
     if seed is not None or seconds is not None:
-        raise click.UsageError("--seed and --seconds go with --determinism FILE")
+        raise click.UsageError("--seed and --seconds require --determinism FILE")
     from labkit.cli.doctor import main as examine_and_print
 
     sys.exit(examine_and_print(**options))

@@ -52,7 +52,7 @@ def command(
     Exits with 0 if all is well, with 1 if it finds a problem, and with 3 if the labs cannot be loaded.
     """
     if bool(wrong) + right + mutates > 1:
-        raise LabkitError("--right, --wrong and --mutate are separate searches: give one of them")
+        raise LabkitError("--right, --wrong and --mutate are separate searches: choose one of them")
     suites, chosen = _suites(names), range(first, first + (wrong or seeds))
     if right:
         sys.exit(_print(line for suite in suites for line in soak.false_positives(suite, chosen, depth)))

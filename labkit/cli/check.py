@@ -35,16 +35,22 @@ class CheckCommand(click.Command):
 
 @click.command(cls=CheckCommand)
 @click.argument("file", type=click.Path())
-@click.option("--model", required=True, type=click.Choice([*MODELS, *WORKLOADS]), help="What the history is about.")
+@click.option(
+    "--model",
+    required=True,
+    type=click.Choice([*MODELS, *WORKLOADS]),
+    help="The data type that the history operates on.",
+)
 @click.option(
     "--consistency", "level", type=click.Choice([*IMPLIES, *LEVELS, "all"]),
-    help="What it has to keep to: linearizable (for transactions: serializable) if not given; all: a table.",
+    help="The consistency model to check. Default: linearizable (serializable for transactions). all: a table of "
+    "every model.",
 )  # fmt: skip
 @click.option("--max-steps", type=click.IntRange(min=0), default=MAX_STEPS, show_default=True, metavar="N",
-              help="Steps of the search, after which the verdict is unknown.")  # fmt: skip
-@click.option("--initial", metavar="JSON", help="What an object holds at first: 0, or [1, 2] for a set or a queue.")
-@click.option("--linearizable-keys", is_flag=True, help="rw-register: take each key to be linearizable by itself.")
-@click.option("--independent/--plain", default=None, help="Whether values are pairs [key, value]; else found out.")
+              help="The search's step limit, after which the verdict is unknown.")  # fmt: skip
+@click.option("--initial", metavar="JSON", help="The initial value of an object: 0, or [1, 2] for a set or a queue.")
+@click.option("--linearizable-keys", is_flag=True, help="rw-register: assume that each key is linearizable on its own.")
+@click.option("--independent/--plain", default=None, help="Whether values are pairs [key, value]. Detected by default.")
 @click.option("--json", "as_json", is_flag=True, help="Print the verdict with its evidence as JSON.")
 def check(file: str, model: str, level: str | None, as_json: bool, **options: Any) -> None:
     """Judge the history in FILE: one event a line, in JSON, as Jepsen writes them.
@@ -76,12 +82,12 @@ def judge(
     """The verdict on a file. Raises LabkitError for what cannot be judged."""
     history = History.open(file, independent=independent)
     if not len(history):
-        raise LabkitError(f"{file} has no operations, so there is nothing to judge")
+        raise LabkitError(f"{file} has no operations, so there is nothing to check")
     if model in WORKLOADS:
         if level in IMPLIES or level == "all":
-            raise LabkitError(f"--model {model} is about transactions: take --consistency {', '.join(LEVELS)}")
+            raise LabkitError(f"--model {model} is for transactions: use --consistency {', '.join(LEVELS)}")
         if initial is not None:
-            raise LabkitError(f"--initial is not for --model {model}: each key begins as null")
+            raise LabkitError(f"--initial does not apply to --model {model}: each key starts as null")
         from labkit.check.transactions import serializable
 
         return serializable(
@@ -92,7 +98,7 @@ def judge(
             max_steps=max_steps,
         )
     if level in LEVELS:
-        raise LabkitError(f"--consistency {level} is about transactions: take --model list-append or rw-register")
+        raise LabkitError(f"--consistency {level} is for transactions: use --model list-append or rw-register")
     chosen: Any = model if initial is None else _beginning(model, initial)
     if level == "all":
         return consistency(history, chosen, max_steps=max_steps)
@@ -104,11 +110,11 @@ def _beginning(model: str, initial: str) -> Any:
     from labkit.check.operation import freeze
 
     if model in ("lock", "mutex"):
-        raise LabkitError(f"--initial is not for --model {model}: it begins free")
+        raise LabkitError(f"--initial does not apply to --model {model}: the lock starts free")
     try:
         value = freeze(json.loads(initial))
     except ValueError:
-        raise LabkitError(f"--initial {initial}: this is not JSON; a string needs its quotes") from None
+        raise LabkitError(f"--initial {initial}: invalid JSON; a string needs double quotes") from None
     if model in ("set", "queue") and not isinstance(value, tuple):
-        raise LabkitError(f"--initial {initial}: a {model} begins with a list, such as [1, 2]")
+        raise LabkitError(f"--initial {initial}: the initial value of a {model} must be a list, such as [1, 2]")
     return MODELS[model](value)

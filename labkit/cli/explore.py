@@ -19,24 +19,30 @@ from labkit.errors import LabkitError
 
 @click.command(cls=CheckCommand)
 @click.argument("program", metavar="FILE.py:NAME")
-@click.option("--size", type=click.IntRange(min=1), help="How many nodes; if NAME is a class of nodes.")
+@click.option("--size", type=click.IntRange(min=1), help="The number of nodes, if NAME is a node class.")
 @click.option("--property", "properties", multiple=True, metavar="NAME",
-              help="A name in the file, a ready rule (election_safety), or module:name. Repeatable.")  # fmt: skip
+              help="A name in the file, a built-in rule (election_safety), or module:name. Repeatable.")  # fmt: skip
 @click.option(
-    "--scenario", metavar="NAME", help="A rule or function of the file, or module:name; else 5 virtual seconds."
+    "--scenario",
+    metavar="NAME",
+    help="A rule or function in the file, or module:name. Default: run for 5 virtual seconds.",
 )
 @click.option("--strategy", type=click.Choice(["auto", "random", "pct", "exhaustive"]), default="auto",
               show_default=True, help="How runs are chosen.")  # fmt: skip
-@click.option(
-    "--faults", metavar="KINDS", help='Kinds of faults, such as "crash,loss"; "none" for none. All, if absent.'
-)
+@click.option("--faults", metavar="KINDS", help='Kinds of faults, such as "crash,loss"; "none" for none. Default: all.')
 @click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="How long to search. Default: 20.")
-@click.option("--runs", type=click.IntRange(min=1), help="How many runs to make at most.")
-@click.option("--depth", type=click.IntRange(min=1), default=3, show_default=True, help="Of a bug, for priorities.")
+@click.option("--runs", type=click.IntRange(min=1), help="The maximum number of runs.")
+@click.option(
+    "--depth", type=click.IntRange(min=1), default=3, show_default=True, help="The bug depth, for the PCT strategy."
+)
 @click.option("--seed", type=int, default=0, show_default=True, help="Seed of the first run.")
-@click.option("--workers", type=click.IntRange(min=1), help="Processes; as many as there are processors, if absent.")
-@click.option("--scheduler", metavar="ADDRESS", help="A Dask scheduler, whose workers make the runs.")
-@click.option("--test", "test", type=click.Path(dir_okay=False), help="Write what was found as a test to this file.")
+@click.option(
+    "--workers", type=click.IntRange(min=1), help="The number of worker processes. Default: one per processor."
+)
+@click.option("--scheduler", metavar="ADDRESS", help="A Dask scheduler whose workers execute the runs.")
+@click.option(
+    "--test", "test", type=click.Path(dir_okay=False), help="Write the counterexample to this file as a test."
+)
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
 def explore(program: str, as_json: bool, test: str | None, **options: Any) -> None:
     """Search for a run in which a property does not hold.
@@ -60,7 +66,7 @@ def _search(program: str, options: dict[str, Any]) -> Any:
 
     file, _, name = program.rpartition(":")
     if not file or not name:
-        raise LabkitError(f"{program}: say which class or function of the file, as in my_raft.py:Raft")
+        raise LabkitError(f"{program}: name a class or function in the file, as in my_raft.py:Raft")
     module = load(file)
     make = _named(module, name, file)
     wanted = options.pop("properties")

@@ -33,15 +33,23 @@ max-width:760px;margin:2em auto;padding:0 1em">
 @click.argument("service", metavar="LAB")
 @course_option
 @click.argument("file", required=False, type=click.Path(path_type=Path))
-@click.option("--seconds", type=float, default=SECONDS, show_default=True, help="How long requests come.")
-@click.option("--rate", type=float, default=RATE, show_default=True, help="Requests a second.")
-@click.option("--kill", "kills", metavar="WHO@SECONDS", multiple=True, help="Such as leader@5 or n3@8; once for each.")
-@click.option("--no-kill", is_flag=True, help="Kill nobody: you do it, by a key or by kill -9.")
-@click.option("--back", type=float, default=BACK, show_default=True, help="Seconds until a dead server is back.")
-@click.option("--fsync", is_flag=True, help="Wait for the disk at each write, as it takes to survive a power failure.")
+@click.option("--seconds", type=float, default=SECONDS, show_default=True, help="How long to send requests.")
+@click.option("--rate", type=float, default=RATE, show_default=True, help="Requests per second.")
+@click.option(
+    "--kill",
+    "kills",
+    metavar="WHO@SECONDS",
+    multiple=True,
+    help="A server to kill and when, such as leader@5 or n3@8. Repeatable.",
+)
+@click.option("--no-kill", is_flag=True, help="Kill no server automatically; use the keyboard or kill -9.")
+@click.option("--back", type=float, default=BACK, show_default=True, help="Seconds until a killed server restarts.")
+@click.option("--fsync", is_flag=True, help="Sync every write to disk, as is needed to survive a power failure.")
 @click.option("--out", type=click.Path(path_type=Path), default="load-test.html", show_default=True,
-              help="The page with the picture.")  # fmt: skip
-@click.option("--history", type=click.Path(path_type=Path), help="Keep what was asked and told, for labkit check.")
+              help="The HTML file for the chart.")  # fmt: skip
+@click.option(
+    "--history", type=click.Path(path_type=Path), help="Save the history of requests and replies, for labkit check."
+)
 def load_test(service: str, file: Path | None, kills: tuple[str, ...], no_kill: bool, out: Path,
               history: Path | None, **options: Any) -> None:  # fmt: skip
     """Run a service as real processes, under load, and kill its servers.
@@ -62,7 +70,7 @@ def load_test(service: str, file: Path | None, kills: tuple[str, ...], no_kill: 
             result = _run(test)
         click.echo("\n".join(result.sentences()))
         out.write_text(PAGE.format(title=f"{service} under load", result=bundle(result)["text/html"]), "utf-8")
-        click.echo(f"The picture is in {out}")
+        click.echo(f"The chart is in {out}")
         if history is not None:
             history.write_text("".join(json.dumps(event) + "\n" for event in result.history.events), "utf-8")
     except OSError as error:
@@ -75,7 +83,7 @@ def _planned_kill(text: str) -> tuple[str, float]:
     who, _, when = text.partition("@")
     with suppress(ValueError):
         return who, float(when)
-    raise LabkitError(f"--kill {text}: write who and when, such as leader@5")
+    raise LabkitError(f"--kill {text}: specify a server and a time, such as leader@5")
 
 
 def _run(test: LoadTest) -> LoadResult:
@@ -85,7 +93,7 @@ def _run(test: LoadTest) -> LoadResult:
     with _keys() as key, _interrupts() as interrupted:
         if sys.stdin.isatty():
             leader = ", l for the leader" if test.service.load.role else ""
-            click.echo(f"Press 1 to {len(servers)} to kill a server{leader}, q to end; or use kill -9 yourself.")
+            click.echo(f"Press 1 to {len(servers)} to kill a server{leader}, q to quit; or use kill -9 yourself.")
         pressed = ""
         while not (test.over or interrupted or pressed == "q"):
             test.step()

@@ -17,15 +17,15 @@ FORMS = (".html", ".json", ".jsonl")
 @click.command()
 @click.argument("file", type=click.Path(path_type=Path))
 @click.option("--to", "target", type=click.Path(path_type=Path), metavar="FILE",
-              help="Write it as a page (.html), or as JSON lines (.json).")  # fmt: skip
+              help="Write the run as a page (.html) or as JSON lines (.json).")  # fmt: skip
 @click.option("--views", help='With --to run.html: what the page shows, such as "cluster,logs".')
 @click.option("--at", type=click.FloatRange(min=0), metavar="S",
-              help="The state at this virtual time; of a page: where it opens.")  # fmt: skip
-@click.option("--story", is_flag=True, help="Print what happened, in sentences, as the picture tells it.")
-@click.option("--events", is_flag=True, help="Print the events, one a line, in words.")
-@click.option("--node", help="With --events: those at this node.")
+              help="Print the state at this virtual time; for a page, the time at which it opens.")  # fmt: skip
+@click.option("--story", is_flag=True, help="Print the animation's captions.")
+@click.option("--events", is_flag=True, help="Print the events, one per line.")
+@click.option("--node", help="With --events: only events at this node.")
 @click.option("--kind", "kinds", multiple=True, type=click.Choice(sorted(set(KINDS) - {"write"})), metavar="KIND",
-              help="With --events: those of this kind. Repeatable.")  # fmt: skip
+              help="With --events: only events of this kind. Repeatable.")  # fmt: skip
 def trace(
     file: Path,
     target: Path | None,
@@ -41,9 +41,9 @@ def trace(
     Exits with 3 if the file is no trace, or cannot be written.
     """
     if (node or kinds) and not events:
-        raise click.UsageError("--node and --kind go with --events")
+        raise click.UsageError("--node and --kind require --events")
     if (target is None or target.suffix != ".html") and views:
-        raise click.UsageError("--views goes with --to run.html")
+        raise click.UsageError("--views requires --to run.html")
     try:
         if story:
             _tell(file)
@@ -75,7 +75,7 @@ def _act(file: Path, target: Path | None, views: str | None, at: float | None, e
     run = Trace.open(file)
     if target is not None:
         if target.suffix not in FORMS:
-            raise LabkitError(f"{target}: give a name that ends in {', '.join(FORMS)}")
+            raise LabkitError(f"{target}: use a name that ends in {', '.join(FORMS)}")
         page: dict[str, Any] = {}
         if target.suffix == ".html":
             page = {"views": views.split(",") if views else None, "at": at}
@@ -85,7 +85,7 @@ def _act(file: Path, target: Path | None, views: str | None, at: float | None, e
         node, kinds = events
         known = [*run.nodes, *dict.fromkeys(event.node for event in run.select("invoke") if event.node)]
         if node is not None and node not in known:
-            raise LabkitError(f"there is no node or client {node!r} in this run; there are {', '.join(known)}")
+            raise LabkitError(f"there is no node or client {node!r} in this run; the ids are {', '.join(known)}")
         for event in run.select(*kinds, node=node):
             if at is None or event.time <= at:
                 click.echo(f"{event.seq:6}  {event.time:10.6f} s  {event.kind:9}  {describe(event, run)}")

@@ -26,13 +26,19 @@ FILE = click.Path(dir_okay=False, path_type=Path)
 @click.command()
 @click.argument("program")
 @click.option("--id", "id", required=True, help="This node's id, such as n1.")
-@click.option("--listen", metavar="HOST:PORT", help="Where it takes connections; port 0: the system chooses.")
-@click.option("--peer", "peers", metavar="ID=HOST:PORT", multiple=True, help="Another node; once for each.")
-@click.option("--cluster", "cluster_file", type=FILE, help="Instead: a TOML file with all addresses under [nodes].")
+@click.option(
+    "--listen", metavar="HOST:PORT", help="The address to listen on. With port 0, the system chooses the port."
+)
+@click.option(
+    "--peer", "peers", metavar="ID=HOST:PORT", multiple=True, help="The id and address of another node. Repeatable."
+)
+@click.option(
+    "--cluster", "cluster_file", type=FILE, help="Alternatively, a TOML file with all addresses under [nodes]."
+)
 @click.option("--data", type=FOLDER, help="Keep the node's disk in this directory.")
-@click.option("--tls", type=FOLDER, help="Talk TLS, with the certificates in this directory.")
-@click.option("--trace", type=FILE, help="Write what happens to this file, as labkit.Trace.open reads it.")
-@click.option("--seed", type=int, help="Where the node's random numbers come from; by default new ones in every run.")
+@click.option("--tls", type=FOLDER, help="Use TLS, with the certificates in this directory.")
+@click.option("--trace", type=FILE, help="Write the trace to this file, for labkit.Trace.open.")
+@click.option("--seed", type=int, help="The seed of the node's random numbers. Default: a new seed for every run.")
 def node(
     program: str,
     id: str,
@@ -76,12 +82,12 @@ def _addresses(
     for peer in peers:
         name, _, address = peer.partition("=")
         if not name or not address:
-            raise LabkitError(f"--peer {peer}: write the id and the address, such as n2=127.0.0.1:7002")
+            raise LabkitError(f"--peer {peer}: specify the id and the address, such as n2=127.0.0.1:7002")
         if name == id:
-            raise LabkitError(f"--peer {peer}: that is this node itself; name the others")
+            raise LabkitError(f"--peer {peer}: that is this node; list only the other nodes")
         others[name] = parse_address(address)
     if own is None:
-        raise LabkitError("where to listen? Give --listen 127.0.0.1:7001, or --cluster with all addresses")
+        raise LabkitError("no address to listen on: pass --listen 127.0.0.1:7001, or --cluster with all addresses")
     return own, others
 
 
@@ -89,9 +95,9 @@ def _addresses(
 @click.argument("address", metavar="HOST:PORT")
 @click.argument("message")
 @click.argument("fields", default="{}")
-@click.option("--timeout", type=float, default=5.0, help="Seconds to wait for the answer (default 5).")
-@click.option("--id", "id", help="The client's id, by default one of chance; with --tls, the one of its certificate.")
-@click.option("--tls", type=FOLDER, help="Talk TLS, with the certificates in this directory.")
+@click.option("--timeout", type=float, default=5.0, help="Seconds to wait for the reply (default 5).")
+@click.option("--id", "id", help="The client's id: random by default; with --tls, the id in its certificate.")
+@click.option("--tls", type=FOLDER, help="Use TLS, with the certificates in this directory.")
 def call(address: str, message: str, fields: str, timeout: float, id: str | None, tls: Path | None) -> None:
     """Ask a node that runs in another process, and print its answer as JSON.
 
@@ -107,7 +113,7 @@ def call(address: str, message: str, fields: str, timeout: float, id: str | None
         try:
             request = msgspec.convert({"$": kind.__struct_config__.tag} | json.loads(fields), kind)
         except (ValueError, TypeError) as error:
-            raise LabkitError(f"{fields} are not the fields of a {kind.__name__} in JSON: {error}") from None
+            raise LabkitError(f"{fields} is not a JSON object with the fields of a {kind.__name__}: {error}") from None
         with connect(address, id=id, tls=tls) as remote:
             click.echo(json.dumps(plain(remote.call(request, timeout=timeout))))
     except (LabkitError, TimeoutError, NodeDown) as error:
@@ -117,7 +123,7 @@ def call(address: str, message: str, fields: str, timeout: float, id: str | None
 @click.command()
 @click.argument("directory", type=FOLDER)
 @click.argument("ids", nargs=-1, required=True)
-@click.option("--days", type=int, default=365, help="How long they hold (default 365).")
+@click.option("--days", type=int, default=365, help="How many days the certificates are valid (default 365).")
 def certificates(directory: Path, ids: tuple[str, ...], days: int) -> None:
     """Make a certificate for each of these nodes and clients, and the lab's own authority if there is none yet.
 

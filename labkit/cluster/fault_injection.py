@@ -154,7 +154,7 @@ class FaultInjection:
         fault = Fault(self._injection_time(), action, *args, **options)
         if not self.scripted and find_pending(self.network, *args) is None:
             there = ", ".join(map(str, in_flight(self.network)[:8])) or "none"
-            raise LabkitError(f"no such message is on its way at {round(fault.time, 9):g} s; on their way: {there}")
+            raise LabkitError(f"no such message is in flight at {round(fault.time, 9):g} s; in flight: {there}")
         self.do(fault)
 
     def _place(self, id: str) -> int:

@@ -81,13 +81,15 @@ def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int
     if at is None:
         return cluster.loop.now, None
     if isinstance(at, bool) or not isinstance(at, int | float):
-        raise LabkitError(f"at={at!r}: give an event's number (int) or a time in virtual seconds (float)")
+        raise LabkitError(f"at={at!r}: pass an event number (int) or a time in virtual seconds (float)")
     if isinstance(at, int):
         if not 0 <= at < len(cluster.trace):
             raise LabkitError(f"there is no event {at} yet: the trace has {len(cluster.trace)} events")
         return cluster.trace[at].time, at + 1
     if not 0 <= at <= cluster.loop.now:
-        raise LabkitError(f"at={at:g}: the run has come to {cluster.loop.now:g} s; a fork begins in what has happened")
+        raise LabkitError(
+            f"at={at:g}: the run has only reached {cluster.loop.now:g} s, and a fork cannot start in the future"
+        )
     return at, None
 
 
@@ -130,9 +132,8 @@ def _compare(cluster: Replayable, other: Replayable) -> None:
         return
     difference = first_difference(islice(rows(cluster.trace), size), other.trace)
     raise LabkitError(
-        "this run cannot be forked: made again, it goes another way.\n"
-        f"{difference}\n"
-        "Either the code is not deterministic (it reads the clock, uses random instead of self.random, or loops over a "
-        "set; `labkit doctor --determinism FILE` finds the place), or a node was changed from outside "
-        "(cluster.nodes[...].x = ...): only runs, faults and requests of clients can be done again."
+        f"this run cannot be forked: replaying it gives a different trace.\n{difference}\nEither the code is not "
+        "deterministic (it reads the clock, uses random instead of self.random, or loops over a set; `labkit doctor "
+        "--determinism FILE` finds the place), or a node was changed from outside (cluster.nodes[...].x = ...): only "
+        "runs, faults and requests of clients can be done again."
     )

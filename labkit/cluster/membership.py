@@ -65,7 +65,7 @@ def assign(
     if nodes is not None:
         programs = dict(nodes)
         if node is not None or size is not None:
-            raise LabkitError("give either a class and a size, or nodes={...}, not both")
+            raise LabkitError("pass either a class and a size, or nodes={...}, not both")
     elif topology is not None:
         ids = {name: name if isinstance(name, str) else f"n{number}" for number, name in enumerate(topology.nodes, 1)}
         programs = {ids[name]: data.get("node", node) for name, data in topology.nodes(data=True)}
@@ -73,9 +73,9 @@ def assign(
             raise LabkitError(f"size={size}, but the topology has {len(programs)} nodes; leave out the size")
     else:
         if size is None:
-            raise LabkitError("how many nodes? Cluster(Player, size=5)")
+            raise LabkitError("the number of nodes is missing: pass a size, as in Cluster(Player, size=5)")
         if not isinstance(size, int) or size < 1:
-            raise LabkitError(f"size={size!r}: a cluster has one node or more")
+            raise LabkitError(f"size={size!r}: a cluster needs at least one node")
         programs = {f"n{number}": node for number in range(1, size + 1)}
     if topology is not None:
         names = list(topology.nodes)
@@ -84,14 +84,12 @@ def assign(
             raise LabkitError("nodes={...} and the topology name different nodes")
         edges = [[known[a], known[b]] for a, b in topology.edges if a != b]
     if not programs:
-        raise LabkitError("a cluster has one node or more")
+        raise LabkitError("a cluster needs at least one node")
     for id, program in programs.items():
         if not (isinstance(program, type) and issubclass(program, Node)):
-            raise LabkitError(
-                f"{id} is to run {program!r}: give a class that derives from Node, as in Cluster(Player, size=5)"
-            )
+            raise LabkitError(f"{id} cannot run {program!r}: pass a subclass of Node, as in Cluster(Player, size=5)")
         if not isinstance(id, str) or not id:
-            raise LabkitError(f"{id!r} cannot be a node's id: give a string, such as 'n1'")
+            raise LabkitError(f"{id!r} is not a valid node id: use a string, such as 'n1'")
     return programs, edges
 
 
@@ -111,7 +109,7 @@ def drawings(programs: Mapping[str, type[Node]]) -> dict[str, dict[str, Any]]:
             continue
         name = f"{program.__name__}.drawn"
         if not isinstance(drawn, Mapping):
-            raise LabkitError(f'{name} is {drawn!r}: give a dict such as {{"label": "ballot"}}')
+            raise LabkitError(f'{name} is {drawn!r}: it must be a dict such as {{"label": "ballot"}}')
         for sign, attribute in drawn.items():
             if sign == "says":
                 _check_sentences(name, attribute)
@@ -120,11 +118,11 @@ def drawings(programs: Mapping[str, type[Node]]) -> dict[str, dict[str, Any]]:
                 near = difflib.get_close_matches(str(sign), DRAWN, n=1)
                 guess = f" Did you mean {near[0]!r}?" if near else ""
                 raise LabkitError(
-                    f"{name} has {sign!r}, and there is no such sign.{guess} There are {', '.join(DRAWN)}, says"
+                    f"{name} has the unknown key {sign!r}.{guess} The valid keys are {', '.join(DRAWN)}, says"
                 )
             if not isinstance(attribute, str) or not all(map(_is_public, attribute.split("."))):
                 raise LabkitError(
-                    f"{name} has {sign!r}: {attribute!r}: give the name of a public attribute of the node, as a string"
+                    f"{name} has {sign!r}: {attribute!r}: use the name of a public attribute of the node, as a string"
                 )
         if drawn:
             found[id] = dict(drawn)
@@ -139,8 +137,11 @@ def _check_sentences(name: str, says: Any) -> None:
     """Raises LabkitError unless `says` gives a sentence for each of some attributes."""
     if not isinstance(says, Mapping) or not all(isinstance(text, str) for text in (*says, *says.values())):
         raise LabkitError(
-            f'{name} has "says": {says!r}: give a dict such as {{"rallies": "{{}} has won {{}} rallies."}}'
+            f'{name} has "says": {says!r}: it must be a dict such as {{"rallies": "{{}} has won {{}} rallies."}}'
         )
     for attribute, text in says.items():
         if text.count("{}") > 2:
-            raise LabkitError(f"{name} says {text!r} of {attribute}: it has two gaps {{}}, the node and the new value")
+            raise LabkitError(
+                f"{name} has the template {text!r} for {attribute}: it needs two placeholders {{}}, for the node and "
+                "the new value"
+            )

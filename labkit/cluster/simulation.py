@@ -79,7 +79,7 @@ class Cluster(FaultInjection, display.Displayable):
         }  # fmt: skip
         programs, edges = assign(node, size, nodes, topology)
         if not isinstance(seed, int):
-            raise LabkitError(f"seed={seed!r}: a seed is a whole number")
+            raise LabkitError(f"seed={seed!r}: the seed must be an integer")
         self.ids = tuple(programs)
         self.seed = seed
         self.title = title or next(iter(programs.values())).__name__
@@ -132,14 +132,14 @@ class Cluster(FaultInjection, display.Displayable):
     ) -> bool | None:
         """Run for `seconds` of virtual time, or until `until(cluster)` is true, for at most `limit` seconds.
 
-        `until` is evaluated before every step. Returns whether it came true, or None without it. An exception in a node
+        `until` is evaluated before every step. Returns whether it became true, or None without it. An exception in a node
         crashes that node and is printed. Raises BudgetExceeded if time stands still or messages multiply without end.
         """
         if (seconds is None) == (until is None):
-            raise LabkitError("say how long to run: cluster.run(5.0), or cluster.run(until=predicate, limit=60)")
+            raise LabkitError("specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, limit=60)")
         span = limit if seconds is None else seconds
         if not isinstance(span, int | float) or not span >= 0:
-            raise LabkitError(f"cannot run for {span!r} s: give a number of virtual seconds, zero or more")
+            raise LabkitError(f"cannot run for {span!r} s: pass a non-negative number of virtual seconds")
         try:
             if until is None:
                 self.advance(self.now + span)
@@ -236,7 +236,10 @@ class Cluster(FaultInjection, display.Displayable):
                 if id not in expected:
                     self.check_id(id)
             if fault.time < self.now or (self.started and not fault.time):
-                raise LabkitError(f"{fault!r} is past, at {self.now:g} s; faults.shift(cluster.now) moves them to now")
+                raise LabkitError(
+                    f"{fault!r} is in the past, because the time is {self.now:g} s; faults.shift(cluster.now) makes "
+                    "the times relative to now"
+                )
         self._expected = expected
         if faults:
             self.remember("inject", faults)
@@ -253,7 +256,7 @@ class Cluster(FaultInjection, display.Displayable):
         LabkitError if the run has started or already follows a schedule.
         """
         if self.started or self.schedule is not None:
-            raise LabkitError("a schedule is for a whole run, and there is one for each: give it to a new cluster")
+            raise LabkitError("a run can follow only one schedule, from its start: pass this one to a new cluster")
         self.remember("follow", schedule)
         self.schedule = schedule
         self.network.schedule = schedule.scheduler(self.network)
@@ -265,7 +268,7 @@ class Cluster(FaultInjection, display.Displayable):
         if not self.started:
             return 0.0
         if self.loop.is_running():
-            raise LabkitError("a node must not do things to the cluster: faults come from outside")
+            raise LabkitError("a node must not control the cluster: faults are injected from outside")
         self.loop.advance(self.now, STEP_LIMIT)
         self.loop.now = max(self.now, _FIRST_INSTANT)
         return self.now
@@ -355,7 +358,7 @@ class Cluster(FaultInjection, display.Displayable):
     def client(self, name: str) -> Client:
         """Return the client with this name, such as "c1", creating it on first use. Its calls form the history."""
         if name in self.programs:
-            raise LabkitError(f"{name} is a node of this cluster: give the client a name of its own, such as 'c1'")
+            raise LabkitError(f"{name} is a node of this cluster: give the client a different name, such as 'c1'")
         if name not in self._clients:
             self._clients[name] = Client(self, name)
         return self._clients[name]
@@ -407,7 +410,7 @@ class Cluster(FaultInjection, display.Displayable):
         if (id in self.programs and not self.network.machines[id].removed) or (clients and id in self._clients):
             return id  # type: ignore[no-any-return]
         why = f"{id} was removed from" if id in self.programs else f"there is no node {id!r} in"
-        also = ", and a client is there once cluster.client(...) was called" if clients else ""
+        also = ", and a client exists only after cluster.client(...) has been called" if clients else ""
         raise UnknownNode(f"{why} this cluster; the nodes are {', '.join(self.ids)}{also}")
 
     def check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
@@ -415,7 +418,7 @@ class Cluster(FaultInjection, display.Displayable):
         if self.trace.edges is not None:
             raise LabkitError(f"{id} cannot join: this cluster has a topology, whose nodes and links are fixed")
         if id in self.programs or id in self._clients or id in expected:
-            raise LabkitError(f"{id} cannot join: the name is taken, now or earlier in this run; choose a new one")
+            raise LabkitError(f"{id} cannot join: the name has already been used in this run; choose a new one")
 
     def __repr__(self) -> str:
         down = [id for id in self.ids if self.started and not self.up(id)]

@@ -48,7 +48,7 @@ class DistributedSystem:
         """Add a node and return its id. Raises LabkitError if the id is taken or the system has started."""
         self._check_not_started("add a node")
         if id in self._programs:
-            raise LabkitError(f"the system has a node {id!r} already; give each its own id")
+            raise LabkitError(f"the system already has a node {id!r}; each node needs a unique id")
         self._programs[id] = node
         return id
 
@@ -59,7 +59,7 @@ class DistributedSystem:
             if id not in self._programs:
                 raise LabkitError(f"there is no node {id!r} to connect; add it first: system.add_node({id!r}, ...)")
         if a == b:
-            raise LabkitError(f"{a} needs no connection to itself")
+            raise LabkitError(f"{a} cannot be connected to itself")
         self._edges.append((a, b))
 
     @property
@@ -94,12 +94,12 @@ class DistributedSystem:
             self.cluster.crash(each)
 
     def run(self, seconds: float) -> None:
-        """Let so many virtual seconds pass."""
+        """Run the system for `seconds` of virtual time."""
         self.cluster.run(seconds)
 
     def _check_not_started(self, what: str) -> None:
         if self._cluster is not None:
-            raise LabkitError(f"the system has started: {what} before that")
+            raise LabkitError(f"the system has already started: {what} before you start it")
 
     def __repr__(self) -> str:
         return f"<DistributedSystem of {', '.join(self._programs) or 'no nodes yet'}>"

@@ -24,14 +24,14 @@ _ADDRESS = re.compile(r"0x[0-9a-fA-F]{6,}")
 ADVICE = {
     "time.": "use self.now, which is the node's own clock in virtual time",
     "date": "use self.now, which is the node's own clock in virtual time",
-    "random.": "use self.random, which is drawn from the run's seed",
-    "os.urandom": "use self.random (uuid4 and secrets draw from the computer): self.random.getrandbits(128)",
-    "the computer": "use self.random, which is drawn from the run's seed",
-    "id()": "addresses differ from process to process: count, or use the node's id",
+    "random.": "use self.random, which is seeded from the run's seed",
+    "os.urandom": "use self.random (uuid4 and secrets are not seeded): self.random.getrandbits(128)",
+    "the computer": "use self.random, which is seeded from the run's seed",
+    "id()": "addresses differ from process to process: use a counter or the node's id",
     "hash()": "the hash of a string differs from process to process: use zlib.crc32 or hashlib",
-    "os.": "what the computer says differs: give it to the program as a constant",
+    "os.": "this value depends on the machine: pass it to the program as a constant",
 }
-SORT = "take it in order: sorted(...)"
+SORT = "iterate in a fixed order: sorted(...)"
 
 
 def main(file: str, seed: int | None = None, seconds: float | None = None) -> int:
@@ -55,7 +55,7 @@ def main(file: str, seed: int | None = None, seconds: float | None = None) -> in
                 print(f"{file} could not be examined:\n{why}", file=sys.stderr)
                 return BAD_INPUT
         if not any(report["clusters"] for report in reports if report):
-            print(f"{file} makes no Cluster: there is nothing to compare", file=sys.stderr)
+            print(f"{file} creates no Cluster, so there is nothing to compare", file=sys.stderr)
             return BAD_INPUT
         return _judge(file, [report for report in reports if report], folders)
 
@@ -66,12 +66,12 @@ def _unusable(path: Path, seconds: float | None) -> str | None:
     if not path.is_file():
         return f"there is no file {path}"
     if seconds is not None and not seconds >= 0:
-        return f"--seconds {seconds}: give a number of virtual seconds, zero or more"
+        return f"--seconds {seconds}: pass a non-negative number of virtual seconds"
     if path.suffix == ".ipynb":
         try:
             json.loads(path.read_text(encoding="utf-8"))["cells"]
         except (ValueError, KeyError, TypeError):
-            return f"{path} is not a notebook: it holds no list of cells in JSON"
+            return f"{path} is not a notebook: it is not JSON with a list of cells"
     return None
 
 
@@ -115,12 +115,12 @@ def _judge(file: str, reports: list[dict[str, Any]], folders: list[Path]) -> int
                 print("\n".join(_causes(file, difference, first, hashes)))
                 return DIFFERS
         if len(first["clusters"]) != len(other["clusters"]):
-            print(f"{file} differs: it makes {len(first['clusters'])} clusters, or {len(other['clusters'])}")
+            print(f"{file} differs: it creates {len(first['clusters'])} clusters, or {len(other['clusters'])}")
             print("\n".join(_causes(file, None, first, hashes)))
             return DIFFERS
     total = sum(cluster["events"] for cluster in first["clusters"])
     many = len(first["clusters"])
-    print(f"{file}: the same in {len(RUNS)} processes ({many} cluster{'s' * (many > 1)}, {total:,} events)")
+    print(f"{file}: identical in {len(RUNS)} processes ({many} cluster{'s' * (many > 1)}, {total:,} events)")
     return SAME
 
 
@@ -143,10 +143,10 @@ def _causes(file: str, difference: Difference | None, report: dict[str, Any], ha
     if hashes:
         loops = [f"{_place(file, loop)}: {loop['what']}: `{loop['source']}`; {SORT}" for loop in report["loops"]]
         causes = causes + loops if not hashing else loops + causes
-        head = "It differs only with the hash seed, so it depends on the order of a set, or on hash(). Likely:"
+        head = "It differs only with the hash seed, so it depends on the order of a set, or on hash(). Likely causes:"
     else:
-        head = "It differs with the same hash seed too, so it depends on something outside of the run. Likely:"
-    unknown = "nothing that labkit watches: a file, the network, or a module that keeps state from run to run?"
+        head = "It differs with the same hash seed too, so it depends on something outside the run. Likely causes:"
+    unknown = "nothing that labkit monitors: a file, the network, or a module that keeps state from run to run?"
     return [head, *(f"  {cause}" for cause in (causes or [unknown])[:5])]
 
 

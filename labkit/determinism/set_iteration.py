@@ -56,10 +56,10 @@ def _uses(tree: ast.AST) -> Iterator[tuple[ast.AST, ast.expr, str]]:
         elif isinstance(node, ast.Call):
             name = _called(node)
             if name == "pop" and isinstance(node.func, ast.Attribute) and not node.args:
-                yield node, node.func.value, "takes some item of a set"
+                yield node, node.func.value, "takes an arbitrary item from a set"
             if name in _IN_ORDER | _CHOOSING:
                 for argument in node.args:
-                    yield node, argument, f"takes a set in its order, by {name}"
+                    yield node, argument, f"depends on the order of a set, through {name}"
 
 
 def _names_of_sets(tree: ast.AST) -> set[str]:

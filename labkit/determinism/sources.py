@@ -50,7 +50,7 @@ class SourceMonitor:
             self._replace(random, name, f"random.{name}()")
         for module, name, what in (
             (os, "urandom", "os.urandom()"),
-            (random, "_urandom", "the computer's randomness (secrets, SystemRandom)"),
+            (random, "_urandom", "the operating system's randomness (secrets, SystemRandom)"),
             (os, "getpid", "os.getpid()"),
             (os, "getenv", "os.environ"),
             (os, "listdir", "os.listdir()"),

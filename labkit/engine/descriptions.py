@@ -15,15 +15,15 @@ if TYPE_CHECKING:
     from labkit.engine.trace import Trace
 
 _LOST = {
-    "loss": "the network lost it", "partition": "the partition stopped it", "cut": "the link is cut",
+    "loss": "the network dropped it", "partition": "a partition blocked it", "cut": "the link is cut",
     "down": "the receiver was not running", "corrupt": "its checksum did not match", "queue": "the queue was full",
 }  # fmt: skip
 _WAITS = {
-    "pause": "the node is paused", "slow": "the node is busy", "disk": "the node waits for its disk",
+    "pause": "the node is paused", "slow": "the node is busy", "disk": "the node is waiting for its disk",
     "clog": "the link is clogged",
 }  # fmt: skip
 _PLAIN = {
-    "heal": "the partition heals", "pause": "{node} pauses", "resume": "{node} goes on", "note": "{node} notes: {data}",
+    "heal": "the partition heals", "pause": "{node} pauses", "resume": "{node} resumes", "note": "{node} notes: {data}",
     "timer": "{node}'s timer {data} fires", "set": "{node} sets its timer {data}", "cancel": "{node} cancels a timer",
     "remove": "{node} is removed from the cluster", "info": "{node} does not know the outcome: {data}",
 }  # fmt: skip
@@ -48,7 +48,7 @@ def describe(event: Event, trace: Trace | None = None) -> str:
     if kind == "send":
         return f"{node} sends {brief(data)} to {peer}"
     if kind in ("duplicate", "corrupt"):
-        return f"the network {'copies' if kind == 'duplicate' else 'alters'} a message to {peer}: {brief(data)}"
+        return f"the network {'duplicates' if kind == 'duplicate' else 'corrupts'} a message to {peer}: {brief(data)}"
     if kind == "start":
         return f"{node} restarts" if (event.id or 2) > 1 else f"{node} starts"
     if kind == "crash":
@@ -72,7 +72,7 @@ def describe(event: Event, trace: Trace | None = None) -> str:
     if kind == "invoke":
         return f"{node} asks {peer}: {brief(data)}"
     if kind == "ok":
-        return f"{node} is told: {brief(data)}"
+        return f"{node} gets the reply {brief(data)}"
     return f"{node} {kind}s"
 
 

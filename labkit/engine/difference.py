@@ -61,7 +61,7 @@ def describe(row: Row | None) -> str:
     time, kind, node, peer, id, due, data = row
     what = {
         "send": lambda: f"{node} sends {_value(data)} to {peer}, to arrive at {due:.6g} s",
-        "duplicate": lambda: f"the network copies {_value(data)} from {node} to {peer}, to arrive at {due:.6g} s",
+        "duplicate": lambda: f"the network duplicates {_value(data)} from {node} to {peer}, to arrive at {due:.6g} s",
         "deliver": lambda: f"{node} receives message {id} from {peer}",
         "drop": lambda: f"message {id} from {peer} to {node} is lost ({data})",
         "start": lambda: f"{node} starts (boot {id})",

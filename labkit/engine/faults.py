@@ -40,9 +40,9 @@ class Fault(Displayable):
 
     def __init__(self, time: float, action: str, *args: Any, when: When | None = None, **options: Any):
         if action not in ACTIONS:
-            raise LabkitError(f"there is no fault {action!r}; there are {', '.join(ACTIONS)}")
+            raise LabkitError(f"unknown fault {action!r}; the faults are {', '.join(ACTIONS)}")
         if not (_is_number(time) and 0 <= time < float("inf")):
-            raise LabkitError(f"a fault's time is a number of virtual seconds, zero or more, not {time!r}")
+            raise LabkitError(f"a fault's time must be a non-negative number of virtual seconds, not {time!r}")
         self.time, self.action, self.when = float(time), action, _check_when(when)
         self.args = tuple(_plain(arg) for arg in args)
         self.options = {name: _plain(value) for name, value in options.items()}
@@ -95,7 +95,7 @@ class Faults(Displayable, list[Fault]):
         faults = list(faults)
         for fault in faults:
             if not isinstance(fault, Fault):
-                raise LabkitError(f"{fault!r} is no fault: give a list such as [Fault(1.0, 'crash', 'n1')]")
+                raise LabkitError(f"{fault!r} is not a fault: pass a list such as [Fault(1.0, 'crash', 'n1')]")
         super().__init__(sorted(faults, key=lambda fault: fault.time))
 
     def __repr__(self) -> str:
@@ -127,7 +127,7 @@ class Faults(Displayable, list[Fault]):
         """The faults of these kinds (all kinds if none is named) for which `where(fault)` is true."""
         for action in actions:
             if action not in ACTIONS:
-                raise LabkitError(f"there is no fault {action!r}; there are {', '.join(ACTIONS)}")
+                raise LabkitError(f"unknown fault {action!r}; the faults are {', '.join(ACTIONS)}")
         return Faults(fault for fault in self if (not actions or fault.action in actions) and where(fault))
 
     def smaller(self) -> Iterator[Faults]:
@@ -166,7 +166,7 @@ class Faults(Displayable, list[Fault]):
             rows = json.loads(text, object_hook=latency.from_json)
             return cls(Fault(time, action, *args, **options) for time, action, args, options in rows)
         except (ValueError, TypeError) as error:
-            raise LabkitError(f"this is not a list of faults in JSON: {error}") from error
+            raise LabkitError(f"this is not a JSON list of faults: {error}") from error
 
 
 def _weaker(fault: Fault, before: float) -> Iterator[Fault]:
@@ -200,7 +200,7 @@ def _check(action: str, args: tuple[Any, ...], options: dict[str, Any]) -> None:
     elif action == "link":
         known = (*links.SETTINGS, *links.SCOPE)
         if len(args) > 2 or not all(arg is None or isinstance(arg, str) for arg in args):
-            raise LabkitError(f"link takes the ids of two nodes, or of one, or none, not {args}")
+            raise LabkitError(f"link takes zero, one or two node ids, not {args}")
         links.check_settings({name: value for name, value in options.items() if name not in links.SCOPE})
     elif action in MESSAGE_ACTIONS:
         known = ("seconds",) if action in ("delay", "duplicate") else ()
@@ -212,9 +212,9 @@ def _check(action: str, args: tuple[Any, ...], options: dict[str, Any]) -> None:
             takes = f"it has {', '.join(known)}" if known else "it has none"
             raise LabkitError(f"{action} has no option {name!r}; {takes}")
         if name in ("one_way", "clients", "wipe") and not isinstance(options[name], bool):
-            raise LabkitError(f"{name}={options[name]!r}: give True or False")
+            raise LabkitError(f"{name}={options[name]!r}: pass True or False")
     if not _is_number(options.get("within", 0)):
-        raise LabkitError(f"within={options['within']!r}: give a number of virtual seconds")
+        raise LabkitError(f"within={options['within']!r}: pass a number of virtual seconds")
     if action == "disk":
         faulty_disk.check_settings(options)
     if action == "slow" and options.get("seconds") is not None:
@@ -230,14 +230,14 @@ def _check_message(action: str, args: tuple[Any, ...], options: dict[str, Any]) 
     named = isinstance(sender, str) and isinstance(receiver, str) and (kind is None or isinstance(kind, str))
     if len(args) > 4 or not named or not isinstance(number, int) or isinstance(number, bool) or number < 1:
         raise LabkitError(
-            f"{action} takes a sender, a receiver, the kind of the message and which of those on their way (1: the one "
-            f"sent first), as in Fault(1.0, {action!r}, 'n1', 'n2', 'Vote', 1), not {args}"
+            f"{action} takes a sender, a receiver, the message type and the message's position among those in flight "
+            f"(1 is the oldest), as in Fault(1.0, {action!r}, 'n1', 'n2', 'Vote', 1), not {args}"
         )
     seconds = options.get("seconds")
     if seconds is None and action == "delay":
-        raise LabkitError("by how much? delay takes seconds=, as in Fault(1.0, 'delay', 'n1', 'n2', seconds=0.5)")
+        raise LabkitError("delay needs the option seconds=, as in Fault(1.0, 'delay', 'n1', 'n2', seconds=0.5)")
     if seconds is not None and not (_is_number(seconds) and 0 <= seconds < float("inf")):
-        raise LabkitError(f"seconds={seconds!r}: give a number of virtual seconds, zero or more")
+        raise LabkitError(f"seconds={seconds!r}: pass a non-negative number of virtual seconds")
 
 
 def _check_groups(groups: tuple[Any, ...], one_way: Any) -> None:
@@ -247,28 +247,30 @@ def _check_groups(groups: tuple[Any, ...], one_way: Any) -> None:
         raise LabkitError(f"a one-way partition needs two groups: {groups}")
     for group in groups:
         if len(set(group)) != len(group):
-            raise LabkitError(f"a node is in this group of a partition twice: {group}")
+            raise LabkitError(f"a node appears twice in this group of the partition: {group}")
 
 
 def _check_new_node(id: str, like: Any = None, peers: Any = None) -> None:
     if not id:
-        raise LabkitError("a node's id is a string with something in it, such as 'n4'")
+        raise LabkitError("a node id must be a non-empty string, such as 'n4'")
     if not (like is None or isinstance(like, str)):
-        raise LabkitError(f"like={like!r}: give the id of the node whose program the new one runs, as in like='n1'")
+        raise LabkitError(f"like={like!r}: pass the id of the node whose program the new one runs, as in like='n1'")
     if peers is not None and not (isinstance(peers, list) and all(isinstance(peer, str) for peer in peers)):
-        raise LabkitError(f"peers={peers!r}: give the ids of the nodes that {id} is to know, as in peers=['n1']")
+        raise LabkitError(f"peers={peers!r}: pass the ids of the nodes that {id} should know, as in peers=['n1']")
 
 
 def _check_clock(options: dict[str, Any]) -> None:
     for name, value in options.items():
         if not (_is_number(value) and abs(value) < float("inf")):
-            raise LabkitError(f"{name}={value!r}: give a number")
+            raise LabkitError(f"{name}={value!r}: pass a number")
     if not options.get("rate", 1.0) > 0:
-        raise LabkitError(f"rate={options['rate']!r}: a clock's rate is above zero (1.0 is true, 1.01 gains 1%)")
+        raise LabkitError(f"rate={options['rate']!r}: a clock's rate must be positive (1.0 is accurate, 1.01 gains 1%)")
     if not options.get("drift", 0.0) > -1:
-        raise LabkitError(f"drift={options['drift']!r}: a clock's drift is above -1 (0.01 gains 1%, -0.01 loses 1%)")
+        raise LabkitError(
+            f"drift={options['drift']!r}: a clock's drift must be greater than -1 (0.01 gains 1%, -0.01 loses 1%)"
+        )
     if {"drift", "jump"} & options.keys() and {"offset", "rate"} & options.keys():
-        raise LabkitError("a clock is set (offset, rate) or changed from what it shows (jump, drift), not both at once")
+        raise LabkitError("either set a clock (offset, rate) or adjust it (jump, drift), but not both at once")
 
 
 def _check_when(when: Any) -> When | None:
@@ -278,9 +280,11 @@ def _check_when(when: Any) -> When | None:
         kind, node, count = when
         if isinstance(kind, str) and (node is None or isinstance(node, str)) and isinstance(count, int) and count > 0:
             if kind not in KINDS:
-                raise LabkitError(f"when={when!r}: nothing of the kind {kind!r} happens; there are {', '.join(KINDS)}")
+                raise LabkitError(f"when={when!r}: unknown event kind {kind!r}; the kinds are {', '.join(KINDS)}")
             return kind, node, count
-    raise LabkitError(f"when={when!r}: give (kind, node or None, how many), as in ('deliver', 'n2', 3), or a seq")
+    raise LabkitError(
+        f"when={when!r}: pass (kind, node or None, count), as in ('deliver', 'n2', 3), or an event number"
+    )
 
 
 KINDS = (

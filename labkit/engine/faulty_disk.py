@@ -37,12 +37,12 @@ def check_settings(settings: dict[str, Any]) -> None:
                 latency.check(value)
         elif name in ("full", "checksum"):
             if not isinstance(value, bool):
-                raise LabkitError(f"{name}={value!r}: give True or False")
+                raise LabkitError(f"{name}={value!r}: pass True or False")
         elif name == "survive":
             if value not in SURVIVE:
-                raise LabkitError(f"survive={value!r}: give {', '.join(map(repr, SURVIVE))}")
+                raise LabkitError(f"survive={value!r}: pass one of {', '.join(map(repr, SURVIVE))}")
         elif not (isinstance(value, int | float) and not isinstance(value, bool) and 0 <= value <= 1):
-            raise LabkitError(f"{name}={value!r}: give a probability between 0 and 1")
+            raise LabkitError(f"{name}={value!r}: pass a probability between 0 and 1")
 
 
 class FaultyStore(Store):

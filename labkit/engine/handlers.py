@@ -59,8 +59,8 @@ def why_none(program: type, kind: type) -> str:
     name, known = kind.__name__, handled(program)
     if any(other.__name__ == name for other in known):
         return (
-            f"{program.__name__} handles an older {name}: {name} was defined again since; "
-            f"run the cell of {program.__name__} again too"
+            f"{program.__name__} handles an outdated version of {name}: {name} has since been redefined, so run the "
+            f"cell that defines {program.__name__} again"
         )
     names = ", ".join(sorted(other.__name__ for other in known))
     return f"{program.__name__} has no handler for {name} (it handles {names}): add a method with @on({name})"

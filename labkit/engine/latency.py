@@ -79,7 +79,7 @@ class Pareto(Model, frozen=True):
         _number(self, "shortest", self.shortest, 0.0)
         _number(self, "alpha", self.alpha, 0.0)
         if not self.shortest or not self.alpha:
-            raise LabkitError(f"{self!r}: shortest and alpha are above zero")
+            raise LabkitError(f"{self!r}: shortest and alpha must be positive")
 
     def quantile(self, u: float) -> float:
         return self.shortest * math.pow(1.0 - u, -1.0 / self.alpha)
@@ -92,7 +92,7 @@ class Measured(Model, frozen=True):
 
     def __post_init__(self) -> None:
         if not isinstance(self.samples, list | tuple) or not self.samples:
-            raise LabkitError("latency.Measured(samples): give a list of at least one number of seconds")
+            raise LabkitError("latency.Measured(samples): pass a non-empty list of durations in seconds")
         for sample in self.samples:
             _number(self, "each sample", sample, 0.0)
         msgspec.structs.force_setattr(self, "samples", tuple(float(sample) for sample in self.samples))
@@ -124,7 +124,7 @@ def check(value: Any, name: str = "latency") -> None:
     low, high = value if isinstance(value, tuple | list) and len(value) == 2 else (value, value)
     if not (_is_number(low) and _is_number(high) and 0 <= low <= high < math.inf):
         raise LabkitError(
-            f"{name}={value!r}: give a number of seconds, or a pair (shortest, longest), or a distribution such as "
+            f"{name}={value!r}: pass a number of seconds, a pair (shortest, longest), or a distribution such as "
             "latency.Exponential(mean=0.02)"
         )
 
@@ -151,7 +151,7 @@ def _number(model: Model, name: str, value: Any, least: float) -> None:
     if not (_is_number(value) and least <= value < math.inf):
         shown = f"{type(model).__name__}: {name} is {value!r}"
         raise LabkitError(
-            f"latency.{shown}; give a number of {'seconds, ' if name != 'alpha' else ''}{least:g} or more"
+            f"latency.{shown}; pass a number of {'seconds, ' if name != 'alpha' else ''}{least:g} or more"
         )
 
 
@@ -159,7 +159,7 @@ def to_json(value: Any) -> Any:
     """For `json.dumps(default=...)`: a distribution as an object with its name under "$"."""
     if isinstance(value, Model):
         return msgspec.to_builtins(value)
-    raise TypeError(f"{value!r} cannot be kept as JSON")
+    raise TypeError(f"{value!r} cannot be stored as JSON")
 
 
 def from_json(data: dict[str, Any]) -> Any:

@@ -44,18 +44,20 @@ def check_settings(settings: dict[str, Any]) -> None:
             latency.check(value)
         elif name in ("cut", "clog", "checksum"):
             if not isinstance(value, bool):
-                raise LabkitError(f"{name}={value!r}: give True or False")
+                raise LabkitError(f"{name}={value!r}: pass True or False")
         elif name == "burst":
             if not (number and value >= 1):
-                raise LabkitError(f"burst={value!r}: give how many messages in a row are lost on average, 1 or more")
+                raise LabkitError(f"burst={value!r}: pass the mean number of consecutive losses, at least 1")
         elif name == "bandwidth":
             if not (number and value > 0):
-                raise LabkitError(f"bandwidth={value!r}: give bytes a second, above zero, or None for no limit")
+                raise LabkitError(
+                    f"bandwidth={value!r}: pass a positive number of bytes per second, or None for no limit"
+                )
         elif name == "queue":
             if not (isinstance(value, int) and number and value >= 0):
-                raise LabkitError(f"queue={value!r}: give how many messages may wait, a whole number, or None")
+                raise LabkitError(f"queue={value!r}: pass the maximum number of queued messages as an integer, or None")
         elif not (number and 0 <= value <= 1):
-            raise LabkitError(f"{name}={value!r}: give a probability between 0 and 1")
+            raise LabkitError(f"{name}={value!r}: pass a probability between 0 and 1")
 
 
 class Link:

@@ -53,13 +53,13 @@ def nemesis(
     known = [*SURVIVABLE, *CORRUPTING]
     for kind in kinds or ():
         if kind not in known:
-            raise LabkitError(f"a nemesis knows no kind of fault {kind!r}; it knows {', '.join(known)}")
+            raise LabkitError(f"unknown kind of fault {kind!r}; a nemesis supports {', '.join(known)}")
     if not (isinstance(seconds, int | float) and 0 < seconds < float("inf")):
-        raise LabkitError(f"seconds={seconds!r}: give how long it goes on, in virtual seconds")
+        raise LabkitError(f"seconds={seconds!r}: pass the duration in virtual seconds")
     if heal_at is not None and not (isinstance(heal_at, int | float) and heal_at > 0):
-        raise LabkitError(f"heal_at={heal_at!r}: give a virtual time, in seconds, at which everything is undone")
+        raise LabkitError(f"heal_at={heal_at!r}: pass the virtual time, in seconds, at which all faults are repaired")
     if not isinstance(seed, int):
-        raise LabkitError(f"seed={seed!r}: a seed is a whole number")
+        raise LabkitError(f"seed={seed!r}: the seed must be an integer")
     most = (len(ids) - 1) // 2 if down is None else down
     end = seconds if heal_at is None else min(seconds, heal_at)
     episodes: list[Episode] = []
@@ -84,7 +84,7 @@ def _ids(nodes: int | Collection[str]) -> list[str]:
         return [f"n{number}" for number in range(1, nodes + 1)]
     if isinstance(nodes, list | tuple | set | frozenset) and nodes and all(isinstance(id, str) for id in nodes):
         return sorted(nodes) if isinstance(nodes, set | frozenset) else list(nodes)
-    raise LabkitError(f"nodes={nodes!r}: give how many nodes there are, or their ids, as in nodes=cluster.ids")
+    raise LabkitError(f"nodes={nodes!r}: pass the number of nodes or their ids, as in nodes=cluster.ids")
 
 
 def _swarm(seed: int, ids: list[str]) -> list[str]:

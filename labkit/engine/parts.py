@@ -168,10 +168,10 @@ def add_part(
     main = outer.main
     main.world.open_parts()
     if not (isinstance(name, str) and name.isidentifier()):
-        raise HandlerError(f"{name!r} cannot be the name of a part: give a word, as in self.part('log', Raft)")
+        raise HandlerError(f"{name!r} is not a valid name for a part: use a single word, as in self.part('log', Raft)")
     part = PartProcess(outer, name, program, peers)
     if part.path in main.parts:
-        raise HandlerError(f"{main.id} has a part {part.path!r} already: give each part a name of its own")
+        raise HandlerError(f"{main.id} already has a part {part.path!r}: each part needs a unique name")
     main.parts.add(part)
     node = part.node
     node.__init__()  # type: ignore[misc]

@@ -21,11 +21,11 @@ from typing import Any, NoReturn
 
 from labkit.errors import LabkitError
 
-_SOCKETS = "nodes talk by self.send and self.call, or by asyncio.open_connection and asyncio.start_server"
+_SOCKETS = "nodes communicate with self.send and self.call, or with asyncio.open_connection and asyncio.start_server"
 _PROGRAMS = "a simulated node cannot start programs"
-_HOST = "nodes are known by their ids, not by addresses"
+_HOST = "nodes are identified by their ids, not by addresses"
 _SIGNALS = "a simulated node receives no signals; crash it with cluster.crash"
-_FILES = "a simulated node has no pipes or files of the computer; it keeps data in self.disk"
+_FILES = "a simulated node has no access to real pipes or files; store data in self.disk"
 
 LOOP = {
     **dict.fromkeys(("add_reader", "add_writer", "remove_reader", "remove_writer"), _SOCKETS),
@@ -36,20 +36,25 @@ LOOP = {
     **dict.fromkeys(("subprocess_exec", "subprocess_shell"), _PROGRAMS),
     **dict.fromkeys(("getaddrinfo", "getnameinfo"), _HOST),
     **dict.fromkeys(("add_signal_handler", "remove_signal_handler"), _SIGNALS),
-    "create_datagram_endpoint": "self.send is what a datagram is: it may be lost, doubled or overtaken",
+    "create_datagram_endpoint": "use self.send: like a datagram, a message may be lost, duplicated or reordered",
     "start_tls": "streams between simulated nodes are not encrypted; leave TLS out",
     "call_soon_threadsafe": "a node is simulated in one thread; use call_soon",
     "set_default_executor": "there are no threads; run_in_executor and to_thread run the function at once",
-    "set_task_factory": "tasks are numbered by labkit, so that every run is the same",
-    "set_exception_handler": "an error that nobody catches crashes the node; catch it where it is raised",
+    "set_task_factory": "labkit numbers the tasks, so that runs are deterministic",
+    "set_exception_handler": "an uncaught exception crashes the node; catch it where it is raised",
     "stop": "the loop belongs to the whole cluster; return from start, or crash the node with cluster.crash",
     "run_forever": "use cluster.run(seconds)",
-    "run_until_complete": "it is running already: await the coroutine, or start it with asyncio.create_task",
+    "run_until_complete": "it is already running: await the coroutine, or start it with asyncio.create_task",
 }
 
 _THREADS = "use asyncio.create_task; asyncio.to_thread runs at once"
 _AROUND: list[tuple[Any, str, str, str]] = [  # where it is, its name, what it does, and what to do instead
-    (time, "sleep", "time.sleep", "it would stop everything and pass no virtual time; use await self.sleep(seconds)"),
+    (
+        time,
+        "sleep",
+        "time.sleep",
+        "it would block the whole simulation without advancing virtual time; use await self.sleep(seconds)",
+    ),
     (threading, "_start_new_thread", "starting a thread", _THREADS),
     (threading, "_start_joinable_thread", "starting a thread", _THREADS),  # from Python 3.13 on
     (socket.socket, "__init__", "a real socket", _SOCKETS),

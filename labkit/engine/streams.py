@@ -59,7 +59,7 @@ class Streams:
         hosts = host if isinstance(host, list | tuple) else [host]
         for name in hosts:
             if name not in ANY and name not in HERE and name != self.id:
-                raise LabkitError(f"{self.id} cannot listen as {name!r}: leave the host out, or give its own id")
+                raise LabkitError(f"{self.id} cannot listen as {name!r}: omit the host, or pass the node's own id")
         number = _port(port or 0) or self._free_port()
         if number in self.servers:
             where = f"error while attempting to bind on address ({self.id!r}, {number}): address already in use"
@@ -206,5 +206,5 @@ class Server(asyncio.AbstractServer):
 def _port(port: Any) -> int:
     number = int(port) if isinstance(port, str) and port.isdecimal() else port
     if not isinstance(number, int) or not 0 <= number < 65536:
-        raise LabkitError(f"port={port!r}: a port is a whole number from 1 to 65535")
+        raise LabkitError(f"port={port!r}: a port must be an integer from 1 to 65535")
     return number

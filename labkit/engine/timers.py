@@ -63,10 +63,10 @@ class Timer:
     def _set(self, delay: float) -> None:
         process = self._process
         if not process.alive:
-            raise NodeDown(f"{process.id} is down: its timers ended with it")
+            raise NodeDown(f"{process.id} is down: its timers were cancelled when it crashed")
         if not delay >= 0:
             raise HandlerError(
-                f"the timer {self.name} was set to {delay!r} s; a delay is a number of seconds, zero or more"
+                f"the timer {self.name} was set to {delay!r} s; a delay must be a non-negative number of seconds"
             )
         self.delay = delay
         now = process.loop.now

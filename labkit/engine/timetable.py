@@ -90,7 +90,7 @@ class Priorities:
     def __init__(self, seed: int, changes: Iterable[int] = (), step: float = 0.001):
         self.seed, self.changes, self.step = seed, tuple(changes), step
         if not all(isinstance(change, int) and change > 0 for change in self.changes):
-            raise LabkitError(f"changes={self.changes}: give the numbers of deliveries, from 1 on")
+            raise LabkitError(f"changes={self.changes}: pass delivery numbers, starting at 1")
         check(step, "step")
 
     def __repr__(self) -> str:
@@ -117,7 +117,7 @@ def from_json(text: str) -> Timetable | Priorities:
             return Priorities(data["priorities"], data["changes"], data["step"])
         return Timetable(data["deliveries"], data["rest"])
     except (ValueError, TypeError, KeyError) as error:
-        raise LabkitError(f"this is no timetable in JSON: {error!r}") from error
+        raise LabkitError(f"this is not a timetable in JSON: {error!r}") from error
 
 
 def _delivery(entry: Any) -> Delivery:
@@ -130,8 +130,8 @@ def _delivery(entry: Any) -> Delivery:
             raise TypeError
     except TypeError:
         raise LabkitError(
-            f"{entry!r} is no delivery: give (sender, receiver, kind of message, its number, seconds), "
-            "as in ('n1', 'n2', 'Vote', 1, 0.01); None instead of the seconds loses it"
+            f"{entry!r} is not a delivery: pass (sender, receiver, message type, number, seconds), as in ('n1', 'n2', "
+            "'Vote', 1, 0.01); None in place of the seconds drops the message"
         ) from None
     return delivery
 

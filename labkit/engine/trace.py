@@ -401,7 +401,9 @@ class Trace(Displayable):
             renderer("replay").Replay(self, **page).save(path)
             return
         if page:
-            raise LabkitError(f"only a page has {', '.join(page)}: give the file a name that ends in .html, not {path}")
+            raise LabkitError(
+                f"only an HTML page has {', '.join(page)}: give the file a name that ends in .html, not {path}"
+            )
         from labkit.engine import trace_file
 
         trace_file.write(self, Path(path))

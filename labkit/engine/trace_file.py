@@ -36,7 +36,9 @@ def read(path: str | Path) -> Trace:
             for number, line in enumerate(file, 2):
                 values = _row(line)
                 if values[0] < before:
-                    raise ValueError(f"its time, {values[0]:g} s, is before that of the line above, {before:g} s")
+                    raise ValueError(
+                        f"its time, {values[0]:g} s, is earlier than that of the previous line, {before:g} s"
+                    )
                 before = values[0]
                 trace.record(values)
                 if number % EVENTS == 0:
@@ -66,7 +68,7 @@ def _row(line: bytes) -> Sequence[Any]:
     except msgspec.ValidationError as error:
         text, found = str(error), json.loads(line)
         if not isinstance(found, list) or len(found) != WIDTH:
-            raise ValueError(f"an event is an array of {WIDTH} values: {', '.join(COLUMNS)}") from None
+            raise ValueError(f"an event must be an array of {WIDTH} values: {', '.join(COLUMNS)}") from None
         for place, name in enumerate(COLUMNS):
             text = text.replace(f" - at `$[{place}]`", f" as its {name}")
         raise ValueError(text[0].lower() + text[1:]) from None
@@ -74,7 +76,7 @@ def _row(line: bytes) -> Sequence[Any]:
         try:
             row = msgspec.convert(json.loads(line), _ROW)  # json reads NaN and Infinity too
         except (ValueError, RecursionError):
-            raise ValueError(f"this is not JSON ({error})") from None
+            raise ValueError(f"invalid JSON ({error})") from None
     if row[1] not in _KNOWN:
-        raise ValueError(f"there is no kind of event {row[1]!r}")
+        raise ValueError(f"unknown event kind {row[1]!r}")
     return row

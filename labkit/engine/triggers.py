@@ -32,7 +32,7 @@ class FaultTriggers:
     def arm(self, fault: Fault) -> None:
         """From now on, wait for what the fault waits for."""
         if not self._network.traced:
-            raise LabkitError(f"{fault!r} waits for an event, and this cluster records none: leave out trace=False")
+            raise LabkitError(f"{fault!r} waits for an event, but this cluster records no events: remove trace=False")
         if self._network.watch is None:
             self._network.watch_with(self)
         self.armed.append((fault, fault.count))

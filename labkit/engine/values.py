@@ -41,7 +41,7 @@ def copy(value: Any, where: str = "the value") -> Any:
     except _NotData:
         place, found = next(_non_data(value, where))
     raise LabkitError(
-        f"{place} is a {type(found).__name__}; only data can be kept: numbers, strings, lists, dicts, sets, messages"
+        f"{place} is a {type(found).__name__}; only data can be stored: numbers, strings, lists, dicts, sets, messages"
     )
 
 

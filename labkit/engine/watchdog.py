@@ -27,12 +27,15 @@ class EndlessLoop(BaseException):
     it."""
 
     def __str__(self) -> str:
-        return "one step runs on and on, so no message arrives and no time passes: an endless loop?"
+        return "a single step never finishes, so no message arrives and no time passes: is there an endless loop?"
 
 
 class Flood(EndlessLoop):
     def __str__(self) -> str:
-        return f"over {PENDING_LIMIT:,} messages and timers are waiting, and one step makes ever more: an endless loop?"
+        return (
+            f"over {PENDING_LIMIT:,} messages and timers are pending, and a single step keeps creating more: is there "
+            "an endless loop?"
+        )
 
 
 class Watchdog:

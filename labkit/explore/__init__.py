@@ -115,12 +115,12 @@ def explore(
 
 def _first_run(experiment: Experiment, seed: int, shown: Progress) -> Run:
     """The undisturbed run. Raises LabkitError if it is interrupted, because it does not seem to end."""
-    shown.say(lambda: "The first run, undisturbed …", now=True)
+    shown.say(lambda: "The first run, without faults …", now=True)
     try:
         return experiment.run(Plan(seed, Faults()))
     except KeyboardInterrupt as interrupt:
         told = " ".join(getattr(interrupt, "__notes__", ["It was interrupted."]))
-        raise LabkitError(f"the first run, without any fault, had not come to its end. {told}") from None
+        raise LabkitError(f"the first run, without any fault, had not finished. {told}") from None
 
 
 def rerun(
@@ -148,11 +148,12 @@ def _maker(make: Any, size: int | None, options: dict[str, Any]) -> Make:
         return functools.partial(Cluster, **options)
     if isinstance(make, type) or not callable(make):
         raise LabkitError(
-            f"{make!r} is neither a class that derives from Node nor a function make(seed=..., faults=...) that gives "
-            "a cluster"
+            f"{make!r} is neither a subclass of Node nor a function make(seed=..., faults=...) that returns a cluster"
         )
     if size is not None:
-        raise LabkitError("size= is for a class of nodes; a function that makes clusters decides their size itself")
+        raise LabkitError(
+            "size= applies only to a node class; a function that creates clusters chooses their size itself"
+        )
     return functools.partial(make, **options) if options else make  # type: ignore[no-any-return]
 
 
@@ -170,7 +171,7 @@ def _run_for_a_while(cluster: Cluster) -> None:
 
 def _check_number(name: str, value: Any) -> None:
     if value is not None and not (isinstance(value, int | float) and not isinstance(value, bool) and value > 0):
-        raise LabkitError(f"{name}={value!r}: pass a number above zero")
+        raise LabkitError(f"{name}={value!r}: pass a positive number")
 
 
 def classes_of(experiment: Experiment) -> dict[str, str]:

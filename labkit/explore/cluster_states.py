@@ -38,7 +38,7 @@ class Limits:
     def __post_init__(self) -> None:
         for name, value in vars(self).items():
             if value is not None and not (type(value) is int and value >= 0):
-                raise LabkitError(f"{name}={value!r}: give a whole number, or None for any number")
+                raise LabkitError(f"{name}={value!r}: pass an integer, or None for no limit")
 
 
 SPENDS = {"timer": "timers", "lose": "losses", "duplicate": "duplicates", "crash": "crashes", "restart": "restarts"}

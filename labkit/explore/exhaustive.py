@@ -115,8 +115,8 @@ def _words(script: Script, exact: str) -> str:
         f"{id} asks {', then '.join(f'{message!r} of {to}' for to, message in requests)}"
         for id, requests in script.clients.items()
     )
-    clocks = f". Each node has a clock of its own and the random numbers of one seed, because {exact}" if exact else ""
-    asked = f"Clients, each as soon or as late as can be: {clients}" if clients else "No client asks anything"
+    clocks = f". Each node has its own clock and the random numbers of a single seed, because {exact}" if exact else ""
+    asked = f"Client requests, at every possible time: {clients}" if clients else "There are no client requests"
     return f"every order of deliveries and timers{clocks}. {asked}"
 
 
@@ -128,8 +128,8 @@ def _finding(experiment: Experiment, schedule: Schedule, exact: bool) -> Finding
         raise Unsearchable("it behaves differently without them")
     if run.violation is None:
         raise LabkitError(
-            "a violation was found, but not when the same schedule was run again. Does a node use something that is "
-            "not its own: a global variable, an attribute of the class, time.time(), random.random()?"
+            "a violation was found, but not when the same schedule was run again. Does a node use state from outside "
+            "the node: a global variable, a class attribute, time.time(), random.random()?"
         )
     length = len(steps(run.trace, run.violation))
     return Finding(experiment, 0, plan, run.violation, length, ShrinkResult(plan, run, 0, True), exact=True)
@@ -318,7 +318,7 @@ class StateSearch:
 def _with(limits: Limits, own: dict[str, int | None]) -> Limits:
     unknown = own.keys() - vars(limits).keys()
     if unknown:
-        raise LabkitError(f"a goal has no limit {', '.join(sorted(unknown))}; there are {', '.join(vars(limits))}")
+        raise LabkitError(f"a goal has no limit {', '.join(sorted(unknown))}; the limits are {', '.join(vars(limits))}")
     return replace(limits, **own)
 
 
@@ -329,7 +329,7 @@ def _observer(experiment: Experiment) -> Observer | None:
         return None
     if not experiment.script.clients:
         raise LabkitError(
-            f"{name_of(checks[0])} judges what clients are told, but no client asks anything: let the scenario do so, "
-            "or give it as Script(c1=[...])"
+            f"{name_of(checks[0])} checks the clients' results, but there are no client requests: send some in the "
+            "scenario, or pass Script(c1=[...])"
         )
     return CheckedHistory(experiment.script.clients, lambda trace: any(judge(check, trace) for check in checks))

@@ -142,7 +142,7 @@ class Experiment:
             raise
         except Exception as error:
             raise LabkitError(
-                f"no cluster came of {name_of(self.make)}(seed={plan.seed}, faults=...): {_where(error)}"
+                f"{name_of(self.make)}(seed={plan.seed}, faults=...) failed to create a cluster: {_where(error)}"
             ) from error
         if not isinstance(cluster, Cluster):
             raise LabkitError(
@@ -159,13 +159,13 @@ class Experiment:
         name = name_of(self.make)
         if cluster.seed != plan.seed:
             raise LabkitError(
-                f"{name}(seed={plan.seed}, faults=...) made a cluster with seed {cluster.seed}, so all runs would be "
-                "the same: pass the seed on, as in Cluster(MyNode, 3, seed=seed, faults=faults)"
+                f"{name}(seed={plan.seed}, faults=...) created a cluster with seed {cluster.seed}, so all runs would "
+                "be the same: pass the seed on, as in Cluster(MyNode, 3, seed=seed, faults=faults)"
             )
         if plan.faults and not cluster.faults and not any(type(entry[3]) is Fault for entry in cluster.loop.heap):
             raise LabkitError(
-                f"{name}(seed={plan.seed}, faults=...) made a cluster without these faults (other latencies are among "
-                "them): pass them on, as in Cluster(MyNode, 3, seed=seed, faults=faults)"
+                f"{name}(seed={plan.seed}, faults=...) created a cluster without these faults (which include latency "
+                "changes): pass them on, as in Cluster(MyNode, 3, seed=seed, faults=faults)"
             )
 
     def _drive(self, cluster: Cluster, scenario: Scenario) -> tuple[str, Violation | None]:
@@ -183,7 +183,7 @@ class Experiment:
         except ENDS as error:
             return f"{type(error).__name__}: {error}", None
         except AssertionError as error:
-            what = f"{name_of(scenario)} asserts otherwise: {_where(error)}"
+            what = f"an assertion in {name_of(scenario)} failed: {_where(error)}"
             return "", Violation("Assertion", what, max(0, len(cluster.trace) - 1), cluster.now)
         except Exception as error:
             when = f"seed {cluster.seed}, at {cluster.now:g} s"
@@ -259,8 +259,8 @@ def _violation(name: str, answer: Any, trace: Trace) -> Violation | None:
     if isinstance(answer, Verdict):
         return violation_of(trace, name, answer)
     raise LabkitError(
-        f"the property {name} returned {answer!r}: a property returns None if it holds, else a "
-        "labkit.check.Violation (or the Verdict of a checker of histories)"
+        f"the property {name} returned {answer!r}: a property must return None if it holds, and otherwise a "
+        "labkit.check.Violation (or a history checker's Verdict)"
     )
 
 

@@ -189,7 +189,7 @@ class Harness:
                 raise UnknownNode(f"{id} cannot send to {to!r}: its peers are {', '.join(peers)}")
             if call is not None:
                 if not (type(call) is int and call > CALLS):
-                    raise HandlerError(f"send takes who gets it and the message: what is {call!r} for?")
+                    raise HandlerError(f"send takes a receiver and a message, but got the extra argument {call!r}")
                 self.last_call = call
             self.sent.append(Envelope(0, id, to, by_value(message), call, reply))
             self.record((self.loop.now, "send", id, to, None, None, self.sent[-1].message))
@@ -225,7 +225,7 @@ class Harness:
         raise NotSearched("streams cannot be searched: their retransmissions never end; send messages instead")
 
     def open_parts(self) -> None:
-        raise NotSearched("a node made of parts cannot be searched: search the class of each part by itself")
+        raise NotSearched("a node made of parts cannot be searched: search the class of each part separately")
 
     def failed(self, process: Any, error: BaseException) -> None:
         if isinstance(error, Unsearchable | NotSearched):

@@ -153,8 +153,8 @@ class NodeStates:
             self._happen(harness, event)
         if state.events and self._sent(harness) != state.sent:
             raise LabkitError(
-                f"{id} behaves differently when the same happens to it again. Does it use something that is not its "
-                "own: a global variable, an attribute of the class, time.time(), random.random()?"
+                f"{id} behaves differently when the same event is replayed. Does it use state from outside the node: "
+                "a global variable, a class attribute, time.time(), random.random()?"
             )
         return harness
 

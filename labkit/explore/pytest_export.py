@@ -115,7 +115,7 @@ def as_test(finding: Finding, part: tuple[str, str] | None = None) -> str:
     first = sorted(writer.imports.items(), key=lambda pair: (pair[0] != "functools", pair[0]))
     lines = [f"from {module} import {', '.join(sorted(names))}" for module, names in first]
     if writer.missing:
-        lines += ["", f"# Put here, or import: {', '.join(dict.fromkeys(writer.missing))}"]
+        lines += ["", f"# Define here, or import: {', '.join(dict.fromkeys(writer.missing))}"]
     word = re.sub(r"\W+", "_", finding.violation.property.lower()).strip("_") or "the_property"
     arguments = ",\n".join([make, scenario, f"[{', '.join(checks)}]", *plan])
     indented = "\n".join(" " * 8 + line for line in arguments.splitlines())

@@ -129,7 +129,7 @@ class Interval(float):
         return Interval, (self.low, self.high)
 
     def _tell(self, *_: Any) -> NoReturn:
-        raise Unsearchable("it decides by a random number out of a continuum")
+        raise Unsearchable("it branches on a continuous random value")
 
     __bool__ = __int__ = __float__ = __trunc__ = __round__ = __floor__ = __ceil__ = _tell  # type: ignore[assignment]
     __rtruediv__ = __floordiv__ = __mod__ = __pow__ = __rpow__ = _tell  # type: ignore[assignment]

@@ -26,12 +26,12 @@ from labkit.explore.shrinking import shrink as make_smaller
 
 CAUSES = (
     "Usual causes: the order of a set of strings, time.time() instead of self.now, the random module instead of "
-    "self.random, attributes of the class (or globals) that outlive a run, and id() or hash() of objects. "
-    "`labkit doctor --determinism FILE` finds the line"
+    "self.random, class attributes (or globals) that outlive a run, and id() or hash() of objects. `labkit doctor "
+    "--determinism FILE` finds the line"
 )
 LEFT_OVER = (
-    "Does a node change something outside of it, such as a global dict? All nodes share that, and the next run finds "
-    "it changed."
+    "Does a node modify something outside itself, such as a global dict? All nodes share it, and the change carries "
+    "over to the next run."
 )
 
 
@@ -97,7 +97,7 @@ class Finding:
     def ending(self) -> str:
         """What follows the steps where something never happens: more steps, which change nothing."""
         more = len(loop(self.run.trace, self.violation))
-        until = f"until {self.violation.time:.3f} s, nothing changes any more"
+        until = f"until {self.violation.time:.3f} s, nothing else changes"
         return f"Then, {until}, in {more} more step{'s' * (more != 1)}." if more else ""
 
     def replay(self) -> Run:
@@ -154,7 +154,7 @@ class Finding:
 
     def origin(self) -> str:
         """Which run it was."""
-        return "Found by searching everything" if self.exact else f"Run {self.number:,} (seed {self.original.seed})"
+        return "Found by exhaustive search" if self.exact else f"Run {self.number:,} (seed {self.original.seed})"
 
     def lengths(self) -> str:
         """How long it is, before and after shrinking."""
@@ -163,7 +163,7 @@ class Finding:
         if self.exact and self.before == len(self.steps):
             return f"{self.before} step{'s' * (self.before != 1)}"
         how = f"shrunk from {self.before} steps to {len(self.steps)} in {self.shrunk.runs:,} runs"
-        return how if self.shrunk.complete else f"{how} (stopped before the end; .shrink() goes on)"
+        return how if self.shrunk.complete else f"{how} (stopped early; .shrink() continues)"
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
         from labkit.explore.report_view import finding_html
@@ -206,11 +206,9 @@ class Report:
             return f"Violated: {self.finding.violation.property}"
         if self.outcome == UNKNOWN:
             seen = f"No violation in {self.runs:,} {self.unit}, but {self.stopped}" if self.runs else self.stopped
-            return f"Unknown: {names}. {seen or 'Not one run was made'}"
+            return f"Unknown: {names}. {seen or 'No run was completed'}"
         if self.strategy == "exhaustive":
-            bound = (
-                f" (as deep as was asked for: {self.stopped.removeprefix('it stopped at ')})" if self.stopped else ""
-            )
+            bound = f" (to the requested depth: {self.stopped.removeprefix('it stopped at ')})" if self.stopped else ""
             return f"Held in all {self.runs:,} {self.unit}{bound}: {names}"
         so_far = " so far, before the interrupt" if self.interrupted else ""
         return f"Held in {self.runs:,} {self.unit}{so_far}: {names}"
@@ -225,7 +223,7 @@ class Report:
         parts = [
             speed,
             f"{self.events:,} events",
-            f"{len(coverage.edges):,} kinds of steps and {len(coverage.states):,} states of nodes seen",
+            f"{len(coverage.edges):,} kinds of steps and {len(coverage.states):,} node states seen",
             f"faults: {faults or 'none'}",
         ]
         return "; ".join(parts)
@@ -235,11 +233,13 @@ class Report:
         remarks = [f"Goal {number}, {name}: reached after {steps} steps." for number, (name, steps)
                    in enumerate(self.reached, 1)]  # fmt: skip
         if self.interrupted:
-            remarks.append("The search was interrupted. This is what it had found by then.")
+            remarks.append("The search was interrupted. These are the results so far.")
         for why, times in sorted(self.ended.items()):
-            remarks.append(f"In {times:,} runs the scenario ended early, with {why}; those were judged up to there.")
+            remarks.append(
+                f"In {times:,} runs the scenario ended early, with {why}; those runs were checked up to that point."
+            )
         if self.outcome == HOLDS and self.stopped:
-            remarks.append("Nothing deeper was searched: raise depth=, or give goals= to go on from.")
+            remarks.append("Nothing deeper was searched: increase depth=, or pass goals= to continue from.")
         if self.outcome == HOLDS and self.strategy != "exhaustive":
             remarks.append("This is not a proof: another run may still violate a property.")
         return remarks
@@ -289,8 +289,8 @@ def examine(
             violated, differs = met, _difference(met.trace, second.trace)
         if violated.violation is None:
             raise LabkitError(
-                f"this code is not deterministic: run {number} (seed {plan.seed}) violated a property, and when it was "
-                f"made again it did not. {differs} {CAUSES}."
+                f"this code is not deterministic: run {number} (seed {plan.seed}) violated a property, but did not "
+                f"when it was repeated. {differs} {CAUSES}."
             )
         before = len(steps(violated.trace, violated.violation))
         shrunk = ShrinkResult(plan, violated, 0, False)
@@ -314,10 +314,10 @@ def _difference(one: Trace, other: Trace) -> str:
     difference = first_difference(one, other)
     if difference is not None:
         cause = "" if difference.time else f"\n{LEFT_OVER}"
-        return f"This code is not deterministic: made twice from the same seed, the run differs at {difference}.{cause}"
+        return f"This code is not deterministic: two runs with the same seed differ at {difference}.{cause}"
     return (
-        "This code is not deterministic: the run differed in the worker that met it, though not here. What outlives a "
-        "run, such as an attribute of the class, or the process, may be the cause."
+        "This code is not deterministic: the run behaved differently in the worker process that found it. The cause "
+        "may be state that outlives a run, such as a class attribute, or that differs between processes."
     )
 
 

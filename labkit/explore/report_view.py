@@ -76,8 +76,7 @@ def _evidence(finding: Finding) -> str:
         parts.append(_more(finding.ending))
     parts.append(f"<details><summary>Watch it happen</summary>{finding.view().fragment()}</details>")
     parts.append(
-        "<details><summary>Have the same run again: a test for pytest</summary>"
-        f"<pre>{escape(finding.as_test())}</pre></details>"
+        f"<details><summary>Reproduce this run: a pytest test</summary><pre>{escape(finding.as_test())}</pre></details>"
     )
     return "".join(parts)
 

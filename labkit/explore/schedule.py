@@ -49,7 +49,7 @@ class Choice:
 
     def __post_init__(self) -> None:
         if self.do not in ACTIONS:
-            raise LabkitError(f"a schedule has no {self.do!r}; there are {', '.join(ACTIONS)}")
+            raise LabkitError(f"unknown schedule action {self.do!r}; the actions are {', '.join(ACTIONS)}")
 
     def __repr__(self) -> str:
         parts = [repr(self.do), repr(self.node)]
@@ -66,7 +66,7 @@ class Schedule(list[Choice]):
         super().__init__(choices)
         for choice in self:
             if not isinstance(choice, Choice):
-                raise LabkitError(f"{choice!r} is not a choice: give a list such as [Choice('crash', 'n1')]")
+                raise LabkitError(f"{choice!r} is not a choice: pass a list such as [Choice('crash', 'n1')]")
 
     def __repr__(self) -> str:
         return f"Schedule([\n{''.join(f'    {choice!r},{chr(10)}' for choice in self)}])" if self else "Schedule()"
@@ -168,7 +168,7 @@ class _Run:
         number = self.invoked.get(choice.node, 0)
         to, message = (*self.asked.get(choice.node, ()), ("nobody", None))[number]
         if (to, plain(message)) != (choice.peer, choice.what):
-            raise _Impossible("the client does not ask this next")
+            raise _Impossible("this is not the client's next request")
         self.invoked[choice.node] = number + 1
         self.trace.record((self.trace.now, "invoke", choice.node, to, number + 1, None, message))
         self.send(Envelope(0, choice.node, to, message, CALLS + number + 1))
@@ -180,7 +180,7 @@ class _Run:
             for one in reversed(self.in_flight)
             if (one.sender, one.receiver) == (choice.peer, choice.node) and plain(one.message) == choice.what
         }
-        one = like[_one_of(sorted(like), choice.which, "message on its way")]
+        one = like[_one_of(sorted(like), choice.which, "message in flight")]
         (id, _, to, message, _, reply), now = one, self.trace.now
         if choice.do == "duplicate":
             self.messages = id = self.messages + 1

@@ -104,7 +104,7 @@ class Script:
         """Raises LabkitError if a request is for a node that does not exist, or a client has the name of a node."""
         for _, client, to, message, _ in self.requests:
             if client in nodes:
-                raise LabkitError(f"{client} is a node: give the client a name of its own, such as 'c1'")
+                raise LabkitError(f"{client} is a node: give the client a different name, such as 'c1'")
             if to not in nodes:
                 raise LabkitError(f"{client} asks {to!r} ({message!r}), but the nodes are {', '.join(nodes)}")
 

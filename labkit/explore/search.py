@@ -75,9 +75,9 @@ class Search:
         """How far the search has come, in words."""
         seconds, coverage = time.monotonic() - self._begin, self.total.coverage
         return (
-            f"{self.made:,} runs ({self.made / max(seconds, 1e-6):,.0f}/s), {self.total.events:,} events, "
+            f"{self.made:,} runs ({self.made / max(seconds, 1e-06):,.0f}/s), {self.total.events:,} events, "
             f"{sum(coverage.faults.values()):,} faults, {len(coverage.edges):,} kinds of steps, "
-            f"{len(coverage.states):,} states of nodes, {seconds:.0f} s"
+            f"{len(coverage.states):,} node states, {seconds:.0f} s"
         )
 
     def _check_time(self, number: int) -> None:
@@ -86,9 +86,9 @@ class Search:
         late = time.monotonic() - self._deadline
         if late > GRACE:
             raise LabkitError(
-                f"a run has not come to its end {late:.0f} s after the time of the search: does the scenario, or a "
-                f"property, loop for ever in run {number:,} or one soon after? It shows where when you interrupt "
-                f"explore(..., seed={self._job.strategy.seed + number}, workers=1)"
+                f"a run has not finished {late:.0f} s after the search's time limit: does the scenario, or a "
+                f"property, loop forever in run {number:,} or one soon after? To see where, interrupt explore(..., "
+                f"seed={self._job.strategy.seed + number}, workers=1)"
             )
 
     def _more(self) -> bool:

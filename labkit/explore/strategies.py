@@ -70,10 +70,12 @@ def choose(name: str, base: FirstRun, seed: int, faults: Choice, depth: int) -> 
     own = faults if callable(faults) else None
     kinds = () if own else _kinds(faults, base)  # type: ignore[arg-type]
     if not isinstance(depth, int) or depth < 1:
-        raise LabkitError(f"depth={depth!r}: the depth of a bug is the number of orders that it needs, 1 or more")
+        raise LabkitError(
+            f"depth={depth!r}: the depth of a bug is the number of ordering constraints that it needs, at least 1"
+        )
     bound = f"1/({base.channels} · {base.deliveries}^{depth - 1})"
     guarantee = (
-        f"a bug that needs {depth} order{'s' * (depth > 1)} of deliveries is met in a run with a probability of at "
+        f"a bug that needs {depth} ordering constraint{'s' * (depth > 1)} is found in each run with probability at "
         f"least {bound}: {base.channels} channels, {base.deliveries} deliveries"
     )
     swarm = "random walks, each with a random subset of faults and its own latencies"
@@ -81,8 +83,8 @@ def choose(name: str, base: FirstRun, seed: int, faults: Choice, depth: int) -> 
         if base.timers or kinds or own:
             return Strategy(
                 "mixed",
-                f"{swarm}, in turn with priorities (PCT, depth {depth}): timers and faults matter here, and no single "
-                "strategy finds all",
+                f"{swarm}, alternating with priorities (PCT, depth {depth}): timers and faults matter here, and no "
+                "single strategy finds every bug",
                 base, seed, kinds, own, depth,
             )  # fmt: skip
         why = f"priorities (PCT): there are no timers and no faults, so only the order of messages matters; {guarantee}"
@@ -91,7 +93,7 @@ def choose(name: str, base: FirstRun, seed: int, faults: Choice, depth: int) -> 
         return Strategy(name, swarm, base, seed, kinds, own, depth)
     if name == "pct":
         return Strategy(name, f"priorities; {guarantee}", base, seed, kinds, own, depth)
-    raise LabkitError(f'there is no strategy {name!r}; there are "auto", "random", "pct" and "exhaustive"')
+    raise LabkitError(f'unknown strategy {name!r}; the strategies are "auto", "random", "pct" and "exhaustive"')
 
 
 def _kinds(faults: bool | Collection[str], base: FirstRun) -> tuple[str, ...]:
@@ -99,12 +101,12 @@ def _kinds(faults: bool | Collection[str], base: FirstRun) -> tuple[str, ...]:
     if isinstance(faults, bool):
         chosen: tuple[str, ...] = tuple(SURVIVABLE) if faults else ()
     elif isinstance(faults, str):
-        raise LabkitError(f"faults={faults!r}: give a list of kinds, such as [{faults!r}]")
+        raise LabkitError(f"faults={faults!r}: pass a list of kinds, such as [{faults!r}]")
     else:
         chosen = tuple(kind for kind in known if kind in faults)
     for kind in () if isinstance(faults, bool) else faults:
         if kind not in known:
-            raise LabkitError(f"there is no kind of fault {kind!r}; there are {', '.join(known)}")
+            raise LabkitError(f"unknown kind of fault {kind!r}; the kinds are {', '.join(known)}")
     return chosen if len(base.nodes) > 1 else tuple(kind for kind in chosen if kind in ALONE or kind in CORRUPTING)
 
 
@@ -128,7 +130,7 @@ def _given(own: Callable[[int], Any], seed: int) -> Faults:
     try:
         return Faults(own(seed))
     except Exception as error:
-        raise LabkitError(f"faults({seed}) gave no faults: {type(error).__name__}: {error}") from error
+        raise LabkitError(f"faults({seed}) failed: {type(error).__name__}: {error}") from error
 
 
 def _crash_point(rng: random.Random, base: FirstRun) -> Faults:

@@ -86,7 +86,7 @@ class Memory(Node):
         action = actions(self._schedule, self._n)[self._turn]
         self._turn += 1
         if action.kind == CRASH:
-            self.note(f"p{action.process} crashes: it takes no step any more")
+            self.note(f"p{action.process} crashes and takes no further steps")
             self._memory = self._space.crash(self._memory, action.process)
         elif action.kind == FLUSH:
             self._flush(action.process)

@@ -68,11 +68,11 @@ def run_text(run: Execution) -> str:
     ]
     out.insert(1, "-" * max(map(len, out)))
     if run.loop is not None:
-        out.append(f"{_circle(run)} round and round.")
+        out.append(f"{_circle(run)} forever.")
     if len(lines) > len(shown):
-        out.append(f"... and {len(lines) - len(shown)} steps more.")
+        out.append(f"... and {len(lines) - len(shown)} more steps.")
     if run.violation is not None:
-        out.append(f"{run.violation[0]} is broken: {run.violation[1]}.")
+        out.append(f"{run.violation[0]} is violated: {run.violation[1]}.")
     elif any(value is not None for value in run.results.values()):
         out.append("They return " + ", ".join(f"{value!r} (p{me})" for me, value in run.results.items()) + ".")
     return "\n".join(out)
@@ -81,7 +81,7 @@ def run_text(run: Execution) -> str:
 def _circle(run: Execution) -> str:
     assert run.loop is not None
     first, last = run.loop + 1, len(run.rows)
-    return f"Step {first} goes" if first == last else f"Steps {first} to {last} go"
+    return f"Step {first} repeats" if first == last else f"Steps {first} to {last} repeat"
 
 
 def run_html(run: Execution) -> str:
@@ -91,7 +91,7 @@ def run_html(run: Execution) -> str:
 
 def _said(run: Execution) -> str:
     if run.violation is not None:
-        return f'<div class="bad">✗ {escape(run.violation[0])} is broken: {escape(run.violation[1])}.</div>'
+        return f'<div class="bad">✗ {escape(run.violation[0])} is violated: {escape(run.violation[1])}.</div>'
     if any(value is not None for value in run.results.values()):
         told = ", ".join(f"p{me} returns {value!r}" for me, value in run.results.items())
         return f"<div>{escape(told)}.</div>"
@@ -117,9 +117,9 @@ def _table(run: Execution) -> str:
         out.append(f'<tr class="{kind}">{"".join(cells)}</tr>')
         before = line
     more = len(lines) - SHOWN - 1
-    rest = f"<div>... and {more} steps more.</div>" if more > 0 else ""
+    rest = f"<div>... and {more} more steps.</div>" if more > 0 else ""
     if run.loop is not None:
-        rest += f"<div>↻ {_circle(run)} round and round, for ever.</div>"
+        rest += f"<div>↻ {_circle(run)} forever.</div>"
     return f"<table>{''.join(out)}</table>{rest}"
 
 
@@ -133,13 +133,13 @@ def _finding(finding: Counterexample) -> str:
     if any(value is not None for value in finding.run.inputs):
         given = (
             "<div>"
-            + ", ".join(f"p{me} begins with {escape(repr(v))}" for me, v in enumerate(finding.run.inputs))
+            + ", ".join(f"p{me} starts with {escape(repr(v))}" for me, v in enumerate(finding.run.inputs))
             + ".</div>"
         )
     return (
-        f'<div class="bad">✗ {escape(finding.property)}: {escape(finding.message)}.</div>{given}'
-        f"<div>The shortest schedule:</div>{_table(finding.run)}"
-        f"<details><summary>As a test, to paste into a cell</summary><pre>{escape(finding.as_test())}</pre></details>"
+        f'<div class="bad">✗ {escape(finding.property)}: {escape(finding.message)}.</div>{given}<div>The shortest '
+        f"counterexample:</div>{_table(finding.run)}<details><summary>As a test, to paste into a "
+        f"cell</summary><pre>{escape(finding.as_test())}</pre></details>"
     )
 
 
@@ -152,9 +152,9 @@ def as_test(finding: Counterexample) -> str:
         options += f", inputs={run.inputs!r}"
     if run.loop is not None:
         return (
-            f"from labkit.shared_memory import search\n\n\ndef test_{name}():\n"
-            f"    # {finding.message}\n    # by {run.schedule}, from step {run.loop + 1} on again and again\n"
-            f"    assert search({program}, {run.n}{options}).holds[{finding.property!r}]\n"
+            f"from labkit.shared_memory import search\n\n\ndef test_{name}():\n    # {finding.message}\n    # by "
+            f"{run.schedule}, repeating from step {run.loop + 1}\n    assert search({program}, "
+            f"{run.n}{options}).holds[{finding.property!r}]\n"
         )
     return (
         f"from labkit.shared_memory import play\n\n\ndef test_{name}():\n"
@@ -166,15 +166,15 @@ def as_test(finding: Counterexample) -> str:
 def headline(found: SearchResult) -> str:
     """How much was searched."""
     what = f"{found.program.__name__}, {found.n} process{'es' if found.n != 1 else ''}"
-    seen = f"{found.states:,} states, {found.steps:,} steps between them"
+    seen = f"{found.states:,} states, {found.steps:,} transitions"
     if found.complete:
-        return f"{what}: all there are, {seen}"
+        return f"{what}: exhaustive search, {seen}"
     if found.stopped:
-        return f"{what}: {seen}, and not all: {found.stopped}"
-    return f"{what}: {seen}, up to the first that is wrong"
+        return f"{what}: {seen}, incomplete search: {found.stopped}"
+    return f"{what}: {seen}, up to the first violation"
 
 
-_SIGNS = {True: "holds", False: "is broken", None: "was not judged"}
+_SIGNS = {True: "holds", False: "is violated", None: "was not checked"}
 
 
 def searched_text(found: SearchResult) -> str:
@@ -185,7 +185,7 @@ def searched_text(found: SearchResult) -> str:
         lines.append(f"  {'✓' if holds else '✗' if holds is False else '?'} {name} {_SIGNS[holds]}{told}")
     lines += [f"  {remark}." for remark in found.remarks]
     for finding in found.findings.values():
-        lines += ["", f"The shortest schedule that breaks {finding.property.lower()}:", finding.text()]
+        lines += ["", f"The shortest schedule that violates {finding.property.lower()}:", finding.text()]
     return "\n".join(lines)
 
 

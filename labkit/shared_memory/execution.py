@@ -206,13 +206,13 @@ def _take(graph: Graph, number: int, action: Action) -> tuple[Row, int]:
             text = "crashes"
             if action.kind == FLUSH:
                 place, value = memory.buffers[me][0]
-                text = f"its {name_of(graph.space.places[place])} ← {value!r} reaches memory"
+                text = f"its buffered write {name_of(graph.space.places[place])} ← {value!r} reaches memory"
             return _row(graph, to, me, text, action.kind), to
         if action.kind == FLUSH:
             raise LabkitError(f"the store buffer of p{me} is empty")
     if before.step is None:
-        what = {CRASHED: "has crashed", FAILED: f"has failed with {before.error}"}.get(before.phase, "is done")
-        raise LabkitError(f"p{me} {what}, so it takes no step")
+        what = {CRASHED: "has crashed", FAILED: f"has failed with {before.error}"}.get(before.phase, "has finished")
+        raise LabkitError(f"p{me} {what}, so it cannot take a step")
     found = graph.outcome(number, action)
     if found is None:
         moves = graph.space.moves(memory, me, before.step)
@@ -243,7 +243,7 @@ def told(local: LocalState, move: Move, began: bool, after: LocalState, put_off:
     if after.phase == CRITICAL and local.phase != CRITICAL:
         text += "; enters"
     if after.phase == "done" and move.done:
-        text += f"; returns {after.result!r}" if after.result is not None else "; is done"
+        text += f"; returns {after.result!r}" if after.result is not None else "; finishes"
     if after.phase == FAILED:
         text += f"; raises {after.error}"
     return text
@@ -252,16 +252,16 @@ def told(local: LocalState, move: Move, began: bool, after: LocalState, put_off:
 def step_words(step: MemoryStep, move: Move, began: bool) -> str:
     """An operation and what came of it: `turn ← 1`, `turn → 1`, `lock.test_and_set() → False`."""
     if step.place is None:
-        return {CRITICAL: "leaves", REMAINDER: "tries", "step": "goes on"}.get(step.op, step.op)
+        return {CRITICAL: "leaves", REMAINDER: "tries", "step": "continues"}.get(step.op, step.op)
     name = name_of(step.place)
     if not move.done:
-        return f"begins to {'read' if step.op == 'read' else 'write'} {name}" + (
+        return f"starts to {'read' if step.op == 'read' else 'write'} {name}" + (
             f" ← {step.args[0]!r}" if step.op == "write" else ""
         )
     if step.op == "read":
         return f"{name} → {move.result!r}"
     if step.op == "write":
-        ended = "" if began else f", ends ({move.choice!r} is there)" if move.chosen else ", ends"
+        ended = "" if began else f", ends (the register holds {move.choice!r})" if move.chosen else ", ends"
         return f"{name} ← {step.args[0]!r}{ended}"
     return f"{step} → {move.result!r}" if move.result is not None else str(step)
 
@@ -272,9 +272,9 @@ def step_words(step: MemoryStep, move: Move, began: bool) -> str:
 def check_program(program: Any, n: Any) -> None:
     """Raises LabkitError if this is not a program, or not a number of processes."""
     if not (isinstance(program, type) and issubclass(program, Process)):
-        raise LabkitError(f"{program!r} is not a program: pass a class of processes, such as a subclass of Lock")
+        raise LabkitError(f"{program!r} is not a program: pass a process class, such as a subclass of Lock")
     if not isinstance(n, int) or isinstance(n, bool) or not 1 <= n <= 10:
-        raise LabkitError(f"{n!r} processes: give a number from 1 to 10")
+        raise LabkitError(f"{n!r} processes: pass a number from 1 to 10")
 
 
 def rounds_of(program: type[Process], rounds: Any) -> int | None:
@@ -282,7 +282,9 @@ def rounds_of(program: type[Process], rounds: Any) -> int | None:
     if rounds is ...:
         return program.rounds
     if rounds is not None and (not isinstance(rounds, int) or rounds < 1):
-        raise LabkitError(f"rounds={rounds!r}: how often each process does its work, one or more, or None for ever")
+        raise LabkitError(
+            f"rounds={rounds!r}: pass the number of rounds per process (at least 1), or None to run forever"
+        )
     return rounds
 
 
@@ -292,7 +294,7 @@ def properties_of(program: type[Process], properties: Iterable[Property] | None)
     for one in asked:
         if not isinstance(one, Property):
             raise LabkitError(
-                f"{one!r} is not a property: use those of labkit.shared_memory, or make one with always(name, check)"
+                f"{one!r} is not a property: use one from labkit.shared_memory, or create one with always(name, check)"
             )
     return asked
 
@@ -302,5 +304,5 @@ def inputs_of(program: type[Process], n: int, inputs: Sequence[Any] | None) -> l
     if inputs is None:
         return list(itertools.product(program.inputs, repeat=n))
     if len(inputs) != n:
-        raise LabkitError(f"inputs={inputs!r}: one for each of the {n} processes")
+        raise LabkitError(f"inputs={inputs!r}: pass one input for each of the {n} processes")
     return [tuple(inputs)]

@@ -335,7 +335,7 @@ class Graph:
         """How many schedules there are: ways from the beginning to an end. Raises LabkitError if there are infinitely
         many, because the program can go round in circles."""
         if not self.complete:
-            raise LabkitError(f"not all schedules are known: {self.stopped or 'a property is broken'}")
+            raise LabkitError(f"not all schedules are known: {self.stopped or 'a property is violated'}")
         missing = [0] * len(self.states)
         for edges in self.edges:
             for target in edges[1::2]:
@@ -352,7 +352,7 @@ class Graph:
                 if not missing[target]:
                     ready.append(target)
         if seen < len(self.states):
-            raise LabkitError("this program has infinitely many schedules, because it can go round in circles")
+            raise LabkitError("this program has infinitely many schedules, because its state graph has a cycle")
         return sum(ways[number] for number in range(len(self.states)) if not self.edges[number])
 
 

@@ -98,11 +98,11 @@ def say(kind: str, lasso: Lasso) -> str:
     """What a circle shows, in words."""
     who = " and ".join(f"p{me}" for me in lasso.waiting)
     if kind == "deadlock":
-        return f"{who} wait{'s' if len(lasso.waiting) == 1 else ''} for ever, and nobody enters"
+        return f"{who} wait{'s' if len(lasso.waiting) == 1 else ''} forever, and no process enters"
     if kind == "starvation":
-        passing = ", while others pass again and again" if lasso.others_pass else ", and nobody passes"
-        return f"{who} waits for ever{passing}"
-    return f"{who} takes steps for ever and is never done: it waits for another process, which may have crashed"
+        passing = ", while other processes keep entering" if lasso.others_pass else ", and no process enters"
+        return f"{who} waits forever{passing}"
+    return f"{who} takes steps forever and never finishes: it waits for another process, which may have crashed"
 
 
 def parts(graph: Graph, keeps: Keeps) -> Iterator[set[int]]:
@@ -216,4 +216,4 @@ def _way(graph: Graph, part: set[int], keeps: Keeps, start: int, reached: Keeps)
             if after not in came:
                 came[after] = (state, action)
                 queue.append(after)
-    raise AssertionError("a strongly connected part has a way from each of its states to each")
+    raise AssertionError("every state of a strongly connected component is reachable from every other")

@@ -82,10 +82,10 @@ class LocalStates:
             known = self.records[number]
             if (known.step, known.phase, known.marks) != (local.step, local.phase, local.marks):
                 raise ProgramError(
-                    f"{self._name} is not a function of what its steps returned: in the same state, with the same "
-                    f"results, it goes on with {known.step} and with {local.step}. Does it keep something in a global "
-                    "variable or an attribute of the class, use chance, or look at a clock? Processes share the "
-                    "declared objects and nothing else"
+                    f"{self._name} is not deterministic: from the same state and with the same results, it continues "
+                    f"once with {known.step} and once with {local.step}. Does it keep something in a global variable "
+                    "or a class attribute, use randomness, or read a clock? Processes share the declared objects and "
+                    "nothing else"
                 )
         return number
 
@@ -118,8 +118,8 @@ class LocalStates:
             (local,) = self._ask(me, input, [results])
             if self.number(me, input, local) != expected:
                 raise ProgramError(
-                    f"{self._name} is not a function of what its steps returned: run again, the same results "
-                    f"lead elsewhere ({self.records[expected].step or 'its end'}, and then {local.step or 'its end'}). "
+                    f"{self._name} is not deterministic: when it is replayed, the same results lead to a different "
+                    f"step ({self.records[expected].step or 'its end'}, and then {local.step or 'its end'}). "
                     "Processes share the declared objects and nothing else"
                 )
 

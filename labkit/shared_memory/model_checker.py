@@ -89,7 +89,7 @@ class SearchResult:
         for number in self.graph.finals():
             moment = self.graph.moment(number)
             if what is not None and what not in moment.memory:
-                raise LabkitError(f"there is no object {what!r}; there are: {', '.join(moment.memory)}")
+                raise LabkitError(f"unknown object {what!r}; the objects are {', '.join(moment.memory)}")
             value = moment.memory[what] if what else tuple(local.result for local in moment.locals)
             found[typed(value)] = value
         return sorted(found.values(), key=lambda value: (str(type(value)), value) if what else repr(value))
@@ -99,7 +99,7 @@ class SearchResult:
         for number in range(len(self.graph.states)):
             if wanted(self.graph.moment(number)):
                 return _run_to(self.graph, number, self.program, self.options)
-        raise LabkitError("no state that was seen is like this")
+        raise LabkitError("no explored state matches")
 
     def __bool__(self) -> bool:
         return all(self.holds.values())
@@ -196,8 +196,8 @@ def _judged(program: type[Process], options: dict[str, Any], asked: tuple[Proper
     remarks = []
     if graph.table.unplain:
         remarks.append(
-            "States were told apart by their whole history, because a process keeps "
-            f"{graph.table.unplain}, which cannot be compared: keep numbers, strings, lists and the like in variables"
+            f"States were distinguished by their whole history, because a process keeps {graph.table.unplain}, which "
+            "cannot be compared: keep numbers, strings, lists and the like in variables"
         )
     return SearchResult(program, graph.n, options, graph, holds, findings, graph.complete, graph.stopped, remarks)
 

@@ -136,8 +136,8 @@ class Safe(Regular):
         domain = tuple(domain) or ((False, True) if isinstance(initial, bool) else ())
         if not domain:
             raise LabkitError(
-                f"Safe({initial!r}): say what a read may return while the register is written, as in "
-                f"Safe({initial!r}, domain=range(4))"
+                f"Safe({initial!r}): specify what a read may return during a write, as in Safe({initial!r}, "
+                "domain=range(4))"
             )
         super().__init__(initial, domain)
 
@@ -192,7 +192,7 @@ class Array:
 
     def __init__(self, of: Shared, size: int | tuple[int, ...] | None = None):
         if not isinstance(of, Shared):
-            raise LabkitError(f"Array({of!r}): say of what, as in Array(Register(False))")
+            raise LabkitError(f"Array({of!r}): specify the element type, as in Array(Register(False))")
         self.of, self.size, self.name = of, size, ""
 
     def __set_name__(self, owner: type, name: str) -> None:
@@ -239,10 +239,10 @@ class ObjectHandle:
         return ObjectOperation(op, self.place)
 
     def __eq__(self, other: object) -> bool:
-        raise LabkitError(f"{name_of(self.place)} is an object, no value: read it, as in {self._reading()}")
+        raise LabkitError(f"{name_of(self.place)} is a shared object, not a value: read it, as in {self._reading()}")
 
     def __bool__(self) -> bool:
-        raise LabkitError(f"{name_of(self.place)} is an object, no value: read it, as in {self._reading()}")
+        raise LabkitError(f"{name_of(self.place)} is a shared object, not a value: read it, as in {self._reading()}")
 
     __hash__ = None  # type: ignore[assignment]
 

@@ -185,7 +185,7 @@ class Process(Node):
             raise self._labkit_run.error or LabkitError(local.error)
         if local.step is None:
             self.result = local.result
-            self.note(f"returns {local.result!r}" if local.result is not None else "is done")
+            self.note(f"returns {local.result!r}" if local.result is not None else "has finished")
             return
         name, index = local.step.place or ("", None)
         asks = ACCESSES.get(local.step.op, Access)
@@ -259,7 +259,7 @@ class Coroutine:
         if not isinstance(awaited, StepAwaitable):
             self._coroutine.close()
             self._step = None
-            what = f"{type(process).__name__} awaits something else than a step of the shared memory"
+            what = f"{type(process).__name__} awaits something other than a shared-memory operation"
             self.error = LabkitError(f"{what}: await operations such as self.turn.read(), not sleeps or calls")
             return LocalState(None, FAILED, None, str(self.error), tuple(marks), ("failed", what))
         before, self._step = self._step, awaited.step

@@ -69,7 +69,7 @@ def observed(name: str, begin: Any, see: Callable[[Any, int, Any], tuple[Any, st
 
 def _one_at_a_time(moment: GlobalState) -> str | None:
     inside = [f"p{me}" for me, phase in enumerate(moment.phases) if phase == CRITICAL]
-    return f"{' and '.join(inside)} are in the critical section together" if len(inside) > 1 else None
+    return f"{' and '.join(inside)} are in the critical section at the same time" if len(inside) > 1 else None
 
 
 def _agree(moment: GlobalState) -> str | None:
@@ -84,7 +84,7 @@ def _valid(moment: GlobalState) -> str | None:
     for me, value in moment.results.items():
         if typed(value) not in proposed:
             given = " and ".join(sorted({repr(value) for value in moment.inputs}))
-            return f"p{me} decides {value!r}, which nobody proposed (only {given})"
+            return f"p{me} decides {value!r}, which no process proposed (only {given})"
     return None
 
 
@@ -142,11 +142,11 @@ def _atomic(state: Any, process: int, mark: Any) -> tuple[Any, str | None]:
             if found[-1] >= oldest:
                 return (values, open_, max(newest, found[-1]), _items(reads)), None
             why = (
-                f"{values[newest]!r} had already been read: new, then old"
+                f"{values[newest]!r} had already been read (a new-old inversion)"
                 if newest > found[-1]
                 else f"{values[oldest]!r} had already been written"
             )
-            return state, f"p{process} reads {value!r}, though {why}"
+            return state, f"p{process} reads {value!r}, although {why}"
     return state, None
 
 

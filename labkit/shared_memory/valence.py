@@ -25,7 +25,7 @@ def valences(found: SearchResult) -> list[frozenset[Any]]:
     """For each state of a search, the values that some process decides in some run that goes on from it."""
     graph = found.graph
     if not graph.complete:
-        raise LabkitError("valences need all states: the search stopped before it had seen them")
+        raise LabkitError("valence needs the whole state space, but the search stopped early")
     decided: list[set[Any]] = [set(graph.moment(number).results.values()) for number in range(len(graph.states))]
     before: list[list[int]] = [[] for _ in graph.states]
     for number, edges in enumerate(graph.edges):
@@ -75,7 +75,7 @@ def draw_valences(found: SearchResult, *, ax: Axes | None = None) -> Axes:
 
     drawn = valence_graph(found)
     if len(drawn) > MOST:
-        raise LabkitError(f"{len(drawn)} states are too many for one drawing (at most {MOST}): give inputs=(0, 1)")
+        raise LabkitError(f"{len(drawn)} states are too many for one drawing (at most {MOST}): pass inputs=(0, 1)")
     place = _places(drawn)
     if ax is None:
         height = 0.95 * (max(depth for _, depth in drawn.nodes(data="depth")) + 1)

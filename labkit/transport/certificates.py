@@ -15,7 +15,7 @@ try:
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 except ImportError:
-    raise LabkitError("making certificates needs a package more: pip install 'labkit[tls]'") from None
+    raise LabkitError("creating certificates needs an extra package: pip install 'labkit[tls]'") from None
 
 
 def make_certificates(directory: Path, ids: Sequence[str], days: int) -> list[Path]:
@@ -26,7 +26,9 @@ def make_certificates(directory: Path, ids: Sequence[str], days: int) -> list[Pa
     """
     for id in ids:
         if not id.isascii() or not id or len(id) > 60 or id == "ca" or any(part in id for part in "/\\ \0"):
-            raise LabkitError(f"{id!r} cannot be in a certificate: an id of ASCII letters, digits, - and _ can")
+            raise LabkitError(
+                f"{id!r} cannot be used in a certificate: an id may contain only ASCII letters, digits, - and _"
+            )
     directory.mkdir(parents=True, exist_ok=True)
     written = []
     if (directory / "ca.pem").exists():

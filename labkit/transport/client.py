@@ -48,7 +48,7 @@ class Remote:
             self._connection = self._run(self._endpoint.connect(""))
         except (OSError, LabkitError) as error:
             self._give_up()
-            hint = "; if it talks TLS, so must you" if isinstance(error, Refused) and tls is None else ""
+            hint = "; if the node uses TLS, the client must too" if isinstance(error, Refused) and tls is None else ""
             raise LabkitError(f"cannot connect to {address[0]}:{address[1]}: {describe_error(error)}{hint}") from None
         except BaseException:
             self._give_up()
@@ -90,7 +90,7 @@ class Remote:
         if answer.done():
             return answer.result()
         if self._connection.lost.done():
-            raise NodeDown(f"{self.node} went away before it answered; the request may have taken effect or not")
+            raise NodeDown(f"{self.node} disconnected before it replied; the request may or may not have taken effect")
         raise TimeoutError(f"{self.node} did not answer {type(msg).__name__} within {timeout:g} s")
 
     def _write(self, number: int, call: int | None, msg: Message) -> None:
@@ -105,7 +105,7 @@ class Remote:
                 _, _, reply, message = self._codec.decode(body)
             except Unreadable as error:
                 for waiting in self._waiting.values():  # a client asks one thing at a time
-                    waiting.set_exception(LabkitError(f"the answer of {self.node} cannot be read: {error}"))
+                    waiting.set_exception(LabkitError(f"the reply from {self.node} cannot be read: {error}"))
                 continue
             answer = self._waiting.get(reply or 0)
             if answer is not None and not answer.done():
@@ -130,5 +130,5 @@ def parse_address(text: str) -> Address:
     host, _, port = text.rpartition(":")
     host = host.strip("[]")
     if not host or not port.isdecimal() or int(port) > 65535:
-        raise LabkitError(f"{text!r} is no address: write host:port, such as 127.0.0.1:7001")
+        raise LabkitError(f"{text!r} is not a valid address: use host:port, such as 127.0.0.1:7001")
     return host, int(port)

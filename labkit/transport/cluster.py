@@ -70,7 +70,7 @@ class TcpCluster(Cluster):
     def check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
         """Raises LabkitError: the nodes of a cluster over TCP are those that it began with."""
         raise LabkitError(
-            f"{id} cannot join: over TCP, nodes are not added while a cluster runs; use a simulated Cluster"
+            f"{id} cannot join: over TCP, nodes cannot be added while a cluster runs; use a simulated Cluster"
         )
 
     def _make_network(self, seed: int, latency: Latency, trace: Trace | None) -> Network:
@@ -78,14 +78,14 @@ class TcpCluster(Cluster):
 
     def fork(self, at: int | float | None = None, faults: Iterable[Fault] = (), *, title: str | None = None) -> Cluster:
         """Raises LabkitError: a run in real time cannot be made again."""
-        raise LabkitError("two runs over TCP are never the same, so there is no fork: use a simulated Cluster")
+        raise LabkitError("runs over TCP are not deterministic, so they cannot be forked: use a simulated Cluster")
 
     # --- running
 
     def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
         """Let time pass to a moment, in seconds since the start, or until `stop()` is true. Prints nothing."""
         if self._closed:
-            raise LabkitError("this cluster is closed: its trace can be read, but it cannot run; make a new one")
+            raise LabkitError("this cluster is closed: its trace can be read, but it cannot run; create a new one")
         self.start()
         try:
             if to > self.now and not (stop is not None and stop()):
@@ -274,8 +274,8 @@ def _check_descriptors(links: int) -> None:
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     if limit != resource.RLIM_INFINITY and 2 * links + 100 > limit:
         raise LabkitError(
-            f"this cluster needs {2 * links + 100:,} open files, and the system allows {limit:,}: "
-            "take fewer nodes, or a topology with fewer links"
+            f"this cluster needs {2 * links + 100:,} open files, but the system allows {limit:,}: use fewer nodes, or "
+            "a topology with fewer links"
         )
 
 

@@ -53,7 +53,7 @@ class FileStore(Store):
         super().__init__()
         self._fsync = fsync
         if fcntl is None:
-            raise LabkitError("a disk of files needs a POSIX system (Linux or macOS)")
+            raise LabkitError("a file-backed disk needs a POSIX system (Linux or macOS)")
         self._directory, self._id = Path(directory), id
         self._directory.mkdir(parents=True, exist_ok=True)
         self._lock = self._take_lock()
@@ -119,7 +119,7 @@ class FileStore(Store):
             if self._fsync:
                 _sync(self._log)
         except OSError as error:
-            self._broken = f"{error.strerror} when it was written; restart the node to read what it holds"
+            self._broken = f"{error.strerror} during a write; restart the node to recover its contents"
             raise LabkitError(f"the disk of {self._id} failed: {self._broken}") from None
         self._size += len(record)
 
@@ -136,7 +136,7 @@ class FileStore(Store):
             _sync_directory(self._directory)
         except BaseException as error:
             os.close(file)
-            self._broken = self._broken or f"{error} when its log was written anew"
+            self._broken = self._broken or f"{error} while its log was being rewritten"
             raise
         if self._log >= 0:
             os.close(self._log)
@@ -147,11 +147,11 @@ class FileStore(Store):
         records, end = _records(data)
         if end < len(data) and _whole_record_after(data, end + 1):
             raise LabkitError(
-                f"{path} is damaged at byte {end:,}, and there are later records: this is no crash's doing, "
-                "but the disk's, or somebody's who wrote into it. Restore it from a copy, or start with an empty one"
+                f"{path} is corrupt at byte {end:,}, and later records follow. A crash cannot cause this: the disk is "
+                "faulty or the file was modified. Restore it from a backup, or start with an empty directory"
             )
         if not records or not isinstance(records[0], dict) or records[0].get("format") != FORMAT:
-            raise LabkitError(f"{path} is not the disk of a labkit node; give an empty directory")
+            raise LabkitError(f"{path} is not the disk of a labkit node; use an empty directory")
         head = records[0]
         if head["version"] != VERSION:
             raise LabkitError(f"{path} has version {head['version']}; this labkit reads version {VERSION}")

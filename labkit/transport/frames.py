@@ -73,7 +73,9 @@ def read_greeting(body: bytes, kind: type[Any]) -> Any:
     try:
         message = msgspec.msgpack.decode(body, type=kind)
     except (msgspec.MsgspecError, RecursionError, ValueError):
-        raise FrameError("the other end does not speak labkit's protocol (its first frame is no greeting)") from None
+        raise FrameError(
+            "the other end does not speak labkit's protocol (its first frame is not a handshake)"
+        ) from None
     if message.version != VERSION:
         raise FrameError(f"the other end speaks version {message.version} of the protocol, this labkit {VERSION}")
     return message
@@ -100,8 +102,8 @@ class Splitter:
             (length,) = _header.unpack_from(whole, start)
             if length > self.limit:
                 raise FrameError(
-                    f"a frame of {length:,} bytes came, where {self.limit:,} are the most "
-                    "(a message that is too large, or not labkit's protocol)"
+                    f"received a frame of {length:,} bytes, but the limit is {self.limit:,} (the message is too "
+                    "large, or the peer does not speak labkit's protocol)"
                 )
             end = start + 4 + length
             if end > size:
@@ -126,8 +128,8 @@ class Codec:
             other = self._known.setdefault(_tag(kind), kind)
             if other is not kind:
                 raise LabkitError(
-                    f"two messages called {_tag(kind)} are handled, of {other.__module__} and {kind.__module__}: "
-                    "on a network they cannot be told apart; rename one of them"
+                    f"two message classes named {_tag(kind)} are handled, from {other.__module__} and "
+                    f"{kind.__module__}: on a network they cannot be told apart; rename one of them"
                 )
         self._decode = self._make_decoder()
 
@@ -153,17 +155,17 @@ class Codec:
             id, call, reply, raw = _outline(body)
             data = msgspec.msgpack.decode(raw)
         except Exception as error:
-            raise FrameError(f"a frame came that is no packet: {error}") from None
+            raise FrameError(f"received a frame that is not a valid packet: {error}") from None
         tag = data.get("$") if isinstance(data, dict) else None
         if not isinstance(tag, str):
-            raise FrameError("a packet came without a message in it")
+            raise FrameError("received a packet without a message")
         kind = self._known.get(tag) or self._find(tag)
         if kind is None:
             raise Unreadable(id, f"unknown message type {tag!r:.100}: no such Message is declared here")
         try:
             message = msgspec.msgpack.decode(raw, type=kind)
         except Exception as error:
-            raise Unreadable(id, f"not a {tag} as it is declared here: {error}") from None
+            raise Unreadable(id, f"the message does not match this node's declaration of {tag}: {error}") from None
         if tag not in self._known:
             self._known[tag] = kind
             self._decode = self._make_decoder()

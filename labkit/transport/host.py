@@ -171,7 +171,7 @@ class Host:
         traced: bool = True,
     ):
         if not (isinstance(program, type) and issubclass(program, Node)):
-            raise LabkitError(f"{id} is to run {program!r}: give a class that derives from Node")
+            raise LabkitError(f"{id} cannot run {program!r}: pass a subclass of Node")
         self.program, self.id, self.peers, self.time = program, id, tuple(peers), time
         self.transmit = transmit
         self.process: Process | None = None
@@ -192,7 +192,7 @@ class Host:
     def boot(self) -> None:
         """Start the node's process; its `start` runs in the next turn, at once if time passes."""
         if self.process is not None:
-            raise LabkitError(f"{self.id} runs already; stop it first")
+            raise LabkitError(f"{self.id} is already running; stop it first")
         self.boots += 1
         self.record((self.time.now, "start", self.id, None, self.boots, None, None))
         self.disk.boot()
@@ -255,8 +255,8 @@ class Host:
 
     def open_streams(self) -> None:
         raise LabkitError(
-            "streams (asyncio.open_connection, asyncio.start_server) are for simulated nodes: "
-            "nodes on real sockets talk by self.send and self.call"
+            "streams (asyncio.open_connection, asyncio.start_server) are for simulated nodes: nodes on real sockets "
+            "communicate with self.send and self.call"
         )
 
     def sender(self, process: Process) -> Send:

@@ -15,7 +15,7 @@ def load(place: str, base: type[Any]) -> type[Any]:
     """The class at module:Class or file.py:Class. Raises LabkitError if there is none, or it is no `base`."""
     where, _, name = place.rpartition(":")
     if not where or not name.isidentifier():
-        raise LabkitError(f"{place!r}: write module:{base.__name__} or file.py:{base.__name__}, with your names")
+        raise LabkitError(f"{place!r}: write module:{base.__name__} or file.py:{base.__name__}, with your own names")
     sys.path.insert(0, "")
     try:
         module = _from_file(Path(where)) if where.endswith(".py") else importlib.import_module(where)

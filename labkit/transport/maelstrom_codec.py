@@ -59,7 +59,9 @@ class BodyCodec:
         try:
             return msgspec.convert({inner.get(name, name): value for name, value in fields.items()}, kind)
         except msgspec.ValidationError as error:
-            raise MessageError(f"{body['type']} is not a {kind.__name__} as this node declares it: {error}") from None
+            raise MessageError(
+                f"{body['type']} does not match this node's declaration of {kind.__name__}: {error}"
+            ) from None
 
     def kind(self, body: Body) -> type[Message] | None:
         """The class of a body's message; None if the program has not declared it."""

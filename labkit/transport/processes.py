@@ -67,7 +67,7 @@ class NodeProcesses:
     def start(self, id: str) -> None:
         """Start a node, or start it again: what it wrote to its disk is still there."""
         if self.runs(id):
-            raise LabkitError(f"{id} is running already")
+            raise LabkitError(f"{id} is already running")
         peers = {other: place for other, place in self._places.items() if other != id and other not in self._clients}
         arguments = {
             "program": self._programs[id], "id": id, "address": self._places[id], "others": peers,
@@ -79,7 +79,7 @@ class NodeProcesses:
             print(json.dumps([arguments, str(self._log(id))]), file=self._server.stdin, flush=True)
             self._pids[id] = int(self._server.stdout.readline())
         except (OSError, ValueError):
-            raise LabkitError(f"{id} cannot be started: the process that starts nodes is gone") from None
+            raise LabkitError(f"{id} cannot be started: the process that starts nodes has exited") from None
 
     def kill(self, id: str) -> None:
         """Kill a node's process at once, as `kill -9` does: it can't finish anything."""
@@ -125,7 +125,7 @@ class NodeProcesses:
         if self.runs(id):
             raise LabkitError(f"{id} has not started after {STARTING:g} s")
         said = self.said(id) if id in self._pids else ""
-        raise LabkitError(f"{id} isn't running" + (f". The last that it said:\n{said}" if said else ""))
+        raise LabkitError(f"{id} isn't running" + (f". Its last output:\n{said}" if said else ""))
 
     def close(self) -> None:
         """End all of them, and delete their disks."""

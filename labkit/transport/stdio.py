@@ -103,7 +103,7 @@ class _Served:
             sender, body = message["src"], message["body"]
             kind = body["type"]
         except (ValueError, KeyError, TypeError):
-            print(f"labkit: this line is no message: {line[:300]!r}", file=sys.stderr, flush=True)
+            print(f"labkit: this line is not a message: {line[:300]!r}", file=sys.stderr, flush=True)
             return
         if kind == "init":
             try:
@@ -170,7 +170,7 @@ class _Served:
         return f"{self.program.__name__} has no handler for {body['type']}"
 
     def _refuse(self, sender: str, call: int | None, code: int, why: str) -> None:
-        print(f"labkit: refused a message of {sender}: {why}", file=sys.stderr, flush=True)
+        print(f"labkit: refused a message from {sender}: {why}", file=sys.stderr, flush=True)
         if call is not None:
             self._write(sender, {**self.bodies.encode(Error(code=code, text=why)), "in_reply_to": call})
 

@@ -51,13 +51,15 @@ def unpack(data: Any) -> Any:
             return kind[content]
         return kind(**{field: unpack(value) for field, value in content.items()})
     except (KeyError, TypeError) as error:
-        raise LabkitError(f"the disk holds a {name} that is not as {module} declares it now: {error}") from None
+        raise LabkitError(
+            f"the disk holds a {name} that does not match its current declaration in {module}: {error}"
+        ) from None
 
 
 def _place(kind: type) -> tuple[str, str]:
     if "<locals>" in kind.__qualname__:
         raise LabkitError(
-            f"{kind.__name__} is declared inside a function: what a disk keeps is found again by its name"
+            f"{kind.__name__} is declared inside a function: a class stored on disk must be importable by name"
         )
     return kind.__module__, kind.__qualname__
 
@@ -67,5 +69,5 @@ def _class(module: str, name: str) -> Any:
     for part in name.split("."):
         found = getattr(found, part, None)
     if not (isinstance(found, type) and issubclass(found, Message | enum.Enum)):
-        raise LabkitError(f"the disk holds a {name}, which {module} does not declare (any more) at its top level")
+        raise LabkitError(f"the disk holds a {name}, which {module} does not declare at its top level")
     return found

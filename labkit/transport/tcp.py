@@ -125,7 +125,7 @@ class Endpoint:
             except OSError as error:
                 if self.closed:
                     return
-                log.warning("%s cannot take a connection: %s", self.id, error)  # too many open files, for example
+                log.warning("%s cannot accept a connection: %s", self.id, error)  # too many open files, for example
                 await asyncio.sleep(0.2)
                 continue
             self._start(self._welcome(taken, f"{where[0]}:{where[1]}"))
@@ -140,8 +140,8 @@ class Endpoint:
                 await self.loop.connect_accepted_socket(lambda: connection, taken, **options)
                 await connection.greeted
         except TimeoutError:
-            log.warning("%s refused %s: no greeting came in %g s", self.id, where, PATIENCE)
-            connection.close("no greeting came in time")
+            log.warning("%s refused %s: no handshake within %g s", self.id, where, PATIENCE)
+            connection.close("the handshake timed out")
         except Refused as error:
             log.warning("%s refused %s: %s", self.id, where, error)
         except OSError as error:  # ssl.SSLError is one
@@ -156,9 +156,12 @@ class Endpoint:
             hello = read_greeting(body, Hello)
             self._check_claim(connection, hello.id)
             if hello.to not in ("", self.id):
-                raise Refused(f"{hello.id} looks for {hello.to}, and this is {self.id}: check the addresses")
+                raise Refused(f"{hello.id} is trying to reach {hello.to}, but this is {self.id}: check the addresses")
             if hello.id == self.id:
-                raise Refused(f"it calls itself {self.id}, as this node: two nodes have one id, or one dials itself")
+                raise Refused(
+                    f"it claims this node's id, {self.id}: either two nodes share an id, or a node is connecting to "
+                    "itself"
+                )
         except LabkitError as error:
             connection.write(greeting(Welcome(VERSION, self.id, str(error)[:500])))
             raise
@@ -169,7 +172,7 @@ class Endpoint:
         else:  # a client: answers go back by this connection
             old = self.queues.get(peer)
             if old is not None and old.connection is not None:
-                old.connection.close(f"{peer} has connected anew")
+                old.connection.close(f"{peer} has reconnected")
             self.queues[peer] = queue = Outgoing(self, peer)
             self._clients[peer] = None
             if len(self._clients) > CLIENTS:
@@ -180,11 +183,11 @@ class Endpoint:
 
     def _check_claim(self, connection: PeerConnection, claimed: str) -> None:
         if not claimed or len(claimed) > 100:
-            raise Refused("it gave no proper id")
+            raise Refused("it sent no valid id")
         if self.tls is not None:
             names = names_in(connection.transport.get_extra_info("peercert"))
             if claimed not in names:
-                raise Refused(f"it calls itself {claimed}, but its certificate is for {', '.join(names) or 'nobody'}")
+                raise Refused(f"it claims to be {claimed}, but its certificate is for {', '.join(names) or 'nobody'}")
 
     def connection_ended(self, connection: PeerConnection, why: str) -> None:
         """A connection is over (its own `connection_lost` tells)."""
@@ -254,16 +257,16 @@ class Endpoint:
             connection.close(str(error) or type(error).__name__)
             raise
         if connection.lost.done():
-            raise Refused(connection.why or "the connection broke at once")
+            raise Refused(connection.why or "the connection was closed immediately")
         return connection
 
     def _read_welcome(self, connection: PeerConnection, body: bytes, peer: str) -> str:
         welcome = read_greeting(body, Welcome)
         if welcome.refused:
-            raise Refused(f"it refuses: {welcome.refused}")
+            raise Refused(f"it refused the connection: {welcome.refused}")
         self._check_claim(connection, welcome.id)
         if peer and peer != welcome.id:
-            raise Refused(f"at that address is {welcome.id}: check the addresses")
+            raise Refused(f"the node at that address is {welcome.id}: check the addresses")
         return str(welcome.id)
 
     # --- the end
@@ -311,7 +314,7 @@ class Endpoint:
 def describe_error(error: BaseException) -> str:
     """An error of sockets or TLS in words."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        return f"its certificate does not hold: {error.verify_message}"
+        return f"its certificate is not valid: {error.verify_message}"
     if isinstance(error, ssl.SSLError):
         return f"TLS: {(error.reason or str(error)).replace('_', ' ').lower()}"
     if isinstance(error, TimeoutError):

@@ -39,7 +39,7 @@ class Tls:
         for path in paths:
             if not path.is_file():
                 raise LabkitError(
-                    f"{path} is not there: `labkit certificates {self._directory} {self._id}` makes certificates"
+                    f"{path} does not exist: `labkit certificates {self._directory} {self._id}` creates certificates"
                 )
         try:
             context.load_verify_locations(paths[0])

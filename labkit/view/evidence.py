@@ -22,8 +22,8 @@ def evidence(verdict: Verdict, document: dict[str, Any]) -> dict[str, Any]:
     """
     if not hasattr(verdict, "consistency") or not hasattr(verdict, "outcome"):
         raise LabkitError(
-            f"evidence is a verdict of labkit.check, such as linearizable(history, 'kv') gives, "
-            f"and not a {type(verdict).__name__}"
+            "evidence must be a verdict from labkit.check, such as the result of linearizable(history, 'kv'), not a "
+            f"{type(verdict).__name__}"
         )
     seqs, end = _invocations(document), document["now"]
     orders = [
@@ -71,8 +71,8 @@ def _seq(op: Op, seqs: dict[tuple[Any, Any], int]) -> int:
     seq = seqs.get((op.process, op.time))
     if seq is None:
         raise LabkitError(
-            f"the verdict is on another run: this trace has no operation of {op.process} at {op.time} s ({op}). "
-            "Judge the history of the same trace: History.of(trace)"
+            f"the verdict is about a different run: this trace has no operation by {op.process} at {op.time} s "
+            f"({op}). Check the history of the same trace: History.of(trace)"
         )
     return seq
 

@@ -97,7 +97,7 @@ def still(text: str) -> str:
         f"<tr><td>{one['sign']}</td><th>{escape(one['model'])}</th><td>{escape(one['why'])}</td></tr>"
         for one in verdicts(text)
     )
-    return figure(picture(History(text)), "Which models admit this history?") + (
+    return figure(picture(History(text)), "Which consistency models allow this history?") + (
         f'<div class="labkit-verdict"><table>{rows}</table></div>'
     )
 

@@ -129,7 +129,7 @@ def _(moment: ClusterState) -> str:
 def _troubles(moment: ClusterState) -> Iterable[str]:
     if moment.sides:
         numbers = sorted(set(moment.sides.values()))
-        yield f"split: {sides([id for id, side in moment.sides.items() if side == number] for number in numbers)}"
+        yield f"partition: {sides([id for id, side in moment.sides.items() if side == number] for number in numbers)}"
     if moment.paused:
         yield f"paused: {id_list(sorted(moment.paused))}"
 

@@ -46,7 +46,7 @@ def test_a_heading_leads_to_its_election_and_later_terms_are_still_to_come(page:
     page.click("text=Step through")
     expect(page.locator(".lk-inspector")).to_contain_text("role = 'leader'")
     expect(heads.nth(1)).to_have_class(re.compile("lk-is-future"))
-    expect(heads.nth(1)).to_contain_text("to come")
+    expect(heads.nth(1)).to_contain_text("not started yet")
     expect(page.locator("[data-view=elections] .lk-said")).to_contain_text("1 term so far. term 1")
 
 

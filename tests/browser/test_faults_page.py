@@ -23,7 +23,7 @@ FAULTS = [
 WORDS = {
     "pause": "pauses",
     "resume": "n3 goes on",
-    "slow": "n3 takes 0.01 s for each event",
+    "slow": "n3 takes 0.01 s per event",
     "faulty": "n2's disk is set: survive 'none', torn 1",
     "wait": "waits: the node is paused",
     "corrupt": "is altered on its way to",

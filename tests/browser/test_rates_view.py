@@ -28,7 +28,7 @@ def milliseconds(view, what: str) -> list[float]:
 def test_before_a_message_is_sent_the_view_waits_for_one(page: Page, tmp_path):
     document = eventful_run()
     empty = document | {"events": {name: [] for name in document["events"]}, "now": 0.0, "marks": []}
-    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text("No message was sent yet")
+    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text("No message has been sent yet")
 
 
 @pytest.mark.parametrize("at", [0.65, 1.683])

@@ -1,4 +1,4 @@
-"""The view of a hash ring: shares, keys at their owners, and what changed hands when a node joined or crashed."""
+"""The view of a hash ring: shares, keys at their owners, and what changed owner when a node joined or crashed."""
 
 import re
 
@@ -48,7 +48,7 @@ def test_when_a_node_has_joined_its_arcs_and_the_keys_that_moved_are_marked(page
     assert moved
     assert {readings.owner(after, at) for at in changed} == {"n5"}
     expect(view.locator(".lk-summary-button")).to_contain_text(
-        f"n5 joined at 1.000 s: {100 * len(changed) / SIZE:.1f} % of the ring changed hands"
+        f"n5 joined at 1.000 s: {100 * len(changed) / SIZE:.1f} % of the ring changed owner"
     )
     expect(view.locator(".lk-summary-button")).to_contain_text(f"with {moved} of 16 keys")
     titles = view.locator(".lk-handed title").all_text_contents()

@@ -55,7 +55,7 @@ class Facts:
         return {self.name(event) for event in now if event.time >= self.time - INSTANT}
 
     def granted(self, candidate: str) -> set[str]:
-        """Whose votes for its present term have reached a candidate, its own included."""
+        """Whose votes for its present term have reached a candidate, including its own."""
         term, voters = self.of(candidate, "term"), {candidate}
         for event in self.trace.select("deliver", node=candidate):
             if event.seq <= self.seq:
@@ -126,15 +126,15 @@ def _owned(facts: Facts) -> set[str]:
 
 
 CAPTIONS: dict[str, Callable[..., bool]] = {
-    "Nobody leads yet.": lambda facts: "leader" not in facts.all("role").values(),
+    "There is no leader yet.": lambda facts: "leader" not in facts.all("role").values(),
     "{} stands for election.": lambda facts, node: facts.of(node, "role") == "candidate",
-    "{} needs one more vote to lead.": lambda facts, node: len(facts.granted(node)) == facts.majority - 1,
-    "{} needs {} more votes to lead.": lambda facts, node, n: len(facts.granted(node)) == facts.majority - n,
-    "{} leads in term {}.": lambda facts, node, term: (
+    "{} needs one more vote to win.": lambda facts, node: len(facts.granted(node)) == facts.majority - 1,
+    "{} needs {} more votes to win.": lambda facts, node, n: len(facts.granted(node)) == facts.majority - n,
+    "{} becomes the leader of term {}.": lambda facts, node, term: (
         (facts.of(node, "role"), facts.of(node, "term")) == ("leader", term)
     ),
     "{} leads.": lambda facts, node: facts.of(node, "role") == "leader",
-    "{} doesn't lead any more.": lambda facts, node: facts.of(node, "role") != "leader",
+    "{} steps down as leader.": lambda facts, node: facts.of(node, "role") != "leader",
     "{} holds an election.": lambda facts, node: facts.of(node, "role") != "follower",  # it may win at once
     "{} hold elections.": lambda facts, nodes: all(facts.of(node, "role") != "follower" for node in nodes),
     "{}, the leader, crashes.": lambda facts, node: facts.happened("crash", node),
@@ -146,24 +146,24 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} is removed from the cluster.": lambda facts, node: facts.happened("remove", node),
     "{} pauses.": lambda facts, node: facts.happened("pause", node),
     "{} goes on.": lambda facts, node: facts.happened("resume", node),
-    "{} writes {} into its log.": lambda facts, node, said: any(holds(entry, said) for entry in facts.of(node, "log")),
+    "{} appends {} to its log.": lambda facts, node, said: any(holds(entry, said) for entry in facts.of(node, "log")),
     "{} is committed.": _committed,
     "{} entries are committed, up to {}.": lambda facts, _, said: _committed(facts, said),
     "{} is chosen.": _chosen,
-    "{} is chosen, and {} was chosen before!": lambda facts, now, before: now != before and _chosen(facts, now),
+    "{} is chosen, but {} was already chosen!": lambda facts, now, before: now != before and _chosen(facts, now),
     "{} accepts {}.": lambda facts, node, value: facts.of(node, "accepted_value") == value,
-    "{} wants to lead.": lambda facts, node: facts.of(node, "role") == "candidate",
-    "{} takes a snapshot, and discards {} entries.": lambda facts, node, n: facts.of(node, "discarded") >= n > 0,
-    "{} goes on from {}'s snapshot.": lambda facts, node, other: "InstallSnapshot" in facts.heard_from(other),
+    "{} tries to become the leader.": lambda facts, node: facts.of(node, "role") == "candidate",
+    "{} takes a snapshot and discards {} entries.": lambda facts, node, n: facts.of(node, "discarded") >= n > 0,
+    "{} installs {}'s snapshot.": lambda facts, node, other: "InstallSnapshot" in facts.heard_from(other),
     "Command {} is chosen: {}.": lambda facts, number, said: any(
         len(log) >= number and (said == "a no-op" or holds(log[number - 1], said)) for log in facts.all("log").values()
     ),
     "{} has copied chunk {} from {}.": lambda facts, node, chunk, source: (
         facts.of(node, "chunks")[chunk] == facts.of(source, "chunks")[chunk]
     ),
-    "{} makes room for chunk {}.": lambda facts, node, chunk: facts.of(node, "chunks")[chunk] == "",
-    "{} throws away chunk {}.": lambda facts, node, chunk: chunk not in facts.of(node, "chunks"),
-    "{} takes {} for lost.": lambda facts, node, lost: all(
+    "{} creates chunk {}.": lambda facts, node, chunk: facts.of(node, "chunks")[chunk] == "",
+    "{} deletes chunk {}.": lambda facts, node, chunk: chunk not in facts.of(node, "chunks"),
+    "{} declares {} dead.": lambda facts, node, lost: all(
         lost not in servers for servers in facts.of(node, "replicas").values()
     ),
     "Transaction {} commits.": _decided("commit"),
@@ -171,9 +171,9 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} learns that transaction {} {}.": lambda facts, node, number, what: (
         facts.of(node, "decision")[number] == what.removesuffix("s")
     ),
-    "{} gets the lock.": lambda facts, node: node in facts.all("holder").values(),
+    "{} acquires the lock.": lambda facts, node: node in facts.all("holder").values(),
     "The lock is free.": lambda facts: None in facts.all("holder").values(),
-    "{}'s lease is over.": lambda facts, node: not facts.of(node, "holding"),
+    "{}'s lease expires.": lambda facts, node: not facts.of(node, "holding"),
     "{} has shard {} now.": lambda facts, node, shards: facts.shards(node) >= {*shards},
     "{} has shards {} now.": lambda facts, node, shards: facts.shards(node) >= {*shards},
     "{} drops shard {}.": lambda facts, node, shards: not facts.shards(node) & {*shards},
@@ -192,31 +192,31 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "Configuration {} is decided.": lambda facts, number: any(
         known[-1]["number"] == number for known in facts.all("configurations").values()
     ),
-    "Group {} gives up shard {}.": lambda facts, _, gone: not _owned(facts) & {*gone},
-    "Group {} gives up shards {}.": lambda facts, _, gone: not _owned(facts) & {*gone},
-    "Group {} has shard {} now.": lambda facts, _, come: {*come} <= _owned(facts),
-    "Group {} has shards {} now.": lambda facts, _, come: {*come} <= _owned(facts),
-    "{} coordinates a transaction of {}'s.": lambda facts, _, client: "Transact" in facts.heard_from(client),
-    "{} takes {} out of the chain.": lambda facts, master, node: node not in facts.of(master, "chain"),
-    "{} joins the chain, at its end.": lambda facts, node: any(node in chain for chain in facts.all("chain").values()),
-    "{} is the head now.": lambda facts, node: facts.of(node, "predecessor") is None,
-    "{} is the tail now.": lambda facts, node: facts.of(node, "successor") is None,
-    "{} is followed by {} now.": lambda facts, node, other: facts.of(node, "successor") == other,
+    "Group {} hands off shard {}.": lambda facts, _, gone: not _owned(facts) & {*gone},
+    "Group {} hands off shards {}.": lambda facts, _, gone: not _owned(facts) & {*gone},
+    "Group {} now owns shard {}.": lambda facts, _, come: {*come} <= _owned(facts),
+    "Group {} now owns shards {}.": lambda facts, _, come: {*come} <= _owned(facts),
+    "{} coordinates {}'s transaction.": lambda facts, _, client: "Transact" in facts.heard_from(client),
+    "{} removes {} from the chain.": lambda facts, master, node: node not in facts.of(master, "chain"),
+    "{} joins the end of the chain.": lambda facts, node: any(node in chain for chain in facts.all("chain").values()),
+    "{} is now the head.": lambda facts, node: facts.of(node, "predecessor") is None,
+    "{} is now the tail.": lambda facts, node: facts.of(node, "successor") is None,
+    "{}'s successor is now {}.": lambda facts, node, other: facts.of(node, "successor") == other,
     "{} has reached the tail, {}.": lambda facts, said, node: (
         facts.of(node, "successor") is None and facts.of(node, "number") > 0
     ),
     "{} suspects that {} has crashed.": lambda facts, node, other: other in facts.of(node, "suspects"),
-    "{} of {} suspect {}.": lambda facts, count, _, other: _suspect(facts, other) == count,
+    "{} of {} nodes suspect {}.": lambda facts, count, _, other: _suspect(facts, other) == count,
     "{} trusts {} again.": lambda facts, node, others: not set(others) & set(facts.of(node, "suspects")),
-    "{} is the first to know “{}”.": lambda facts, node, rumour: _know(facts, rumour) == 1,
-    "Half of them know “{}”.": lambda facts, rumour: 2 * _know(facts, rumour) >= len(facts.trace.nodes),
-    "All {} know “{}”.": lambda facts, count, rumour: _know(facts, rumour) == count,
-    "“{}” spreads: {} of {} know it.": lambda facts, rumour, count, _: _know(facts, rumour) == count,
+    "{} is the first to hear “{}”.": lambda facts, node, rumour: _know(facts, rumour) == 1,
+    "Half of the nodes know “{}”.": lambda facts, rumour: 2 * _know(facts, rumour) >= len(facts.trace.nodes),
+    "All {} nodes know “{}”.": lambda facts, count, rumour: _know(facts, rumour) == count,
+    "“{}” spreads: {} of {} nodes know it.": lambda facts, rumour, count, _: _know(facts, rumour) == count,
     "Served so far: {}. Waiting: {}.": lambda facts, served, waiting: (
         (facts.of("crowd", "served", "done"), sum(facts.all("queue").values())) == (served, waiting)
     ),
     "{} tells {}.": lambda facts, _, node: bool(facts.of(node, "rumours")),
-    "{} wait at {}.": lambda facts, count, node: facts.of(node, "queue") == count,
+    "The queue reaches {} at {}.": lambda facts, count, node: facts.of(node, "queue") == count,
     "{} delivers {}.": lambda facts, node, texts: all(
         any(holds(item, text) for item in facts.of(node, "delivered", "shown")) for text in texts
     ),
@@ -230,8 +230,8 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
         or holds(facts.of(node, name), value)
         or holds(facts.of("memory", name), value)
     ),
-    "{} stops at {}.": lambda facts, number, node: facts.of(node, "number") > number,
-    "{}'s clock goes to {}.": lambda facts, node, said: all(
+    "Number {} is discarded by {}.": lambda facts, number, node: facts.of(node, "number") > number,
+    "{}'s clock advances to {}.": lambda facts, node, said: all(
         part in str(facts.of(node, "vt")) for part in said.strip("[]").split(", ")
     ),
     "{} holds {} back.": lambda facts, node, said: holds(
@@ -239,8 +239,8 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     ),
     "{} finds that {}'s clock is {} ahead.": lambda facts, node, _, span: _about(facts.of(node, "offset"), span),
     "{} finds that {}'s clock is {} behind.": lambda facts, node, _, span: _about(-facts.of(node, "offset"), span),
-    "{} begins a snapshot: it has {}.": lambda facts, node, money: str(facts.of(node, "money")) == money,
-    "A marker reaches {}: it records that it has {}.": lambda facts, node, money: str(facts.of(node, "money")) == money,
+    "{} starts a snapshot and records a balance of {}.": lambda facts, node, money: str(facts.of(node, "money")) == money,
+    "{} receives a marker and records a balance of {}.": lambda facts, node, money: str(facts.of(node, "money")) == money,
     "{}'s snapshot is complete.": lambda facts, node: bool(facts.of(node, "snapshots")),
 }
 
@@ -260,29 +260,29 @@ REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answe
 }  # fmt: skip
 
 WHYS: dict[str, Callable[..., bool]] = {
-    "{} of {} voted for it: {}.": lambda facts, count, size, voters: (
+    "{} of {} nodes voted for it: {}.": lambda facts, count, size, voters: (
         count == len(voters) >= facts.majority and facts.granted(facts.node) >= set(voters)
     ),
-    "Only {} of {} voted for it: that is no majority!": lambda facts, count, size: (
+    "Only {} of {} nodes voted for it, which is not a majority!": lambda facts, count, size: (
         count < facts.majority and len(facts.granted(facts.node)) == count
     ),
-    "It hasn't heard from {} for {}, so it asks for votes in term {}.": lambda facts, other, span, term: (
+    "It hasn't heard from {} for {}, so it requests votes for term {}.": lambda facts, other, span, term: (
         facts.of(facts.node, "term") == term and _about(facts.last_heard(facts.node, other), span)
     ),
     "It hasn't heard from {} for {}.": lambda facts, other, span: _about(facts.last_heard(facts.node, other), span),
     "It has never heard from {}.": lambda facts, other: facts.last_heard(facts.node, other) is None,
-    "But {} is up: it is only slow, or can't be reached.": lambda facts, other: other in facts.state,
-    "{} of {} logs have it: that is a majority.": lambda facts, count, size: count > size / 2,
-    "Nobody is inside.": lambda facts: "critical" not in facts.all("phase").values(),
-    "It is alone there.": lambda facts: list(facts.all("phase").values()).count("critical") == 1,
-    "{} is inside.": lambda facts, nodes: all(facts.of(node, "phase") == "critical" for node in nodes),
-    "It has the highest id of all.": lambda facts: facts.node == max(facts.trace.nodes),
-    "Its token is {}, greater than all before.": lambda facts, token: all(
+    "But {} has not crashed: it is only slow or unreachable.": lambda facts, other: other in facts.state,
+    "{} of {} logs contain it, which is a majority.": lambda facts, count, size: count > size / 2,
+    "The critical section is empty.": lambda facts: "critical" not in facts.all("phase").values(),
+    "No other process is in it.": lambda facts: list(facts.all("phase").values()).count("critical") == 1,
+    "{} is in the critical section.": lambda facts, nodes: all(facts.of(node, "phase") == "critical" for node in nodes),
+    "It has the highest id.": lambda facts: facts.node == max(facts.trace.nodes),
+    "Its fencing token, {}, is higher than all earlier ones.": lambda facts, token: all(
         (event.data.get("token") or 0) <= token for event in facts.trace.select("state") if event.seq <= facts.seq
     ),
-    "{} has given it back.": lambda facts, node: "Release" in facts.heard_from(node),
-    "{} of {} have accepted it, so every majority includes one that has.": lambda facts, count, size: count > size / 2,
-    "Nobody waits at {}.": lambda facts, nodes: all(facts.of(node, "queue") == 0 for node in nodes),
+    "{} has released it.": lambda facts, node: "Release" in facts.heard_from(node),
+    "{} of {} acceptors have accepted it, so every majority includes one of them.": lambda facts, count, size: count > size / 2,
+    "The queue at {} is empty.": lambda facts, nodes: all(facts.of(node, "queue") == 0 for node in nodes),
 }
 
 

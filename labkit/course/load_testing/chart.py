@@ -90,7 +90,7 @@ def _outage(outage: Outage, across: _Scale, bottom: float) -> str:
 
 def _axes(across: _Scale, speed: _Scale, slow: _Scale) -> Iterable[str]:
     step = _round(across.last / 8)
-    for scale, words in ((speed, "answers a second"), (slow, "latency")):
+    for scale, words in ((speed, "replies per second"), (slow, "latency")):
         yield _line(LEFT, scale.start, WIDTH - RIGHT, scale.start, "line")
         yield _text(6, scale.end - 6, words)
         for share in (0.5, 1.0) if scale is slow else ():
@@ -135,11 +135,11 @@ def _percentiles(parts: dict[int, list[float]], window: float, across: _Scale, s
 def _legend(y: float) -> Iterable[str]:
     yield f'<circle cx="{LEFT + 4}" cy="{y - 4}" r="2.5" {ink(fill="blue")}/>' + _text(LEFT + 14, y, "one request")
     for x, colour, look, words in (
-        (LEFT + 110, "text", TYPICAL, "p50: half are quicker"),
-        (LEFT + 290, "amber", WORST, "p99: 99 of 100 are quicker"),
+        (LEFT + 110, "text", TYPICAL, "p50 (median)"),
+        (LEFT + 290, "amber", WORST, "p99 (99th percentile)"),
     ):
         yield _line(x, y - 4, x + 26, y - 4, colour, look) + _text(x + 34, y, words)
-    yield _text(LEFT + 506, y, "× no answer", "fault")
+    yield _text(LEFT + 506, y, "× no reply", "fault")
 
 
 def _round(value: float, factors: Sequence[float] = (1, 2, 5)) -> float:

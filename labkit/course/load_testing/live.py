@@ -88,7 +88,7 @@ class LiveLoadTest:
         if shell() is None:
             return  # a plain script, which wants the result alone
         data, _ = format_display_data(VBox([HBox([*self._buttons.values()]), self._picture]))  # type: ignore[no-untyped-call]
-        saved = f"A load test of {self.test.service.name} ran here. Run the cell to see another one."
+        saved = f"A load test of {self.test.service.name} ran here. Run the cell to start another one."
         display(data | {"text/plain": saved, "text/html": f"<em>{saved}</em>"}, raw=True)  # type: ignore[no-untyped-call]
 
     def _run(self) -> None:

@@ -67,22 +67,22 @@ class LoadResult(Displayable):
     def _requests(self) -> str:
         asked, answered = len(self.history), len(self.answered)
         if not answered:
-            return f"{asked} requests, and no answer."
-        share = "all of them answered" if asked == answered else f"{asked - answered} of them without an answer"
+            return f"{asked} requests, none of them answered."
+        share = "all of them answered" if asked == answered else f"{asked - answered} of them unanswered"
         numbers = ", ".join(f"{name} {brief(self.percentile(p))}" for name, p in (("p50", 0.5), ("p99", 0.99)))
-        return f"{asked} requests, {share}. Latency: {numbers}, the slowest {brief(self.latencies[-1])}."
+        return f"{asked} requests, {share}. Latency: {numbers}, maximum {brief(self.latencies[-1])}."
 
     def _kill(self, outage: Outage) -> str:
         who = outage.server if outage.server[-1].isdecimal() else f"The {outage.server}"
         who += ", the leader," if outage.led else ""
         said = f"{who} was killed at {outage.start:.1f} s"
-        said += "." if math.isinf(outage.end) else f", and was back at {outage.end:.1f} s."
+        said += "." if math.isinf(outage.end) else f" and restarted at {outage.end:.1f} s."
         pause, usual = self._pause(outage.start), self._pause(0.0)
         if math.isinf(pause):
-            return f"{said} Nobody was served after that."
+            return f"{said} No request was served after that."
         if pause > max(NOTICED, 1.5 * usual):
-            return f"{said} Nobody was served for {pause:.2f} s."
-        return f"{said} The service went on, and no pause between two answers was longer than {brief(pause)}."
+            return f"{said} The service was unavailable for {pause:.2f} s."
+        return f"{said} The service stayed available: the longest gap between two replies was {brief(pause)}."
 
     def _pause(self, start: float) -> float:
         """The longest time without an answer that this kill may have caused: it ends later, and no later kill explains
@@ -104,8 +104,8 @@ class LoadResult(Displayable):
         if not self.outages or self.percentile(0.99) < 1.5 * p99:
             return []
         return [
-            f"Somebody who waits for each answer before asking again would have measured a p99 of {brief(p99)}: while "
-            "nobody is served, they ask only once."
+            "A closed-loop client, which waits for each reply before its next request, would have measured a p99 of "
+            f"{brief(p99)}, because it sends only one request during an outage (coordinated omission)."
         ]
 
     def _judged(self) -> list[str]:
@@ -113,10 +113,10 @@ class LoadResult(Displayable):
         if verdict is None or not self.answered:
             return []
         if verdict.outcome == "holds":
-            return ["What the customers were told is linearizable: one server that never fails could have said it."]
+            return ["The clients' history is linearizable: a single server that never fails could have produced it."]
         if verdict.outcome == "violated":
-            return [f"{SIGNS[verdict.outcome]} What the customers were told is not linearizable. {verdict.why}"]
-        return [f"Nobody knows whether it was linearizable: {verdict.why}"]
+            return [f"{SIGNS[verdict.outcome]} The clients' history is not linearizable. {verdict.why}"]
+        return [f"The checker could not decide whether the history is linearizable: {verdict.why}"]
 
     def picture(self) -> str:
         """Throughput and latencies over time, with the kills, as an HTML image."""

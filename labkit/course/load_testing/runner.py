@@ -28,7 +28,7 @@ class LoadTest:
         planned_kills: Sequence[tuple[str, float]] | None = None, back: float = BACK, fsync: bool = False,
     ):  # fmt: skip
         if not (0 < rate <= 10_000 and 0 < seconds <= 3600 and back >= 0):
-            raise LabkitError("a load test takes up to 3600 seconds, with up to 10000 requests a second")
+            raise LabkitError("a load test can run for at most 3600 seconds, at up to 10000 requests per second")
         self.service, self.seconds, self.rate, self.back = service, seconds, rate, back
         self.fsync = fsync
         victims = service.load.victims
@@ -127,7 +127,7 @@ class LoadTest:
         except TimeoutError:
             return  # a busy computer; the next look gets it
         except NodeDown:
-            raise LabkitError(f"the customers have died:\n{self.processes.said(LOAD)}") from None
+            raise LabkitError(f"the load generator has exited:\n{self.processes.said(LOAD)}") from None
         self.asked += seen.events
         self.over = seen.over
 
@@ -135,5 +135,5 @@ class LoadTest:
         end = time.monotonic() + 30.0
         while self.service.load.role and self.leader is None:
             if time.monotonic() > end:
-                raise LabkitError(f"{self.service.name} has no leader after 30 s, so nobody would be served")
+                raise LabkitError(f"{self.service.name} has no leader after 30 s, so it cannot serve requests")
             time.sleep(0.05)

@@ -30,7 +30,7 @@ class Service:
         """The processes, not yet started: one for each node and one for the load generator."""
         lab = current_course().lab(self.name)
         if not (self.files or lab.solved.is_file()):
-            raise CourseError(f"the answer to {lab.name} is not released: give your own classes, or your notebook")
+            raise CourseError(f"the answer to {lab.name} has not been released: pass your own classes or your notebook")
         module = MODULE if self.files else f"{lab.package}.reference"
         programs = {id: f"{module}:{program}" for id, program in self.load.nodes.items()}
         programs[LOAD] = f"{self.load.__module__}:{self.load.__name__}"
@@ -45,7 +45,7 @@ def names() -> list[str]:
 def find(name: str) -> Service:
     """The service of this name. Raises LabkitError if there is none."""
     if name not in names():
-        raise LabkitError(f"there is no service {name!r}; there are {', '.join(names())}")
+        raise LabkitError(f"unknown service {name!r}; the services are {', '.join(names())}")
     return Service(name, import_file(current_course().lab(name), "load").Workload)
 
 
@@ -70,7 +70,7 @@ def of_file(name: str, path: str | Path) -> Service:
     except OSError as error:
         raise LabkitError(f"{path} cannot be read: {error.strerror}") from None
     except Exception as error:
-        raise LabkitError(f"{path} doesn't run by itself: {type(error).__name__}: {error}") from None
+        raise LabkitError(f"{path} does not run on its own: {type(error).__name__}: {error}") from None
     return _with(service, text, str(path))
 
 

@@ -37,16 +37,16 @@ class RegisterNarrator(Narrator):
             return self.reply(step)
         node, message = step.node, others[0].message
         if "tag" not in message:
-            labels = {flight.id: "what do you have?" for flight in others}
-            words: Phrase = "{} asks the others what they have.", node
-            why: Phrase = "{} of {} are enough: any two majorities share a node.", self.majority, len(self.members)
+            labels = {flight.id: "your value?" for flight in others}
+            words: Phrase = "{} queries the other replicas.", node
+            why: Phrase = "{} of {} form a quorum: any two majorities overlap.", self.majority, len(self.members)
             return [Caption(words, why, [node], labels=labels)]
         said = self.said(message)
         labels = {flight.id: f"{said}!" for flight in others}
         why = ("Once a majority has it, no later read can miss it.",)
         if self._reading.get(node):
-            why = ("It is only reading; but a later read must not find less than this one.",)
-        words = "{} tells all: {}.", node, said
+            why = ("A read writes its value back, so that no later read returns an older one.",)
+        words = "{} sends {} to the other replicas.", node, said
         return [Caption(words, why, [node], labels=labels, key=f"tell {self._reading.get(node)}")]
 
     def said(self, message: Mapping[str, Any]) -> str:
@@ -74,7 +74,7 @@ class RegisterNarrator(Narrator):
         if "value" in message:
             value = short(message["value"])
             return [Caption(("{} reads {}.", client, value), (), [client], labels={step.flight.id: value})]
-        return [Caption(("{} knows that it is written.", client), (), [client], labels={step.flight.id: "written"})]
+        return [Caption(("{}'s write is acknowledged.", client), (), [client], labels={step.flight.id: "written"})]
 
     def reply(self, step: Step) -> Iterable[Caption]:
         """A replica answers, or the client is answered."""
@@ -108,7 +108,7 @@ class QuorumClientNarrator(Narrator):
         labels = {flight.id: said + "?" * self.is_question(message) for flight in flights}
         if message["$"] == "Copy" or step.kind == "timer":  # an answer; or it tries again
             return labels_only(labels)
-        words: Phrase = "{} tells {}: {}.", step.node, servers, said
+        words: Phrase = "{} sends {} the update {}.", step.node, servers, said
         if self.is_question(message):
             words = "{} asks {} for {}.", step.node, servers, said
         return [Caption(words, (), [step.node, *servers], labels=labels)]
@@ -118,21 +118,19 @@ class QuorumClientNarrator(Narrator):
 ZH = {
     "tell {}": "告知 {}",
     "Once a majority has it, no later read can miss it.": "一旦多数派拥有它，之后的读取就不会错过。",
-    "{} tells all: {}.": "{} 告诉全部节点：{}。",
+    "{} sends {} to the other replicas.": "{} 把 {} 发送给其他副本。",
     "the value": "该值",
     "{} asks {} to read {}.": "{} 请 {} 读取 {}。",
-    "what do you have?": "你有什么？",
-    "{} asks the others what they have.": "{} 询问其他节点有什么。",
-    "{} of {} are enough: any two majorities share a node.": (
-        "{2} 个中有 {1} 个就够了：任意两个多数派都有共同的节点。"
-    ),
-    "It is only reading; but a later read must not find less than this one.": (
-        "它只是读取；但之后的读取不能读到更旧的值。"
+    "your value?": "你的值？",
+    "{} queries the other replicas.": "{} 查询其他副本。",
+    "{} of {} form a quorum: any two majorities overlap.": "{2} 个中的 {1} 个构成法定人数：任意两个多数派必有交集。",
+    "A read writes its value back, so that no later read returns an older one.": (
+        "读操作会写回读到的值，这样之后的读不会返回更旧的值。"
     ),
     "{} asks {} to write {}.": "{} 请 {} 写入 {}。",
     "got it": "收到",
-    "{} knows that it is written.": "{} 知道已写入。",
+    "{}'s write is acknowledged.": "{} 的写入得到确认。",
     "{} reads {}.": "{} 读到 {}。",
     "{} asks {} for {}.": "{} 向 {} 询问 {}。",
-    "{} tells {}: {}.": "{} 告诉 {}：{}。",
+    "{} sends {} the update {}.": "{} 向 {} 发送更新 {}。",
 }

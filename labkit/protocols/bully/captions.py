@@ -7,7 +7,7 @@ from typing import Any
 
 from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, duration, labels_only
 
-_SAYS = {"election": "are you up?", "answer": "yes: leave it to me", "coordinator": "I lead"}
+_SAYS = {"election": "are you up?", "answer": "yes, I'll take over", "coordinator": "I'm the leader"}
 
 
 def rank(node: str) -> tuple[int, str]:
@@ -54,7 +54,7 @@ class BullyNarrator(Narrator):
     def crash(self, step: Step) -> Iterable[Caption] | None:
         if self.get(step.node, "role", step.before) != "leader":
             return None
-        why: Phrase = ("Nobody tells the others. They have to notice.",)
+        why: Phrase = ("The other nodes are not notified. They have to detect the crash.",)
         chapter = "{} crashes", step.node
         return [Caption(("{}, the leader, crashes.", step.node), why, [step.node], HEADLINE, "fault", chapter=chapter)]
 
@@ -62,11 +62,11 @@ class BullyNarrator(Narrator):
         node, old = step.node, (self.change(step, "leader") or (None,))[0]
         asked = [flight.receiver for flight in step.sent if flight.name.lower() == "election"]
         words: Phrase = "{} holds an election.", node
-        why: Phrase = ("It asks those with higher ids whether they are up: {}.", asked) if asked else ()
+        why: Phrase = ("It asks the nodes with higher ids whether they are up: {}.", asked) if asked else ()
         heard = self.run.heard.get((node, old)) if old and old != node else None
         if asked and heard is not None and not step.flight:
             silence = duration(step.time - heard)
-            why = ("It hasn't heard from {} for {}, so it asks those with higher ids: {}.", old, silence, asked)
+            why = ("It hasn't heard from {} for {}, so it asks the nodes with higher ids: {}.", old, silence, asked)
         many, chapter = "{} hold elections.", ("{} holds an election", node)
         return Caption(words, why, [node, *asked], labels=labels, chapter=chapter, many=many)
 
@@ -76,11 +76,11 @@ class BullyNarrator(Narrator):
         higher = [other for other in self.run.nodes if rank(other) > rank(node)]
         up = [other for other in higher if self.run.heard.get((node, other), -1.0) > since]
         if not higher:
-            why: Phrase = ("It has the highest id of all.",)
+            why: Phrase = ("It has the highest id.",)
         elif not up:
-            why = ("Nobody with a higher id has answered it.",)
+            why = ("No node with a higher id has answered.",)
         else:
-            why = ("But {} has a higher id, and has spoken up.", up)
+            why = ("But it has heard from a node with a higher id: {}.", up)
         words, title = ("{} leads.", node), ("{} leads", node)
         return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
 
@@ -88,17 +88,19 @@ class BullyNarrator(Narrator):
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "are you up?": "你在吗？",
-    "yes: leave it to me": "在：交给我",
-    "I lead": "我是领导者",
-    "Nobody tells the others. They have to notice.": "没有人通知其他节点，它们得自己发现。",
+    "yes, I'll take over": "在：交给我",
+    "I'm the leader": "我是领导者",
+    "The other nodes are not notified. They have to detect the crash.": (
+        "其他节点不会收到通知，它们必须自己检测到崩溃。"
+    ),
     "{} holds an election.": "{} 发起选举。",
     "{} hold elections.": "{} 发起选举。",
     "{} holds an election": "{} 发起选举",
-    "It asks those with higher ids whether they are up: {}.": "它询问编号更大的节点是否在线：{}。",
-    "It hasn't heard from {} for {}, so it asks those with higher ids: {}.": (
+    "It asks the nodes with higher ids whether they are up: {}.": "它询问编号更大的节点是否在线：{}。",
+    "It hasn't heard from {} for {}, so it asks the nodes with higher ids: {}.": (
         "它已有 {2} 没有收到 {1} 的消息，于是询问编号更大的节点：{3}。"
     ),
-    "It has the highest id of all.": "它的编号最大。",
-    "Nobody with a higher id has answered it.": "没有编号更大的节点回答它。",
-    "But {} has a higher id, and has spoken up.": "但 {} 的编号更大，而且已经出声。",
+    "It has the highest id.": "它的编号最大。",
+    "No node with a higher id has answered.": "没有编号更大的节点回答它。",
+    "But it has heard from a node with a higher id: {}.": "但它收到过编号更大的节点的消息：{}。",
 }

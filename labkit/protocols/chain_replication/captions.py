@@ -36,10 +36,10 @@ class ChainMasterNarrator(Narrator):
             why: Phrase = () if heard is None else ("{} hasn't heard from {} for {}.", step.node, server,
                                                    duration(step.time - heard))  # fmt: skip
             chapter = ("{} leaves the chain", server)
-            captions.append(Caption(("{} takes {} out of the chain.", step.node, server), why, [server], HEADLINE,
+            captions.append(Caption(("{} removes {} from the chain.", step.node, server), why, [server], HEADLINE,
                               chapter=chapter))  # fmt: skip
         for server in [server for server in new if server not in old]:
-            words = ("{} joins the chain, at its end.", server)
+            words = ("{} joins the end of the chain.", server)
             captions.append(Caption(words, (), [server], HEADLINE, chapter=("{} joins the chain", server)))
         return captions
 
@@ -62,7 +62,7 @@ class ChainServerNarrator(Narrator):
         return message["$"].lower() in ("update", "ack", "copy")
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        return {"alive": "signs of life", "ack": "acknowledgements"}.get(message["$"].lower())
+        return {"alive": "heartbeats", "ack": "acknowledgements"}.get(message["$"].lower())
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash", "invoke", "ok", "info"):
@@ -71,7 +71,7 @@ class ChainServerNarrator(Narrator):
         updates = [flight for flight in step.sent if flight.name.lower() == "update"]
         labels |= {flight.id: said(flight.message) for flight in updates}
         for copy in [flight for flight in step.sent if flight.name.lower() == "copy"]:
-            words = ("{} gives {} a copy of everything.", node, copy.receiver)
+            words = ("{} transfers its state to {}.", node, copy.receiver)
             why = ("A new server can't answer queries without it.",)
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"} | labels)]
         if caption := self.new_place(step, updates):
@@ -81,7 +81,7 @@ class ChainServerNarrator(Narrator):
             return [self.forward(node, updates[0], labels)]
         if self.change(step, "number") and self.get(node, "successor") is None and step.flight is not None:
             words = ("{} has reached the tail, {}.", said(step.flight.message), node)
-            return [Caption(words, ("Queries find it there.",), [node], labels=labels)]
+            return [Caption(words, ("Queries can now see it.",), [node], labels=labels)]
         return labels_only(labels) if labels else ()
 
     def new_place(self, step: Step, updates: list[SendRecord]) -> Caption | None:
@@ -89,36 +89,38 @@ class ChainServerNarrator(Narrator):
         node = step.node
         before, now = self.change(step, "role") or ("", "")
         if "head" in now and "head" not in before:
-            return Caption(("{} is the head now.", node), ("Updates go to the head.",), [node], HEADLINE)
+            return Caption(("{} is now the head.", node), ("Updates go to the head.",), [node], HEADLINE)
         if "tail" in now and "tail" not in before:
-            return Caption(("{} is the tail now.", node), ("Queries go to the tail.",), [node], HEADLINE)
+            return Caption(("{} is now the tail.", node), ("Queries go to the tail.",), [node], HEADLINE)
         old, new = self.change(step, "successor") or (None, None)
         if old is None or new is None:
             return None
-        because: Phrase = ("It sends again what {} may have kept to itself.", old) if updates else ()
-        return Caption(("{} is followed by {} now.", node, new), because, [node, new])
+        because: Phrase = ("It resends the updates that {} may not have forwarded.", old) if updates else ()
+        return Caption(("{}'s successor is now {}.", node, new), because, [node, new])
 
     def forward(self, node: str, update: SendRecord, labels: dict[int, str]) -> Caption:
-        why = ("The head puts all updates in one order.",) if self.get(node, "predecessor") is None else ()
-        return Caption(("{} passes it on to {}.", node, update.receiver), why, [node, update.receiver], labels=labels)
+        why = ("The head decides the order of all updates.",) if self.get(node, "predecessor") is None else ()
+        return Caption(
+            ("{} forwards the update to {}.", node, update.receiver), why, [node, update.receiver], labels=labels
+        )
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "{} takes {} out of the chain.": "{} 把 {} 移出链。",
+    "{} removes {} from the chain.": "{} 把 {} 移出链。",
     "{} leaves the chain": "{} 离开链",
-    "{} joins the chain, at its end.": "{} 加入链的末尾。",
+    "{} joins the end of the chain.": "{} 加入链的末尾。",
     "{} joins the chain": "{} 加入链",
-    "{} is the head now.": "{} 现在是链头。",
+    "{} is now the head.": "{} 现在是链头。",
     "Updates go to the head.": "更新发给链头。",
-    "{} is the tail now.": "{} 现在是链尾。",
+    "{} is now the tail.": "{} 现在是链尾。",
     "Queries go to the tail.": "查询发给链尾。",
-    "{} is followed by {} now.": "{} 的后继现在是 {}。",
-    "It sends again what {} may have kept to itself.": "它重新发送 {} 可能没有转发的更新。",
-    "The head puts all updates in one order.": "链头给所有更新排出一个顺序。",
+    "{}'s successor is now {}.": "{} 的后继现在是 {}。",
+    "It resends the updates that {} may not have forwarded.": "它重发 {} 可能尚未转发的更新。",
+    "The head decides the order of all updates.": "链头给所有更新排出一个顺序。",
     "{} has reached the tail, {}.": "{} 已到达链尾 {}。",
-    "Queries find it there.": "查询在那里能读到它。",
+    "Queries can now see it.": "查询在那里能读到它。",
     "A new server can't answer queries without it.": "没有这份数据，新服务器无法应答查询。",
-    "signs of life": "存活信号",
+    "heartbeats": "心跳",
     "acknowledgements": "确认",
 }

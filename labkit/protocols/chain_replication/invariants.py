@@ -12,9 +12,7 @@ from labkit.check import Fields, Finding, Past, Rule, Step
 
 REPAIR = 0.6  # seconds of a stable period, after which the chain is repaired and all running servers have joined it
 
-update_propagation = Rule(
-    "Update Propagation", "The updates that a server has received are a prefix of those that its predecessor has."
-)
+update_propagation = Rule("Update Propagation", "Each server's updates are a prefix of its predecessor's.")
 chain_is_whole = Rule(
     "Chain repair",
     f"After {REPAIR:g} s without a fault, the chain has a head and a tail, and contains every running server.",
@@ -32,7 +30,10 @@ def _diverges(past: Past, step: Step) -> Finding | None:
     for node, state in servers.items():
         before, number = state["predecessor"], state["number"]
         if before in servers and servers[before]["successor"] == node and servers[before]["number"] < number:
-            text = f"{node} has received update {number}, and its predecessor {before} only {servers[before]['number']}"
+            text = (
+                f"{node} has received update {number}, but its predecessor {before} only update "
+                f"{servers[before]['number']}"
+            )
             return Finding(text, [before, node], diagnosis="ahead")
     for one, other in combinations(servers, 2):
         number, first, second = servers[one]["number"], servers[one]["store"], servers[other]["store"]

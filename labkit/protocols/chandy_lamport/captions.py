@@ -44,7 +44,7 @@ class SnapshotNarrator(Narrator):
         if moved and step.flight is None and "amount" in (step.sent[0].message if step.sent else {}):
             paid = step.sent[0]
             words: Phrase = "{} sends {} to {}.", node, paid.message["amount"], paid.receiver
-            why: Phrase = ("While it is under way, neither of them has it.",)
+            why: Phrase = ("While the money is in flight, neither node has it.",)
             return [Caption(words, why, [node, paid.receiver], labels=labels)]
         return labels_only(labels) if "amount" in (heard or {}) or not step.notes else None
 
@@ -52,7 +52,7 @@ class SnapshotNarrator(Narrator):
         return "snapshot" in message and "money" not in message and "channels" not in message
 
     def label(self, message: Mapping[str, Any]) -> str:
-        return "marker" if self.is_marker(message) else short(message.get("amount", "what I have"), 12)
+        return "marker" if self.is_marker(message) else short(message.get("amount", "my state"), 12)
 
     def record(self, step: Step, name: str, labels: dict[int, str]) -> Caption:
         """A node records what it has, and sends a marker along each channel."""
@@ -61,11 +61,11 @@ class SnapshotNarrator(Narrator):
         marked.add(node)
         has = short(self.get(node, "money"), 10)
         if first:
-            words: Phrase = "{} begins a snapshot: it has {}.", node, has
-            why: Phrase = ("What it sends after its markers doesn't belong to the snapshot.",)
+            words: Phrase = "{} starts a snapshot and records a balance of {}.", node, has
+            why: Phrase = ("Anything it sends after its markers is not part of the snapshot.",)
             return Caption(words, why, [node], HEADLINE, labels=labels, chapter=("{} takes a snapshot", node))
         arrived = {} if step.flight is None else {step.flight.id: "marker"}
-        words = "A marker reaches {}: it records that it has {}.", node, has
+        words = "{} receives a marker and records a balance of {}.", node, has
         return Caption(
             words,
             (),
@@ -81,20 +81,20 @@ class SnapshotNarrator(Narrator):
         if parts and all(isinstance(part, Mapping) and "money" in part and "channels" in part for part in parts):
             had = sum(part["money"] for part in parts)
             moving = sum(sum(map(sum, part["channels"].values())) for part in parts)
-            why = "{} in the nodes and {} under way: {} in all.", had, moving, had + moving
+            why = "{} at the nodes and {} in flight: {} in total.", had, moving, had + moving
         words: Phrase = ("{}'s snapshot is complete.", node)
         return Caption(words, why, [node], HEADLINE, chapter=("{} takes a snapshot", node))
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "A marker reaches {}: it records that it has {}.": "标记到达 {}：它记录自己有 {}。",
+    "{} receives a marker and records a balance of {}.": "{} 收到标记，记录余额 {}。",
     "{}'s snapshot is complete.": "{} 的快照完成。",
-    "While it is under way, neither of them has it.": "在途中时，双方都没有它。",
-    "{} begins a snapshot: it has {}.": "{} 开始快照：它有 {}。",
-    "What it sends after its markers doesn't belong to the snapshot.": "它在标记之后发送的内容不属于快照。",
-    "{} in the nodes and {} under way: {} in all.": "节点中 {}，途中 {}：共 {}。",
-    "what I have": "我有的",
+    "While the money is in flight, neither node has it.": "在途中时，双方都没有它。",
+    "{} starts a snapshot and records a balance of {}.": "{} 发起快照，记录余额 {}。",
+    "Anything it sends after its markers is not part of the snapshot.": "它在标记之后发送的内容不属于快照。",
+    "{} at the nodes and {} in flight: {} in total.": "节点中 {}，途中 {}：共 {}。",
+    "my state": "我的状态",
     "{} takes a snapshot": "{} 做快照",
     "marker": "标记",
 }

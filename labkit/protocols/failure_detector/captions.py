@@ -32,7 +32,7 @@ class FailureDetectorNarrator(Narrator):
         if gained := sorted(now - old):
             return [self.suspect(step, other) for other in gained[:2]]
         lost = sorted(old - now)
-        why: Phrase = ("{} has spoken up.", lost) if step.flight is not None and step.flight.sender in lost else ()
+        why: Phrase = ("It has heard from {}.", lost) if step.flight is not None and step.flight.sender in lost else ()
         return [Caption(("{} trusts {} again.", step.node, lost), why, [step.node, *lost])]
 
     def suspect(self, step: Step, other: str) -> Caption:
@@ -42,11 +42,11 @@ class FailureDetectorNarrator(Narrator):
         others = [one for one in self.run.state if other in (self.get(one, "suspects") or ())]
         chapter = "{} is suspected", other
         if told:
-            words: Phrase = "{} of {} suspect {}.", len(others), len(self.run.nodes), other
-            why: Phrase = ("{} has heard it from {}.", node, told)
+            words: Phrase = "{} of {} nodes suspect {}.", len(others), len(self.run.nodes), other
+            why: Phrase = ("{} learned this from {}.", node, told)
             return Caption(words, why, [node, other], chapter=chapter)
         if other in self.run.state:
-            why = ("But {} is up: it is only slow, or can't be reached.", other)
+            why = ("But {} has not crashed: it is only slow or unreachable.", other)
         elif heard is not None:
             why = ("It hasn't heard from {} for {}.", other, duration(step.time - heard))
         else:
@@ -57,10 +57,10 @@ class FailureDetectorNarrator(Narrator):
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} is suspected": "{} 被怀疑",
-    "{} has spoken up.": "{} 已经出声。",
-    "{} of {} suspect {}.": "{2} 个中有 {1} 个怀疑 {3}。",
-    "{} has heard it from {}.": "{} 从 {} 那里听说。",
-    "But {} is up: it is only slow, or can't be reached.": "但 {} 在线：它只是慢，或者联系不上。",
+    "It has heard from {}.": "它收到了 {} 的消息。",
+    "{} of {} nodes suspect {}.": "{2} 个中有 {1} 个怀疑 {3}。",
+    "{} learned this from {}.": "{} 从 {} 那里听说。",
+    "But {} has not crashed: it is only slow or unreachable.": "但 {} 在线：它只是慢，或者联系不上。",
     "{} suspects that {} has crashed.": "{} 怀疑 {} 已崩溃。",
     "{} trusts {} again.": "{} 重新信任 {}。",
     "It hasn't heard from {} for {}.": "它已有 {2} 没有收到 {1} 的消息。",

@@ -7,7 +7,7 @@ from typing import Any
 
 from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, short
 
-NOT_THRICE = "Nobody has to send it more than once."
+PIPELINING = "Pipelining: each node sends the data only once."
 
 
 class ChunkServerNarrator(Narrator):
@@ -39,16 +39,19 @@ class ChunkServerNarrator(Narrator):
         if flight.name == "Write":
             return self.written(step, flight.message["handle"])
         if flight.name == "Apply":
-            return [Caption(("{} writes the same to chunk {}.", node, flight.message["handle"]), (), [node])]
+            return [Caption(("{} applies the same write to chunk {}.", node, flight.message["handle"]), (), [node])]
         if flight.name == "Garbage" and gone:
-            why: Phrase = ("It's out of date, or nobody needs it any more.",)
-            return [Caption(("{} throws away chunk {}.", node, gone[0]), why, [node])]
+            why: Phrase = ("The replica is stale or no longer needed.",)
+            return [Caption(("{} deletes chunk {}.", node, gone[0]), why, [node])]
         if not new:
             return ()
         if flight.name == "Advance":
-            return [Caption(("{} makes room for chunk {}.", node, new[0]), (), [node])]
-        words, why = ("{} has copied chunk {} from {}.", node, new[0], flight.sender), ("There were too few copies.",)
-        chapter = ("{} has a copy of chunk {}", node, new[0])
+            return [Caption(("{} creates chunk {}.", node, new[0]), (), [node])]
+        words, why = (
+            ("{} has copied chunk {} from {}.", node, new[0], flight.sender),
+            ("The chunk had too few replicas.",),
+        )
+        chapter = ("{} has a replica of chunk {}", node, new[0])
         return [Caption(words, why, [node, flight.sender], HEADLINE, chapter=chapter)]
 
     def passed_on(self, step: Step) -> Iterable[Caption]:
@@ -56,15 +59,15 @@ class ChunkServerNarrator(Narrator):
         if not pushed:
             return ()
         node, other = step.node, pushed[0].receiver
-        words, why = ("{} keeps the data for now, and passes it on to {}.", node, other), (NOT_THRICE,)
+        words, why = ("{} buffers the data and forwards it to {}.", node, other), (PIPELINING,)
         return [Caption(words, why, [node, other], labels={pushed[0].id: short(pushed[0].message["data"], 12)})]
 
     def written(self, step: Step, handle: int) -> Iterable[Caption]:
         others = sorted({flight.receiver for flight in step.sent if flight.name == "Apply"})
         if not others:
             return ()
-        words = ("{} writes to chunk {}, and tells {} to do the same.", step.node, handle, others)
-        why, chapter = ("It is the primary of this chunk: it decides what comes where.",), (
+        words = ("{} writes to chunk {} and tells {} to do the same.", step.node, handle, others)
+        why, chapter = ("As the chunk's primary, it decides the order of writes.",), (
             "{} writes to chunk {}", step.node, handle,
         )  # fmt: skip
         return [Caption(words, why, [step.node, *others], HEADLINE, chapter=chapter)]
@@ -89,17 +92,17 @@ class MasterNarrator(Narrator):
             for server in servers:
                 if step.flight is None and server not in now.get(handle, [server]):
                     chunks = [other for other, had in before.items() if server in had]
-                    words = ("{} takes {} for lost.", step.node, server)
-                    why: Phrase = ("It had a copy of chunk {}.", chunks[0])
+                    words = ("{} declares {} dead.", step.node, server)
+                    why: Phrase = ("It held a replica of chunk {}.", chunks[0])
                     if len(chunks) > 1:
-                        why = ("It had copies of {} chunks.", len(chunks))
-                    return [Caption(words, why, [step.node, server], HEADLINE, chapter=("{} is lost", server))]
+                        why = ("It held replicas of {} chunks.", len(chunks))
+                    return [Caption(words, why, [step.node, server], HEADLINE, chapter=("{} is declared dead", server))]
         old, new = self.change(step, "files") or ({}, {})
         for name in new:
             if name not in (old or {}):
-                return [Caption(("{} notes down a new file, {}.", step.node, short(name)), (), [step.node])]
+                return [Caption(("{} creates the file {}.", step.node, short(name)), (), [step.node])]
             if len(new[name]) > len(old[name]):
-                return [Caption(("{} is given chunk {}.", short(name), new[name][-1]), (), [step.node])]
+                return [Caption(("{} gets a new chunk, {}.", short(name), new[name][-1]), (), [step.node])]
         return None
 
 
@@ -117,41 +120,45 @@ class MapReduceNarrator(Narrator):
         node, new = step.node, [chunk for chunk in now if chunk not in before]
         if step.flight.name == "Map" and new:
             return [
-                Caption(("{} maps chunk {}.", node, new[0]), ("It has the chunk: nothing is sent around.",), [node])
+                Caption(
+                    ("{} runs the map task for chunk {}.", node, new[0]),
+                    ("It stores the chunk, so no input crosses the network.",),
+                    [node],
+                )
             ]
         gone = [chunk for chunk in before if chunk not in now]
         if gone and now and isinstance(before, Mapping):
-            words: Phrase = ("{} has {} chunks mapped again.", node, len(gone))
-            return [Caption(words, ("What {} had made of them is lost.", before[gone[0]]), [node], HEADLINE)]
+            words: Phrase = ("{} reschedules {} map task(s).", node, len(gone))
+            return [Caption(words, ("Their output was lost with {}.", before[gone[0]]), [node], HEADLINE)]
         if step.flight.name == "Result":
-            words = ("{} has reduced a part of the pairs.", step.flight.sender)
+            words = ("{} finishes a reduce task.", step.flight.sender)
             return [Caption(words, (), [node, step.flight.sender])]
         return () if "mapped" in step.changed else None
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "{} keeps the data for now, and passes it on to {}.": "{} 暂存数据，并转发给 {}。",
-    "Nobody has to send it more than once.": "每台机器只需发送一次。",
-    "{} makes room for chunk {}.": "{} 为块 {} 腾出空间。",
-    "{} writes to chunk {}, and tells {} to do the same.": "{} 写入块 {}，并让 {} 照做。",
-    "It is the primary of this chunk: it decides what comes where.": "它是这个块的主副本：由它决定写在哪里。",
+    "{} buffers the data and forwards it to {}.": "{} 暂存数据，并转发给 {}。",
+    "Pipelining: each node sends the data only once.": "流水线传输：每个节点只需发送一次数据。",
+    "{} creates chunk {}.": "{} 创建块 {}。",
+    "{} writes to chunk {} and tells {} to do the same.": "{} 写入块 {}，并让 {} 照做。",
+    "As the chunk's primary, it decides the order of writes.": "作为该块的主副本，它决定写入的顺序。",
     "{} writes to chunk {}": "{} 写入块 {}",
-    "{} writes the same to chunk {}.": "{} 在块 {} 中写入同样的内容。",
-    "{} throws away chunk {}.": "{} 删除块 {}。",
-    "It's out of date, or nobody needs it any more.": "它已过期，或不再有人需要。",
+    "{} applies the same write to chunk {}.": "{} 在块 {} 中写入同样的内容。",
+    "{} deletes chunk {}.": "{} 删除块 {}。",
+    "The replica is stale or no longer needed.": "它已过期，或不再有人需要。",
     "{} has copied chunk {} from {}.": "{1} 从 {3} 复制了块 {2}。",
-    "There were too few copies.": "副本太少了。",
-    "{} has a copy of chunk {}": "{} 有了块 {} 的副本",
-    "{} takes {} for lost.": "{} 认为 {} 已失效。",
-    "It had a copy of chunk {}.": "它有块 {} 的副本。",
-    "It had copies of {} chunks.": "它有 {} 个块的副本。",
-    "{} is lost": "{} 失效",
-    "{} notes down a new file, {}.": "{} 记下新文件 {}。",
-    "{} is given chunk {}.": "{} 得到块 {}。",
-    "{} maps chunk {}.": "{} 对块 {} 执行 map。",
-    "It has the chunk: nothing is sent around.": "块就在它那里，无需传输数据。",
-    "{} has {} chunks mapped again.": "{} 让 {} 个块重新执行 map。",
-    "What {} had made of them is lost.": "{} 的中间结果已丢失。",
-    "{} has reduced a part of the pairs.": "{} 归约了一部分键值对。",
+    "The chunk had too few replicas.": "副本太少了。",
+    "{} has a replica of chunk {}": "{} 有了块 {} 的副本",
+    "{} declares {} dead.": "{} 判定 {} 已失效。",
+    "It held a replica of chunk {}.": "它有块 {} 的副本。",
+    "It held replicas of {} chunks.": "它有 {} 个块的副本。",
+    "{} is declared dead": "{} 被判定失效",
+    "{} creates the file {}.": "{} 创建文件 {}。",
+    "{} gets a new chunk, {}.": "{} 得到新的块 {}。",
+    "{} runs the map task for chunk {}.": "{} 对块 {} 执行 map。",
+    "It stores the chunk, so no input crosses the network.": "它存有该块，因此输入无需经过网络。",
+    "{} reschedules {} map task(s).": "{} 重新调度 {} 个 map 任务。",
+    "Their output was lost with {}.": "它们的输出随 {} 一起丢失。",
+    "{} finishes a reduce task.": "{} 完成一个 reduce 任务。",
 }

@@ -70,5 +70,5 @@ def _starved(past: Past) -> Finding | None:
     served = {call.client for call in recent if call.reply and call.reply["$"] == "Written"}
     waiting = [call.client for call in recent if call.request["write"] and call.client not in served]
     if waiting and past.connected(*past.nodes):
-        return Finding(f"no write of {waiting[0]} has succeeded in {HEALED:g} s without a fault", waiting[:1])
+        return Finding(f"no write by {waiting[0]} has succeeded in {HEALED:g} s without a fault", waiting[:1])
     return None

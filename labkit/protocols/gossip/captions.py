@@ -48,34 +48,43 @@ class GossipNarrator(Narrator):
         labels = {} if step.flight is None else {step.flight.id: said}
         chapter = "“{}” spreads", said
         if many == 1:
-            why: Phrase = ("Whoever knows it tells others, who tell others.",)
-            return [Caption(("{} is the first to know “{}”.", node, said), why, [node], labels=labels, chapter=chapter)]
+            why: Phrase = ("Every node that hears it passes it on.",)
+            return [Caption(("{} is the first to hear “{}”.", node, said), why, [node], labels=labels, chapter=chapter)]
         before, self._said[rumour] = self._said.get(rumour, 1), many
         if many == size:
-            title = "All know “{}”", said
-            all_know = "All {} know “{}”.", size, said
+            title = "Every node knows “{}”", said
+            all_know = "All {} nodes know “{}”.", size, said
             return [Caption(all_know, (), [node], HEADLINE, labels=labels, chapter=chapter, title=title)]
         if before < size / 2 <= many:
-            half = "Half of them know “{}”.", said
-            return [Caption(half, ("{} of {}.", many, size), [node], HEADLINE, labels=labels, chapter=chapter)]
+            half = "Half of the nodes know “{}”.", said
+            return [
+                Caption(
+                    half,
+                    ("{} of {} nodes have heard it.", many, size),
+                    [node],
+                    HEADLINE,
+                    labels=labels,
+                    chapter=chapter,
+                )
+            ]
         if many <= _FIRST and step.flight is not None:
             words = "{} tells {}.", step.flight.sender, node
-            why = "{} of {} know it now.", many, size
+            why = "{} of {} nodes now know it.", many, size
             both = [step.flight.sender, node]
             return [Caption(words, why, both, labels=labels, since=step.flight.time, chapter=chapter)]
-        return labels_only(labels, summary=("“{}” spreads: {} of {} know it.", said, many, size))
+        return labels_only(labels, summary=("“{}” spreads: {} of {} nodes know it.", said, many, size))
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "“{}” spreads": "“{}”在传播",
-    "Whoever knows it tells others, who tell others.": "知道的人告诉别人，别人再告诉别人。",
-    "All know “{}”": "全都知道“{}”",
-    "All {} know “{}”.": "全部 {} 个都知道“{}”。",
+    "Every node that hears it passes it on.": "知道的人告诉别人，别人再告诉别人。",
+    "Every node knows “{}”": "全都知道“{}”",
+    "All {} nodes know “{}”.": "全部 {} 个都知道“{}”。",
     "{} tells {}.": "{} 告诉 {}。",
-    "{} of {} know it now.": "现在 {2} 个中有 {1} 个知道。",
-    "{} is the first to know “{}”.": "{} 最先知道“{}”。",
-    "Half of them know “{}”.": "半数知道“{}”。",
-    "{} of {}.": "{2} 个中有 {1} 个。",
-    "“{}” spreads: {} of {} know it.": "“{1}”在传播：{3} 个中有 {2} 个知道。",
+    "{} of {} nodes now know it.": "现在 {2} 个中有 {1} 个知道。",
+    "{} is the first to hear “{}”.": "{} 最先知道“{}”。",
+    "Half of the nodes know “{}”.": "半数知道“{}”。",
+    "{} of {} nodes have heard it.": "{2} 个节点中已有 {1} 个听说。",
+    "“{}” spreads: {} of {} nodes know it.": "“{1}”在传播：{3} 个中有 {2} 个知道。",
 }

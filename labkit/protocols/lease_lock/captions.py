@@ -39,22 +39,22 @@ class LeaseNarrator(Narrator):
         if holder:
             return [self.hand_over(step, *holder, labels)]
         if holding and not holding[1] and step.kind == "timer":
-            why: Phrase = ("Somebody else may have the lock now, so it must not write any more.",)
-            return [Caption(("{}'s lease is over.", step.node), why, [step.node])]
+            why: Phrase = ("Another worker may now hold the lock, so it must stop writing.",)
+            return [Caption(("{}'s lease expires.", step.node), why, [step.node])]
         return labels_only(labels) if labels or holding or self.change(step, "token") else None
 
     def hand_over(self, step: Step, old: Any, new: Any, labels: dict[int, str]) -> Caption:
         if new:
-            words: Phrase = "{} gets the lock.", new
-            chapter = "{} has the lock", new
+            words: Phrase = "{} acquires the lock.", new
+            chapter = "{} holds the lock", new
             return Caption(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter)
         why: Phrase = ()
         if step.kind == "timer" and old != "unknown":
-            why = ("The lease of {} is over. Maybe it crashed, maybe it is only slow.", old)
+            why = ("{}'s lease has expired. It may have crashed, or it may just be slow.", old)
         elif step.flight is not None and step.flight.sender == old:
-            why = ("{} has given it back.", old)
+            why = ("{} has released it.", old)
         elif step.flight is not None:
-            why = ("{} gave it back, but {} had it!", step.flight.sender, old)
+            why = ("{} released it, but {} was the holder!", step.flight.sender, old)
         return Caption(("The lock is free.",), why, [step.node], labels=labels)
 
     def compare(self, step: Step) -> Phrase:
@@ -63,12 +63,12 @@ class LeaseNarrator(Narrator):
         if not isinstance(token, int):
             return ()
         if token > self._before:
-            return "Its token is {}, greater than all before.", token
-        return "Its token is {}, but there has been {} before!", token, self._before
+            return "Its fencing token, {}, is higher than all earlier ones.", token
+        return "Its fencing token is {}, but token {} has already been issued!", token, self._before
 
     def label(self, message: Mapping[str, Any]) -> str:
         name, token = message["$"].lower(), short(message.get("token"), 8)
-        return {"acquire": "the lock?", "granted": f"yours: token {token}", "release": "I'm done"}.get(name, name)
+        return {"acquire": "acquire", "granted": f"granted: token {token}", "release": "release"}.get(name, name)
 
 
 class FencingNarrator(Narrator):
@@ -97,14 +97,16 @@ class FencingNarrator(Narrator):
         if not isinstance(token, int):
             return labels_only({})
         seen, self._seen = self._seen, max(self._seen, token)
-        old: Phrase = ("Its token, {}, is older than one that has been here: {}.", token, seen)
+        old: Phrase = ("Its fencing token, {}, is stale: the storage has already seen {}.", token, seen)
         labels = {step.flight.id: f"{message['$'].lower()}, token {token}"}
         both = [sender, step.node]
         if self.change(step, "value"):
-            why: Phrase = ("Its token, {}, is the newest that {} has seen.", token, step.node) if token >= seen else old
+            why: Phrase = (
+                ("Its fencing token, {}, is the highest that {} has seen.", token, step.node) if token >= seen else old
+            )
             return [Caption(("{} writes to {}.", *both), why, both, labels=labels, since=step.flight.time)]
         if token < seen and not step.sent:
-            words: Phrase = "{} turns {} away.", step.node, sender
+            words: Phrase = "{} rejects {}'s request.", step.node, sender
             return [Caption(words, old, both, HEADLINE, labels=labels, since=step.flight.time)]
         return labels_only(labels)
 
@@ -112,21 +114,21 @@ class FencingNarrator(Narrator):
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{}, token {}": "{}，令牌 {}",
-    "yours: token {}": "归你：令牌 {}",
-    "Its token is {}, but there has been {} before!": "它的令牌是 {}，但之前已经有过 {}！",
-    "Somebody else may have the lock now, so it must not write any more.": "锁现在可能在别人手里，所以它不能再写。",
-    "{} gets the lock.": "{} 得到锁。",
-    "{} has the lock": "{} 持有锁",
-    "The lease of {} is over. Maybe it crashed, maybe it is only slow.": "{} 的租约到期。它也许崩溃了，也许只是慢。",
+    "granted: token {}": "已授予：令牌 {}",
+    "Its fencing token is {}, but token {} has already been issued!": "它的栅栏令牌是 {}，但令牌 {} 已经发放过！",
+    "Another worker may now hold the lock, so it must stop writing.": "锁现在可能在别人手里，所以它不能再写。",
+    "{} acquires the lock.": "{} 得到锁。",
+    "{} holds the lock": "{} 持有锁",
+    "{}'s lease has expired. It may have crashed, or it may just be slow.": "{} 的租约到期。它也许崩溃了，也许只是慢。",
     "The lock is free.": "锁已空闲。",
-    "Its token is {}, greater than all before.": "它的令牌是 {}，比之前的都大。",
-    "{} turns {} away.": "{} 拒绝 {}。",
-    "Its token, {}, is older than one that has been here: {}.": "它的令牌 {} 比这里见过的 {} 旧。",
+    "Its fencing token, {}, is higher than all earlier ones.": "它的栅栏令牌是 {}，大于之前所有的令牌。",
+    "{} rejects {}'s request.": "{} 拒绝 {} 的请求。",
+    "Its fencing token, {}, is stale: the storage has already seen {}.": "它的栅栏令牌 {} 已过期：存储已经见过 {}。",
     "{} writes to {}.": "{} 向 {} 写入。",
-    "{} has given it back.": "{} 已归还。",
-    "the lock?": "给我锁？",
-    "I'm done": "用完了",
-    "Its token, {}, is the newest that {} has seen.": "它的令牌 {} 是 {} 见过的最新的。",
-    "{}'s lease is over.": "{} 的租约到期。",
-    "{} gave it back, but {} had it!": "{} 归还了锁，但锁在 {} 手里！",
+    "{} has released it.": "{} 已归还。",
+    "acquire": "请求锁",
+    "release": "释放锁",
+    "Its fencing token, {}, is the highest that {} has seen.": "它的栅栏令牌 {} 是 {} 见过的最大令牌。",
+    "{}'s lease expires.": "{} 的租约到期。",
+    "{} released it, but {} was the holder!": "{} 归还了锁，但锁在 {} 手里！",
 }

@@ -36,7 +36,9 @@ def one_holder(
 
 mutual_exclusion = one_holder()
 
-tokens_only_grow = Rule("Fencing", "The storage never accepts a smaller token than before, also across a crash.")
+tokens_only_grow = Rule(
+    "Fencing", "The storage never accepts a token lower than one it has already accepted, even across a crash."
+)
 
 
 @tokens_only_grow.on_change("accepted")
@@ -51,7 +53,7 @@ def _stale_token(past: Past, step: Step) -> Finding | None:
 
 tokens_are_unique = Rule(
     "Increasing tokens",
-    "A grant has a greater token than all earlier grants to other workers, also across a crash.",
+    "Each grant has a higher token than all earlier grants to other workers, even across a crash.",
     memory=list,
 )
 
@@ -60,7 +62,7 @@ tokens_are_unique = Rule(
 def _token_reused(past: Past, grant: Envelope) -> Finding | None:
     server, worker, token = grant.sender, grant.receiver, grant["token"]
     if type(token) is not int:
-        return Finding(f"{server} grants the token {token!r}", [server], "A token is an integer", "not-an-integer")
+        return Finding(f"{server} grants the token {token!r}", [server], "A token must be an integer", "not-an-integer")
     rivals = [(given, to, time) for given, to, _, time in past.memory if given >= token]
     if rivals and any(one[:3] == (token, worker, grant["request"]) for one in past.memory):
         return None  # the same answer to the same request
@@ -70,6 +72,6 @@ def _token_reused(past: Past, grant: Envelope) -> Finding | None:
     given, other, time = max(rivals)
     text = f"{server} grants {worker} token {token}, after it granted {other} token {given}"
     if past.up.get(server, 0.0) > time or past.crashed.get(server, -1.0) >= time:
-        hint = f"{server} restarted in between. Is each token on the disk before its grant is sent?"
+        hint = f"{server} restarted in between. Is each token on disk before its grant is sent?"
         return Finding(text, [server, worker, other], hint, "after-restart")
-    return Finding(text, [server, worker, other], "Each grant needs a greater token than the last", "reused")
+    return Finding(text, [server, worker, other], "Each grant needs a higher token than the previous one", "reused")

@@ -86,9 +86,9 @@ class LoadBalancingNarrator(Narrator):
             if sent is None:
                 return labels_only(labels)
             if self.get(node, "asked") is not None:
-                words: Phrase = "Customer {} asks {}.", number, sent.receiver
+                words: Phrase = "Request {} is sent to {}.", number, sent.receiver
                 return [Caption(words, (), [node, sent.receiver], labels=labels, chapter=chapter)]
-            words = "{} has served customer {}.", node, number
+            words = "{} finishes request {}.", node, number
             return [Caption(words, (), [node], labels=labels, chapter=chapter)]
         labels[flight.id] = f"{flight.name} {number}"
         if flight.name.lower() in (*_ANSWERS, *_REFUSALS, "failed"):
@@ -96,17 +96,17 @@ class LoadBalancingNarrator(Narrator):
         if node in self._balancers and sent is not None:
             counts = self.get(node, "open")
             why: Phrase = (
-                ("It has {} open request(s), this one included.", counts[sent.receiver])
+                ("That server has {} outstanding request(s), including this one.", counts[sent.receiver])
                 if sent.receiver in counts
                 else ()
             )
-            words = "{} sends customer {} to {}.", node, number, sent.receiver
+            words = "{} routes request {} to {}.", node, number, sent.receiver
             return [Caption(words, why, [node, sent.receiver], labels=labels, chapter=chapter)]
         waiting = self.length(node)
         if waiting:
-            words = "Customer {} has to wait at {}.", number, node
-            return [Caption(words, ("{} in the queue.", waiting), [node], labels=labels, chapter=chapter)]
-        return [Caption(("{} serves customer {}.", node, number), (), [node], labels=labels, chapter=chapter)]
+            words = "Request {} is queued at {}.", number, node
+            return [Caption(words, ("The queue length is {}.", waiting), [node], labels=labels, chapter=chapter)]
+        return [Caption(("{} starts on request {}.", node, number), (), [node], labels=labels, chapter=chapter)]
 
     def length(self, node: str) -> int:
         """How many wait at a server."""
@@ -121,9 +121,7 @@ class LoadBalancingNarrator(Narrator):
         took = duration(step.time - self._came.pop(number))
         self._over += 1
         name = step.flight.name.lower()
-        words: Phrase = (
-            ("Customer {} is served.", number) if name in _ANSWERS else ("Customer {} is turned away.", number)
-        )
+        words: Phrase = ("Request {} is complete.", number) if name in _ANSWERS else ("Request {} is rejected.", number)
         chapter, why = ("Request {}", number), ("It took {}.", took)
         return [Caption(words, why, [step.node], labels=labels, chapter=chapter)]
 
@@ -138,8 +136,8 @@ class LoadBalancingNarrator(Narrator):
             why: Phrase = ()
             if others and min(others.values()) == 0:
                 idle = [one for one, length in others.items() if length == 0]
-                why = ("Nobody waits at {}.", idle)
-            return [Caption(("{} wait at {}.", self._longest, node), why, [node])]
+                why = ("The queue at {} is empty.", idle)
+            return [Caption(("The queue reaches {} at {}.", self._longest, node), why, [node])]
         if not step.changed:
             return None
         return labels_only({}, summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())))
@@ -148,18 +146,18 @@ class LoadBalancingNarrator(Narrator):
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "Request {}": "请求 {}",
-    "{} has served customer {}.": "{} 服务完顾客 {}。",
-    "{} sends customer {} to {}.": "{} 把顾客 {} 交给 {}。",
-    "Customer {} has to wait at {}.": "顾客 {} 在 {} 处等待。",
-    "Customer {} is served.": "顾客 {} 得到服务。",
-    "Customer {} is turned away.": "顾客 {} 被拒绝。",
+    "{} finishes request {}.": "{} 处理完请求 {}。",
+    "{} routes request {} to {}.": "{} 把请求 {} 转发到 {}。",
+    "Request {} is queued at {}.": "请求 {} 在 {} 处排队。",
+    "Request {} is complete.": "请求 {} 已完成。",
+    "Request {} is rejected.": "请求 {} 被拒绝。",
     "It took {}.": "用时 {}。",
-    "Customer {} asks {}.": "顾客 {} 请求 {}。",
-    "It has {} open request(s), this one included.": "它有 {} 个未完成的请求，含此请求。",
-    "{} serves customer {}.": "{} 服务顾客 {}。",
-    "Nobody waits at {}.": "{} 处无人等待。",
-    "{} in the queue.": "队列中有 {} 个。",
-    "{} wait at {}.": "{} 个在 {} 处等待。",
-    "{} wait at {}": "{} 个在 {} 处等待",
+    "Request {} is sent to {}.": "请求 {} 被发送到 {}。",
+    "That server has {} outstanding request(s), including this one.": "它有 {} 个未完成的请求，含此请求。",
+    "{} starts on request {}.": "{} 开始处理请求 {}。",
+    "The queue at {} is empty.": "{} 处无人等待。",
+    "The queue length is {}.": "队列长度为 {}。",
+    "The queue reaches {} at {}.": "{2} 的队列长度达到 {1}。",
+    "The queue reaches {} at {}": "{2} 的队列长度达到 {1}",
     "Served so far: {}. Waiting: {}.": "至今服务 {} 个，等待 {} 个。",
 }

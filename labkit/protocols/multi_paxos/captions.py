@@ -29,8 +29,15 @@ class MultiPaxosNarrator(Narrator):
             return None
         role, log = self.change(step, "role"), self.change(step, "log")
         if role and role[1] == "candidate":
-            why = ("It asks for one promise for all commands to come.",)
-            return [Caption(("{} wants to lead.", node), why, [node], chapter=("{} wants to lead", node))]
+            why = ("It runs phase 1 once for all future commands.",)
+            return [
+                Caption(
+                    ("{} tries to become the leader.", node),
+                    why,
+                    [node],
+                    chapter=("{} tries to become the leader", node),
+                )
+            ]
         if role and role[1] == "leader":
             title = ("{} leads", node)
             return [Caption(("{} leads.", node), ("A majority has promised.",), [node], HEADLINE, title=title)]
@@ -43,9 +50,9 @@ class MultiPaxosNarrator(Narrator):
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "heartbeats": "心跳",
-    "{} wants to lead.": "{} 想成为领导者。",
-    "{} wants to lead": "{} 想成为领导者",
-    "It asks for one promise for all commands to come.": "它为以后的所有命令请求一个承诺。",
+    "{} tries to become the leader.": "{} 想成为领导者。",
+    "{} tries to become the leader": "{} 想成为领导者",
+    "It runs phase 1 once for all future commands.": "它为之后的所有命令只执行一次第一阶段。",
     "{} leads.": "{} 成为领导者。",
     "{} leads": "{} 成为领导者",
     "A majority has promised.": "多数派已承诺。",

@@ -7,8 +7,8 @@ from typing import Any
 from labkit.check import Finding, Past, Rule, Step
 
 one_command_each = Rule(
-    "One command for each index",
-    "No two servers disagree on the command chosen at an index, also across restarts.",  # Lamport 2001, section 3
+    "One command per index",
+    "No two servers disagree on the command chosen at an index, even across restarts.",  # Lamport 2001, section 3
     memory=list,
 )
 

@@ -30,29 +30,29 @@ class CriticalSectionNarrator(Narrator):
         node, (_, phase) = step.node, change
         inside = [other for other in self.run.state if self.get(other, "phase") == CRITICAL]
         if phase == TRYING:
-            why: Phrase = ("{} is inside.", inside) if inside else ("Nobody is inside.",)
+            why: Phrase = ("{} is in the critical section.", inside) if inside else ("The critical section is empty.",)
             return [Caption(("{} wants to enter the critical section.", node), why, [node])]
         if phase == EXITING:
             return [Caption(("{} leaves the critical section.", node), (), [node])]
         if phase != CRITICAL:
             return None
         if len(inside) > 1:
-            words: Phrase = "{} are in the critical section together!", inside
-            return [Caption(words, ("Only one may be there at a time.",), inside, HEADLINE, chapter=words)]
-        words, chapter = ("{} enters the critical section.", node), ("{} is inside", node)
-        return [Caption(words, ("It is alone there.",), [node], HEADLINE, chapter=chapter)]
+            words: Phrase = "{} are in the critical section at the same time!", inside
+            return [Caption(words, ("This violates mutual exclusion.",), inside, HEADLINE, chapter=words)]
+        words, chapter = ("{} enters the critical section.", node), ("{} is in the critical section", node)
+        return [Caption(words, ("No other process is in it.",), [node], HEADLINE, chapter=chapter)]
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "{} are in the critical section together!": "{} 同时在临界区内！",
+    "{} are in the critical section at the same time!": "{} 同时在临界区内！",
     "{} enters the critical section.": "{} 进入临界区。",
-    "{} is inside": "{} 在临界区内",
-    "{} is inside.": "{} 在临界区内。",
-    "Nobody is inside.": "临界区内无人。",
-    "It is alone there.": "只有它在里面。",
+    "{} is in the critical section": "{} 在临界区内",
+    "{} is in the critical section.": "{} 在临界区内。",
+    "The critical section is empty.": "临界区内无人。",
+    "No other process is in it.": "只有它在里面。",
     "{} wants to enter the critical section.": "{} 想进入临界区。",
     "{} wants to enter the critical section": "{} 想进入临界区",
     "{} leaves the critical section.": "{} 离开临界区。",
-    "Only one may be there at a time.": "同一时刻只能有一个在里面。",
+    "This violates mutual exclusion.": "这违反了互斥性。",
 }

@@ -31,7 +31,7 @@ class ClockOffsetNarrator(Narrator):
             if not labels:
                 return labels_only({}) if step.changed else None
             words: Phrase = "{} asks {} for the time.", node, step.sent[0].receiver
-            why: Phrase = ("When the answer comes, it will be out of date.",)
+            why: Phrase = ("The reply will be out of date by the time it arrives.",)
             return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
         other, offset = step.flight.sender, float(change[1])
         words = "{} finds that {}'s clock is {} ahead.", node, other, duration(offset)
@@ -41,7 +41,7 @@ class ClockOffsetNarrator(Narrator):
         why = ()
         if error is not None or delay is not None:
             most = error if error is not None else delay / 2
-            why = ("Give or take {}: nobody knows how long the answer was under way.", duration(most))
+            why = ("The error is at most {}, because the reply's delay is unknown.", duration(most))
         labels = {step.flight.id: "the time"}
         return [Caption(words, why, [node, other], labels=labels, key="finds")]
 
@@ -53,6 +53,6 @@ ZH = {
     "the time": "时间",
     "what time is it?": "现在几点？",
     "{} asks {} for the time.": "{} 向 {} 询问时间。",
-    "When the answer comes, it will be out of date.": "回答到达时，时间已经过去了一些。",
-    "Give or take {}: nobody knows how long the answer was under way.": "误差 {}：没有人知道回答在路上用了多久。",
+    "The reply will be out of date by the time it arrives.": "回答到达时，时间已经过去了一些。",
+    "The error is at most {}, because the reply's delay is unknown.": "误差 {}：没有人知道回答在路上用了多久。",
 }

@@ -62,9 +62,9 @@ class PaxosNarrator(Narrator):
         number = next((flight.message.get("n") for flight in step.sent), None)
         if "prepare" in sent:
             self._asking[node] = number, []
-            words: Phrase = "{} asks for promises, with number {}.", node, short(number)
+            words: Phrase = "{} starts phase 1 with ballot {}.", node, short(number)
             promises = any(self.name(other, "promised", has) for other, has in self.run.state.items())
-            why: Phrase = ("Whoever promises takes no proposal with a lower number any more.",) if promises else ()
+            why: Phrase = ("An acceptor that promises will reject all lower ballots.",) if promises else ()
             return [Caption(words, why, [node], labels=labels, chapter=("{} proposes", node), key="prepare")]
         heard = step.flight
         if heard is not None and heard.name.lower() == "promise" and node in self._asking:
@@ -84,16 +84,16 @@ class PaxosNarrator(Narrator):
         name, number, value = message["$"].lower(), short(message.get("n"), 8), short(message.get("value"), 10)
         if name == "promise":
             before = message.get("accepted_value")
-            return "promised" if before is None else f"promised; I had {short(before, 10)}"
+            return "promised" if before is None else f"promised; accepted {short(before, 10)}"
         return {"prepare": f"promise {number}?", "accept": f"accept {value}?", "accepted": "accepted"}.get(name, value)
 
     def propose(self, node: str, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
         _, who = self._asking.pop(node, (None, []))
         value = short(message.get("value"))
         had = [other for other in who if self.get(other, "value") is not None]
-        why: Phrase = ("{} of {} have promised.", len(who), len(self.members)) if who else ()
+        why: Phrase = ("{} of {} acceptors have promised.", len(who), len(self.members)) if who else ()
         if had and all(self.get(other, "value") == message.get("value") for other in had):
-            why = ("{} had accepted it before, so it must stay with that value.", had)
+            why = ("{} had already accepted this value, so the proposer must adopt it.", had)
         return Caption(
             ("{} proposes {}.", node, value), why, [node, *who], labels=labels, chapter=("{} proposes", node)
         )
@@ -112,10 +112,10 @@ class PaxosNarrator(Narrator):
         self._chosen.append(value)
         self._asking.clear()
         if before:
-            words: Phrase = "{} is chosen, and {} was chosen before!", said, short(before[0])
+            words: Phrase = "{} is chosen, but {} was already chosen!", said, short(before[0])
             return [Caption(words, (), who, HEADLINE, labels=labels, chapter=words)]
         why: Phrase = (
-            "{} of {} have accepted it, so every majority includes one that has.",
+            "{} of {} acceptors have accepted it, so every majority includes one of them.",
             len(who),
             len(self.members),
         )
@@ -142,8 +142,8 @@ class SlotNarrator(Narrator):
         sent = {flight.name: flight.message for flight in step.sent if self.wants(flight.message)}
         labels = {flight.id: self.label(flight.message) for flight in step.sent if self.wants(flight.message)}
         if "Prepare" in sent:
-            why: Phrase = ("Whoever promises takes no proposal with a lower number any more.",)
-            words: Phrase = "{} asks for promises, with number {}.", step.node, sent["Prepare"]["n"]
+            why: Phrase = ("An acceptor that promises will reject all lower ballots.",)
+            words: Phrase = "{} starts phase 1 with ballot {}.", step.node, sent["Prepare"]["n"]
             return [Caption(words, why, [step.node], labels=labels, key="prepare")]
         heard = step.flight
         if heard is not None and heard.name == "Promise" and self.wants(heard.message):
@@ -160,7 +160,7 @@ class SlotNarrator(Narrator):
         why = ()
         _, value, acceptor = self._told.get((step.node, proposal["slot"]), (None, None, ""))
         if acceptor and value == proposal["value"]:
-            why = ("{} had accepted it before, so it must stay with that value.", acceptor)
+            why = ("{} had already accepted this value, so the proposer must adopt it.", acceptor)
         words = "{} proposes {} for slot {}.", step.node, short(proposal["value"]), proposal["slot"]
         return [Caption(words, why, [step.node], labels=labels, chapter=("Slot {}", proposal["slot"]))]
 
@@ -171,21 +171,21 @@ class SlotNarrator(Narrator):
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "promised; I had {}": "已承诺；我曾接受 {}",
+    "promised; accepted {}": "已承诺；我曾接受 {}",
     "promise {}?": "承诺 {}？",
     "accept {}?": "接受 {}？",
-    "{} of {} have promised.": "{2} 个中有 {1} 个已承诺。",
-    "{} of {} have accepted it, so every majority includes one that has.": (
+    "{} of {} acceptors have promised.": "{2} 个中有 {1} 个已承诺。",
+    "{} of {} acceptors have accepted it, so every majority includes one of them.": (
         "{2} 个中有 {1} 个已接受，所以每个多数派都含有接受了它的节点。"
     ),
-    "{} asks for promises, with number {}.": "{} 以编号 {} 请求承诺。",
-    "Whoever promises takes no proposal with a lower number any more.": "承诺者不再接受编号更小的提案。",
-    "{} had accepted it before, so it must stay with that value.": "{} 此前已接受它，所以必须沿用这个值。",
+    "{} starts phase 1 with ballot {}.": "{} 以提案编号 {} 开始第一阶段。",
+    "An acceptor that promises will reject all lower ballots.": "承诺者不再接受编号更小的提案。",
+    "{} had already accepted this value, so the proposer must adopt it.": "{} 此前已接受它，所以必须沿用这个值。",
     "{} proposes {}.": "{} 提出 {}。",
     "{} proposes {} for slot {}.": "{1} 为第 {3} 格提出 {2}。",
     "Slot {}": "第 {} 格",
     "{} is chosen.": "{} 被选定。",
-    "{} is chosen, and {} was chosen before!": "{} 被选定，而 {} 此前已被选定！",
+    "{} is chosen, but {} was already chosen!": "{} 被选定，而 {} 此前已被选定！",
     "{} accepts {}.": "{} 接受 {}。",
     "{} is chosen": "{} 被选定",
     "{} proposes": "{} 提出提案",

@@ -88,7 +88,11 @@ class ElectionNarrator(Narrator):
         if any(self.get(node, "role") == "leader" for node in self.run.state):
             return None
         return [
-            Caption(("Nobody leads yet.",), ("Each waits a random time for a leader to speak up.",), self.run.nodes)
+            Caption(
+                ("There is no leader yet.",),
+                ("Each node waits for a heartbeat until its random election timeout expires.",),
+                self.run.nodes,
+            )
         ]
 
     def crash(self, step: Step) -> Iterable[Caption] | None:
@@ -96,7 +100,7 @@ class ElectionNarrator(Narrator):
         if self.get(step.node, "role", step.before) != "leader":
             return None
         words: Phrase = ("{}, the leader, crashes.", step.node)
-        why: Phrase = ("The others will notice that its heartbeats stop.",)
+        why: Phrase = ("The followers will notice that its heartbeats have stopped.",)
         return [Caption(words, why, [step.node], HEADLINE, "fault", chapter=("{} crashes", step.node))]
 
     def stand(self, step: Step, again: bool) -> Caption:
@@ -106,17 +110,21 @@ class ElectionNarrator(Narrator):
         self._voters[node] = [node] if self.get(node, "vote") in (node, None) else []
         heard = None if self._leader is None else self.run.heard.get((node, self._leader[1]))
         if again and self._leader is not None and self._leader[0] == term - 1:
-            why: Phrase = ("It hasn't heard that {} leads, so it asks again, in term {}.", self._leader[1], term)
+            why: Phrase = (
+                "It hasn't heard that {} is the leader, so it tries again in term {}.",
+                self._leader[1],
+                term,
+            )
         elif again:
-            why = ("Nobody has won the term before, so it asks again, in term {}.", term)
+            why = ("The previous term had no winner, so it tries again in term {}.", term)
         elif heard is None or self._leader is None:
-            why = ("Nobody leads yet, so it asks all others for their votes in term {}.", term)
+            why = ("There is no leader yet, so it requests votes for term {}.", term)
         else:
             silence = duration(step.time - heard)
-            why = ("It hasn't heard from {} for {}, so it asks for votes in term {}.", self._leader[1], silence, term)
+            why = ("It hasn't heard from {} for {}, so it requests votes for term {}.", self._leader[1], silence, term)
         asks = {flight.id: "vote for me?" for flight in step.sent if _ASKS.search(flight.name)}
         standing = list(self._voters)
-        title: Phrase = ("{} ask for votes", standing) if len(standing) > 1 else ("{} asks for votes", node)
+        title: Phrase = ("{} request votes", standing) if len(standing) > 1 else ("{} requests votes", node)
         words: Phrase = "{} stands for election.", node
         return Caption(words, why, [node], labels=asks, chapter=self.chapter(), title=title)
 
@@ -138,10 +146,10 @@ class ElectionNarrator(Narrator):
         node, voters = step.node, self._voters[step.node]
         missing = self.majority_for(node) - len(voters)
         others = [voter for voter in voters if voter != node]
-        why: Phrase = "{} voted for it, and its own vote counts too.", others
-        words: Phrase = "{} needs {} more votes to lead.", node, missing
+        why: Phrase = "{} voted for it, and it voted for itself.", others
+        words: Phrase = "{} needs {} more votes to win.", node, missing
         if missing == 1:
-            words = "{} needs one more vote to lead.", node
+            words = "{} needs one more vote to win.", node
         elif missing < 1:
             words = "{} has the votes of a majority.", node
         return Caption(words, why, [node, *others], chapter=self.chapter())
@@ -151,20 +159,20 @@ class ElectionNarrator(Narrator):
         voters = self._voters.pop(node, [])
         self._leader = max(self._leader or (term, node), (term, node))
         members = self.members_for(node)
-        why: Phrase = "{} of {} voted for it: {}.", len(voters), len(members), voters
+        why: Phrase = "{} of {} nodes voted for it: {}.", len(voters), len(members), voters
         if len(voters) < self.majority_for(node):
-            why = "Only {} of {} voted for it: that is no majority!", len(voters), len(members)
+            why = "Only {} of {} nodes voted for it, which is not a majority!", len(voters), len(members)
         if not voters:  # it never stood, so nobody has counted
             why = ()
-        tells = {flight.id: "I lead" for flight in step.sent if _HEARTBEAT.match(flight.name)}
-        words, title = ("{} leads in term {}.", node, term), ("{} is elected", node)
+        tells = {flight.id: "I'm the leader" for flight in step.sent if _HEARTBEAT.match(flight.name)}
+        words, title = ("{} becomes the leader of term {}.", node, term), ("{} is elected", node)
         return Caption(words, why, [node, *voters], HEADLINE, labels=tells, chapter=self.chapter(), title=title)
 
     def give_up(self, step: Step) -> Caption:
         """A leader follows again."""
         term = self.change(step, "term")
-        why: Phrase = ("It has heard of term {}.", term[1]) if term else ()
-        return Caption(("{} doesn't lead any more.", step.node), why, [step.node])
+        why: Phrase = ("It has seen a higher term, {}.", term[1]) if term else ()
+        return Caption(("{} steps down as leader.", step.node), why, [step.node])
 
 
 _COMMANDS = ("command", "cmd", "op", "operation", "entry", "data", "value")
@@ -249,7 +257,7 @@ class LogNarrator(Narrator):
             return None
         labels = {flight.id: said for flight in step.sent}
         words: Phrase = "{} asks {} to store {}.", step.node, to, said
-        return [Caption(words, (), [step.node, to], labels=labels, chapter=("{} is to be stored", said))]
+        return [Caption(words, (), [step.node, to], labels=labels, chapter=("A request to store {}", said))]
 
     def write(self, step: Step, before: list[Any] | None, log: list[Any]) -> Iterable[Caption]:
         """A node stores entries, or drops some."""
@@ -265,27 +273,27 @@ class LogNarrator(Narrator):
         labels = {flight.id: said for flight in step.sent if flight.message.get("entries")}
         if self.get(node, "role") == "leader":
             needed, members = self.majority_for(node), self.members_for(node)
-            why: Phrase = "It is committed once {} of {} logs have it.", needed, len(members)
-            words: Phrase = "{} writes {} into its log.", node, said
-            return [Caption(words, why, [node], labels=labels, chapter=("{} is to be stored", said))]
+            why: Phrase = "The entry can be committed once {} of {} logs contain it.", needed, len(members)
+            words: Phrase = "{} appends {} to its log.", node, said
+            return [Caption(words, why, [node], labels=labels, chapter=("A request to store {}", said))]
         return labels_only({flight.id: "got it" for flight in step.sent})
 
     def drop(self, step: Step, index: int, gone: str) -> Caption:
         """An entry has to go, with all that follow it."""
         node, leader = step.node, None if step.flight is None else step.flight.sender
         if index < (self.upto(node) or 0):
-            return Caption(("{} drops {}, which was committed!", node, gone), (), [node], HEADLINE)
+            return Caption(("{} deletes {}, which was committed!", node, gone), (), [node], HEADLINE)
         other = self.held(leader, index) is not None
-        why: Phrase = ("{}'s log has something else there.", leader) if other else ()
-        return Caption(("{} drops {} from its log.", node, gone), why, [node])
+        why: Phrase = ("The entry conflicts with {}'s log.", leader) if other else ()
+        return Caption(("{} deletes {} from its log.", node, gone), why, [node])
 
     def discard(self, step: Step, before: int, now: int) -> Iterable[Caption]:
         """A log gets shorter at the front, because a snapshot holds what that has led to."""
         node, flight = step.node, step.flight
         if flight is not None and flight.message.get("last_index") == now:
-            why: Phrase = ("It has everything up to index {} now.", now)
-            return [Caption(("{} goes on from {}'s snapshot.", node, flight.sender), why, [node], HEADLINE)]
-        return [Caption(("{} takes a snapshot, and discards {} entries.", node, now - before), (), [node])]
+            why: Phrase = ("Its state now covers the log up to index {}.", now)
+            return [Caption(("{} installs {}'s snapshot.", node, flight.sender), why, [node], HEADLINE)]
+        return [Caption(("{} takes a snapshot and discards {} entries.", node, now - before), (), [node])]
 
     def commit(self, step: Step, before: int, now: int) -> Iterable[Caption]:
         """A node learns that entries are committed; the leader is the first."""
@@ -298,9 +306,9 @@ class LogNarrator(Narrator):
             return labels_only({})
         members = self.members_for(node)
         holders = [holder for holder in self.holders(now - 1, entries[-1]) if holder in members]
-        why: Phrase = "{} of {} logs have it: that is a majority.", len(holders), len(members)
+        why: Phrase = "{} of {} logs contain it, which is a majority.", len(holders), len(members)
         if len(holders) < self.majority_for(node):
-            why = "It is in only {} of {} logs now.", len(holders), len(members)
+            why = "Only {} of {} logs contain it now.", len(holders), len(members)
         title = "{} is committed", new[-1]
         words: Phrase = ("{} is committed.", new[-1])
         if len(new) > 1:
@@ -313,53 +321,53 @@ class LogNarrator(Narrator):
 ZH = {
     "yes, {}": "同意，{}",
     "{}, the leader, crashes.": "领导者 {} 崩溃。",
-    "The others will notice that its heartbeats stop.": "其他节点会发现它的心跳停了。",
+    "The followers will notice that its heartbeats have stopped.": "其他节点会发现它的心跳停了。",
     "vote for me?": "投我一票？",
     "{} stands for election.": "{} 参加选举。",
     "An election": "一次选举",
-    "{} voted for it, and its own vote counts too.": "{} 投了它，它自己的一票也算。",
-    "{} needs {} more votes to lead.": "{} 还差 {} 票才能当选。",
-    "{} of {} voted for it: {}.": "{2} 个中有 {1} 个投了它：{3}。",
-    "I lead": "我是领导者",
-    "It hasn't heard that {} leads, so it asks again, in term {}.": (
+    "{} voted for it, and it voted for itself.": "{} 投了它，它自己的一票也算。",
+    "{} needs {} more votes to win.": "{} 还差 {} 票才能当选。",
+    "{} of {} nodes voted for it: {}.": "{2} 个中有 {1} 个投了它：{3}。",
+    "I'm the leader": "我是领导者",
+    "It hasn't heard that {} is the leader, so it tries again in term {}.": (
         "它还不知道 {} 是领导者，于是在任期 {} 再次拉票。"
     ),
-    "{} ask for votes": "{} 拉票",
-    "{} asks for votes": "{} 拉票",
-    "{} needs one more vote to lead.": "{} 还差一票就能当选。",
-    "Only {} of {} voted for it: that is no majority!": "{2} 个中只有 {1} 个投了它：这不是多数！",
-    "{} leads in term {}.": "{} 在任期 {} 当选领导者。",
+    "{} request votes": "{} 拉票",
+    "{} requests votes": "{} 拉票",
+    "{} needs one more vote to win.": "{} 还差一票就能当选。",
+    "Only {} of {} nodes voted for it, which is not a majority!": "{2} 个中只有 {1} 个投了它：这不是多数！",
+    "{} becomes the leader of term {}.": "{} 在任期 {} 当选领导者。",
     "{} is elected": "{} 当选",
-    "It has heard of term {}.": "它得知了任期 {}。",
-    "{} doesn't lead any more.": "{} 不再是领导者。",
-    "Nobody leads yet.": "还没有领导者。",
-    "Nobody leads yet": "还没有领导者",
-    "Each waits a random time for a leader to speak up.": "每个节点等待一段随机时间，看是否有领导者出声。",
-    "Nobody has won the term before, so it asks again, in term {}.": "上一任期无人当选，于是它在任期 {} 再次拉票。",
-    "{} has the votes of a majority.": "{} 得到多数票。",
-    "Nobody leads yet, so it asks all others for their votes in term {}.": (
-        "还没有领导者，于是它在任期 {} 请其他节点投票。"
+    "It has seen a higher term, {}.": "它看到了更高的任期 {}。",
+    "{} steps down as leader.": "{} 不再是领导者。",
+    "There is no leader yet.": "还没有领导者。",
+    "There is no leader yet": "还没有领导者",
+    "Each node waits for a heartbeat until its random election timeout expires.": (
+        "每个节点等待心跳，直到其随机的选举超时到期。"
     ),
-    "It hasn't heard from {} for {}, so it asks for votes in term {}.": (
+    "The previous term had no winner, so it tries again in term {}.": "上一任期无人当选，于是它在任期 {} 再次拉票。",
+    "{} has the votes of a majority.": "{} 得到多数票。",
+    "There is no leader yet, so it requests votes for term {}.": ("还没有领导者，于是它在任期 {} 请其他节点投票。"),
+    "It hasn't heard from {} for {}, so it requests votes for term {}.": (
         "它已有 {2} 没有收到 {1} 的消息，于是在任期 {3} 拉票。"
     ),
     "heartbeat": "心跳",
     "heartbeats": "心跳",
     "{} asks {} to store {}.": "{} 请 {} 存储 {}。",
-    "{} of {} logs have it: that is a majority.": "{2} 个日志中有 {1} 个拥有它：已是多数。",
+    "{} of {} logs contain it, which is a majority.": "{2} 个日志中有 {1} 个拥有它：已是多数。",
     "{} is committed": "{} 已提交",
     "{} is committed.": "{} 已提交。",
-    "It is committed once {} of {} logs have it.": "{2} 个日志中有 {1} 个拥有它时即提交。",
-    "{} writes {} into its log.": "{} 把 {} 写入日志。",
+    "The entry can be committed once {} of {} logs contain it.": "{2} 个日志中有 {1} 个拥有它时即提交。",
+    "{} appends {} to its log.": "{} 把 {} 写入日志。",
     "got it": "收到",
-    "{}'s log has something else there.": "{} 的日志在此处是别的内容。",
-    "{} drops {} from its log.": "{} 从日志中删除 {}。",
-    "It is in only {} of {} logs now.": "现在 {2} 个日志中只有 {1} 个拥有它。",
+    "The entry conflicts with {}'s log.": "该条目与 {} 的日志冲突。",
+    "{} deletes {} from its log.": "{} 从日志中删除 {}。",
+    "Only {} of {} logs contain it now.": "现在 {2} 个日志中只有 {1} 个拥有它。",
     "{} entries are committed, up to {}.": "{} 个条目已提交，直到 {}。",
-    "{} drops {}, which was committed!": "{} 删除了已提交的 {}！",
-    "{} takes a snapshot, and discards {} entries.": "{} 生成快照，并丢弃 {} 个条目。",
-    "{} goes on from {}'s snapshot.": "{} 从 {} 的快照继续。",
-    "It has everything up to index {} now.": "它现在拥有直到索引 {} 的全部内容。",
-    "{} is to be stored": "{} 待存储",
+    "{} deletes {}, which was committed!": "{} 删除了已提交的 {}！",
+    "{} takes a snapshot and discards {} entries.": "{} 生成快照，并丢弃 {} 个条目。",
+    "{} installs {}'s snapshot.": "{} 安装 {} 的快照。",
+    "Its state now covers the log up to index {}.": "它现在拥有直到索引 {} 的全部内容。",
+    "A request to store {}": "{} 待存储",
     "an entry": "一个条目",
 }

@@ -22,24 +22,29 @@ def double_vote(past: Past, first: Step, candidate: str) -> tuple[str, str]:
     for step in later[:-1]:
         cleared = [name for name in step.changed if "vot" in name and step.before[name] == candidate]
         if cleared and step.cause != "boot" and step.after["term"] == first.after["term"]:
-            hint = f"{node} reset {cleared[0]} on {_occasion(step)}, in the same term. Only a new term does that"
+            hint = (
+                f"{node} reset {cleared[0]} on {_occasion(step)}, in the same term. Reset it only when the term changes"
+            )
             return "vote-cleared", hint
     if not any(step.cause == "boot" for step in later):
-        return "votes-again", "A server has one vote in each term, and a candidate gives it to itself"
+        return "votes-again", "A server has one vote per term, and a candidate votes for itself"
     recent = [
         step for step in steps if step.seq <= first.seq and (step is first or step.after["term"] == first.after["term"])
     ]
     if not any(re.search(rf"\b{candidate}\b", str(step.written)) for step in recent):
         hint = f"{node} restarted in between, and had not written {candidate!r} to its disk before it voted"
         return "vote-not-durable", hint
-    return "votes-again-after-restart", f"{node} restarted in between. What did it know of its vote afterwards?"
+    return "votes-again-after-restart", f"{node} restarted in between. Did it remember its vote?"
 
 
 def miscounted(past: Past, step: Step, votes: int, servers: int) -> tuple[str, str]:
     """Why a server took the lead in `step` with too few votes."""
     term, last = step.after["term"], step.message
     if step.before["role"] == "leader" and step.cause != "boot":
-        return "no-step-down", f"It was elected in term {step.before['term']}. A higher term makes a leader a follower"
+        return (
+            "no-step-down",
+            f"It was elected in term {step.before['term']}. A leader must step down when it sees a higher term",
+        )
     since = next((one.time for one in past.steps(step.node) if one.after["term"] == term), past.now)
     answers = past.received(step.node, "Vote", since=since)
     granted = Counter(vote.sender for vote in answers if vote["granted"] and vote["term"] == term)
@@ -47,14 +52,17 @@ def miscounted(past: Past, step: Step, votes: int, servers: int) -> tuple[str, s
         if not last["granted"]:
             return (
                 "counts-refusals",
-                f"It took the lead on {last.sender}'s refusal. Count only the votes that are granted",
+                f"It became the leader on receiving {last.sender}'s refusal. Count only the votes that are granted",
             )
         if last["term"] != term:
-            return "stale-vote", f"It took the lead on {last.sender}'s vote in term {last['term']}, which is over"
+            return (
+                "stale-vote",
+                f"It became the leader on receiving {last.sender}'s vote from the earlier term {last['term']}",
+            )
         if granted[last.sender] > 1:
             return (
                 "duplicate-vote",
-                f"It took the lead on a second copy of {last.sender}'s vote. Remember who has voted",
+                f"It became the leader on receiving a duplicate of {last.sender}'s vote. Remember who has voted",
             )
     if len(answers) == len(granted) and 2 * votes == servers:
         return "half", "Exactly half is not a majority: the other half can elect a leader too"
@@ -72,7 +80,7 @@ def unseated(past: Past, step: Step, leader: str) -> tuple[str, str]:
             ago = 1000 * (step.time - heard[-1])
             return (
                 "ignores-heartbeat",
-                f"{node} had a heartbeat {ago:.0f} ms before. A heartbeat restarts the election timer",
+                f"{node} received a heartbeat {ago:.0f} ms earlier. A heartbeat must reset the election timer",
             )
         if not sent:
             return "no-heartbeats", f"{leader} had sent {node} no recent heartbeat. A leader sends one every 50 ms"
@@ -89,7 +97,7 @@ def no_leader(past: Past, majority: list[str], since: float) -> tuple[str, str]:
             and ((step.after["term"] or 0) > term or (step.node == leader and step.after["role"] != "leader"))
         )  # fmt: skip
         diagnosis, hint = unseated(past, end, leader)
-        return diagnosis, f"{leader} led until {end.node} ended its term at {end.time:.3f} s. {hint}"
+        return diagnosis, f"{leader} was the leader until {end.node} ended its term at {end.time:.3f} s. {hint}"
     asked = [one for step in steps for one in step.sent if one.kind == "RequestVote"]
     elections = {(one.sender, one["term"]): one.time for one in reversed(asked)}
     if not elections:
@@ -100,16 +108,17 @@ def no_leader(past: Past, majority: list[str], since: float) -> tuple[str, str]:
     for (candidate, term), number in sorted(Counter(vote[:2] for vote in votes).items()):
         if 2 * (number + 1) > len(past.nodes) and past.state[candidate]["term"] >= term and len(elections) > 2:
             hint = (
-                f"{candidate} got the votes of a majority in term {term}, and did not lead. How many does it wait for?"
+                f"{candidate} got the votes of a majority in term {term}, but did not become the leader. How many "
+                "does it wait for?"
             )
             return "majority-ignored", hint
     if len(set(elections.values())) * 2 <= len(elections) > 4:
-        return "same-timeouts", "The servers start their elections at the same instants. Draw each timeout at random"
+        return "same-timeouts", "The servers start their elections at the same time. Randomize each election timeout"
     if silent := [
         id for id in majority if not any(one.sender == id and one.time > past.now - 3 * LONGEST for one in asked)
     ]:
         return "stopped-trying", f"{silent[0]} has not asked for votes for a second. Is its election timer running?"
-    return "no-winner", "Elections take place, and none is won. Why does each voter refuse?"
+    return "no-winner", "Elections take place, but no candidate wins. Why does each voter refuse?"
 
 
 def mismatch(step: Step) -> tuple[str, str]:
@@ -126,10 +135,13 @@ def mismatch(step: Step) -> tuple[str, str]:
         if previous > len(old) or (previous and old[previous - 1]["term"] != message["previous_term"]):
             return (
                 "no-consistency-check",
-                f"{step.node} stored entries although it lacks the one before them. Compare its index and its term",
+                f"{step.node} stored entries although it lacks the preceding entry. Check that entry's index and term",
             )
         if new[previous:end] == entries != old[previous:end] and new[end:] == old[end:] != []:
-            return "keeps-suffix", "It replaced a conflicting entry, and kept those after it. They conflict too"
+            return (
+                "keeps-suffix",
+                "It replaced a conflicting entry but kept the entries after it, which must be deleted too",
+            )
         if new == old + entries and previous < len(old):
             return (
                 "appends-again",

@@ -33,7 +33,7 @@ def _two_leaders(past: Past, step: Step) -> Finding | None:
 
 
 one_vote_per_term = Rule(
-    "One vote per term", "A server votes for at most one candidate in a term, also across a crash."
+    "One vote per term", "A server votes for at most one candidate in a term, even across a crash."
 )
 
 
@@ -64,7 +64,8 @@ elected_by_majority = Rule(
 )
 elected_by_members = Rule(
     "Elected by a majority",
-    "A leader has the votes of a majority of its members; during a joint change, of each group.",
+    "A leader has the votes of a majority of the members; in a joint configuration, of both the old and the new "
+    "members.",
     memory=lambda: defaultdict(set),
 )
 
@@ -83,7 +84,7 @@ def _too_few(past: Past, step: Step, group: Sequence[str] = ()) -> Finding | Non
     if step.after["role"] != "leader" or 2 * len(voters) > len(group):
         return None
     diagnosis, hint = miscounted(past, step, len(voters), len(group))
-    text = f"{node} leads term {term} with {len(voters)} of {len(group)} votes ({', '.join(voters)})"
+    text = f"{node} is the leader of term {term} with only {len(voters)} of {len(group)} votes ({', '.join(voters)})"
     return Finding(text, [node], hint, diagnosis)
 
 
@@ -92,7 +93,7 @@ def _too_few_members(past: Past, step: Step) -> Finding | None:
     return next(filter(None, (_too_few(past, step, group) for group in step.after["members"] or [()])), None)
 
 
-terms_only_grow = Rule("Monotonic terms", "A server's term never decreases, also across a crash.")
+terms_only_grow = Rule("Monotonic terms", "A server's term never decreases, even across a crash.")
 
 
 @terms_only_grow.on_change("term")
@@ -102,7 +103,7 @@ def _term_decreases(past: Past, step: Step) -> Finding | None:
         text = f"{node} went back from term {highest} to term {term}"
         if step.cause == "boot":
             return Finding(
-                f"{text} in a restart", [node], "The term must be on the disk before it is used", "not-durable"
+                f"{text} after a restart", [node], "The term must be on disk before it is used", "not-durable"
             )
         return Finding(text, [node], "Which message may change a server's term?", "decreased")
     past.memory[node] = term if isinstance(term, int) else 0
@@ -121,7 +122,7 @@ def leader_within(seconds: float) -> Rule:
         when = f"{seconds:g} s after the last fault"
         if len(leaders) > 1:
             hint = "What does a leader do when a message has a higher term than its own?"
-            return Finding(f"{' and '.join(leaders)} both lead {when}", leaders, hint, "two-leaders")
+            return Finding(f"{' and '.join(leaders)} are both leaders {when}", leaders, hint, "two-leaders")
         if majority and not leaders:
             diagnosis, hint = no_leader(past, majority, past.now - seconds)
             return Finding(
@@ -137,7 +138,7 @@ def leader_within(seconds: float) -> Rule:
             settled = past.now > since + STEADY or past.stable_for > seconds
             if ousted and settled and since >= past.up.get(leader, past.now) and {node, leader} <= {*past.majority()}:
                 what = f"moves to term {term}" if term > its else "steps down"
-                text = f"{node} {what}, although {leader} leads term {its}"
+                text = f"{node} {what}, although {leader} is the leader of term {its}"
                 text += f" and no fault has occurred for {past.stable_for:.1f} s"
                 diagnosis, hint = unseated(past, step, leader)
                 return Finding(text, [node, leader], hint, diagnosis)
@@ -213,7 +214,7 @@ def _logs_differ(past: Past, step: Step) -> Finding | None:
         if first != prefix:
             who = f"{other} and {node} have each had" if other != node else f"{node} has twice had"
             diagnosis, hint = mismatch(step)
-            text = f"{who} an entry of term {term} at index {place + 1}, in logs that differ up to there"
+            text = f"{who} an entry of term {term} at index {place + 1}, in logs that differ up to that index"
             return Finding(text, [other, node], hint, diagnosis)
     return None
 
@@ -225,8 +226,11 @@ leader_append_only = Rule("Leader Append-Only", "A leader never overwrites or de
 def _leader_rewrites(past: Past, step: Step) -> Finding | None:
     length, leads = len(past.memory.logs[step.node]), step.after["role"] == "leader"
     if (same := past.memory.update(step)) < length and leads and not {"role", "term"} & step.changed.keys():
-        text = f"{step.node} leads term {step.after['term']}, and changed or deleted its own entry at index {same + 1}"
-        return Finding(text, [step.node], "A leader only appends. It is the followers' logs that are made to match")
+        text = (
+            f"{step.node}, the leader of term {step.after['term']}, changed or deleted its own entry at index "
+            f"{same + 1}"
+        )
+        return Finding(text, [step.node], "A leader only appends. Only the followers' logs are overwritten")
     return None
 
 
@@ -290,12 +294,12 @@ committed_entries_stay = Rule(
 def _committed_entry_lost(past: Past, step: Step) -> Finding | None:
     logs, node = past.memory, step.node
     if (same := logs.update(step)) < logs.facts.get(node, 0):
-        text = f"{node} knew that index {same + 1} is committed, and then changed or lost that entry"
+        text = f"{node} knew that index {same + 1} was committed, and then changed or lost that entry"
         if step.cause == "boot":
-            hint = "Entries must be on the disk before they count"
+            hint = "Entries must be on disk before they count towards a majority"
             if step.after["discarded"]:
                 hint = "Which snapshot and which log did it find on its disk, and what did it keep of them?"
-            return Finding(f"{text} in a restart", [node], hint, "not-durable")
+            return Finding(f"{text} after a restart", [node], hint, "not-durable")
         return Finding(text, [node], "When may a follower delete an entry?", "deleted")
     logs.facts[node] = max(logs.facts.get(node, 0), min(step.after["commit_index"] or 0, len(logs.logs[node])))
     return None
@@ -303,13 +307,17 @@ def _committed_entry_lost(past: Past, step: Step) -> Finding | None:
 
 # --- clients, compaction and availability (Ongaro 2014, chapters 4 to 6)
 
-sends_clients_on = Rule("Redirection", "A server that refuses a command because it does not lead never names itself.")
+sends_clients_on = Rule(
+    "Redirection", "A server that rejects a command because it is not the leader never names itself as the leader."
+)
 
 
 @sends_clients_on.on_reply()
 def _names_itself(past: Past, call: Call) -> Finding | None:
     if call.reply and call.reply["$"] == "Refused" and call.reply["leader"] == call.node:
-        text = f"{call.node} refused {call.client}'s command because it does not lead, and named itself as the leader"
+        text = (
+            f"{call.node} rejected {call.client}'s command because it is not the leader, but named itself as the leader"
+        )
         return Finding(text, [call.node])
     return None
 
@@ -356,11 +364,13 @@ def _leads_alone(past: Past) -> Finding | None:
     majority = past.majority()
     for node in past.up if majority else ():
         if node not in majority and past.state[node]["role"] == "leader":
-            return Finding(f"{node} still leads {past.stable_for:.1f} s after it was cut off from the majority", [node])
+            return Finding(
+                f"{node} is still the leader {past.stable_for:.1f} s after it was cut off from the majority", [node]
+            )
     return None
 
 
-undisturbed = Rule("No disruption", "While a leader reaches a majority, no server begins another term.", "liveness")
+undisturbed = Rule("No disruption", "While a leader can reach a majority, no server starts a new term.", "liveness")
 
 
 @undisturbed.on_change("role", "term")
@@ -369,8 +379,11 @@ def _disrupts(past: Past, step: Step) -> Finding | None:
     if not led and step.after["role"] == "leader":
         led.update(term=term, leader=step.node)
     elif led and term > led["term"]:
-        text = f"{step.node} moves to term {term}, although {led['leader']} leads term {led['term']} with a majority"
-        hint = "Before a server begins a term, it asks the others whether they have lost their leader (pre-vote)"
+        text = (
+            f"{step.node} moves to term {term}, although {led['leader']} is the leader of term {led['term']} and can "
+            "reach a majority"
+        )
+        hint = "Before a server starts a new term, it asks the others whether they have lost their leader (pre-vote)"
         return Finding(text, [step.node, led["leader"]], hint)
     return None
 

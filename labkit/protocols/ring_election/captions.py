@@ -32,7 +32,15 @@ class RingElectionNarrator(Narrator):
             if not labels:
                 return None
             sends, many = "{} sends its number around the ring.", "{} send their numbers around the ring."
-            return [Caption((sends, node), ("Only the highest will come home.",), [node], labels=labels, many=many)]
+            return [
+                Caption(
+                    (sends, node),
+                    ("Only the highest number will make it all the way around.",),
+                    [node],
+                    labels=labels,
+                    many=many,
+                )
+            ]
         number = step.flight.message.get("number")
         if number is None or step.flight.name.lower() in ("elected", "leader"):
             return labels_only(labels)
@@ -41,26 +49,24 @@ class RingElectionNarrator(Narrator):
         if passed or not isinstance(number, int) or number in self._stopped or mine is None or mine <= number:
             return labels_only(arrived | labels)
         self._stopped[number] = node
-        words = "{} stops at {}.", number, node
-        why = "{} has {}, which is higher.", node, mine
+        words = "Number {} is discarded by {}.", number, node
+        why = "{}'s own number, {}, is higher.", node, mine
         return [Caption(words, why, [node], labels=arrived | labels, since=step.flight.time)]
 
     def lead(self, step: Step, mine: Any, labels: dict[int, str]) -> Caption:
         node, home = step.node, step.flight is not None and step.flight.message.get("number") == mine
-        why: Phrase = ("Its number, {}, has come all the way round: nobody has stopped it.", mine) if home else ()
+        why: Phrase = ("Its number, {}, has travelled all the way around the ring.", mine) if home else ()
         words, title = ("{} leads.", node), ("{} is elected", node)
         return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "{} stops at {}.": "{} 止于 {}。",
-    "{} has {}, which is higher.": "{} 的号码是 {}，更大。",
+    "Number {} is discarded by {}.": "编号 {} 被 {} 丢弃。",
+    "{}'s own number, {}, is higher.": "{} 的号码是 {}，更大。",
     "{} sends its number around the ring.": "{} 沿环发送自己的号码。",
     "{} send their numbers around the ring.": "{} 沿环发送各自的号码。",
-    "Its number, {}, has come all the way round: nobody has stopped it.": (
-        "它的号码 {} 绕了一圈回来：没有节点拦住它。"
-    ),
+    "Its number, {}, has travelled all the way around the ring.": ("它的号码 {} 绕了一圈回来：没有节点拦住它。"),
     "{} is elected": "{} 当选",
-    "Only the highest will come home.": "只有最大的号码能回到起点。",
+    "Only the highest number will make it all the way around.": "只有最大的号码能回到起点。",
 }

@@ -68,15 +68,15 @@ class ShardGroupNarrator(Narrator):
             return []
         old, new = set(change[0] or ()), set(change[1])
         if gone := [str(shard) for shard in sorted(old - new)]:
-            why: Phrase = ("Nobody answers until the new owner has everything.",)
+            why: Phrase = ("No group serves a moving shard until its new owner has all the data.",)
             words: Phrase = (
-                "Group {} gives up shard {}." if len(gone) == 1 else "Group {} gives up shards {}.",
+                "Group {} hands off shard {}." if len(gone) == 1 else "Group {} hands off shards {}.",
                 group,
                 gone,
             )
             return [Caption(words, why, [step.node], labels=labels)]
         if come := [str(shard) for shard in sorted(new - old)]:
-            words = "Group {} has shard {} now." if len(come) == 1 else "Group {} has shards {} now.", group, come
+            words = "Group {} now owns shard {}." if len(come) == 1 else "Group {} now owns shards {}.", group, come
             return [Caption(words, (), [step.node], labels=labels)]
         return []
 
@@ -86,15 +86,18 @@ class ShardGroupNarrator(Narrator):
         for flight in step.sent:
             if flight.message["$"] == "Prepare" and heard.get("$") == "Transact" and len(heard["commands"]) > 1:
                 words: Phrase = (
-                    "{} coordinates a transaction of {}'s.",
+                    "{} coordinates {}'s transaction.",
                     step.node,
                     flight.message["transaction"]["client"],
                 )
-                why: Phrase = ("It asks the owner of each shard: can you do your part?",)
+                why: Phrase = ("It asks the owner of each shard to prepare.",)
                 return [Caption(words, why, [step.node, flight.receiver], labels=labels)]
             if flight.message["$"] == "Outcome" and heard.get("$") == "Done":
                 committed = flight.message["committed"]
-                words = ("{}'s transaction is committed." if committed else "{}'s transaction is off.", flight.receiver)
+                words = (
+                    "{}'s transaction is committed." if committed else "{}'s transaction is aborted.",
+                    flight.receiver,
+                )
                 return [Caption(words, (), [step.node, flight.receiver], labels=labels)]
         return []
 
@@ -118,13 +121,13 @@ ZH = {
     "Configuration {}": "配置 {}",
     "Configuration {} is decided.": "配置 {} 已确定。",
     "{} of {} shards get a new owner.": "{} 个分片（共 {} 个）更换所有者。",
-    "Group {} gives up shard {}.": "组 {} 交出分片 {}。",
-    "Group {} gives up shards {}.": "组 {} 交出分片 {}。",
-    "Nobody answers until the new owner has everything.": "在新的所有者收到全部数据之前，无人应答。",
-    "Group {} has shard {} now.": "组 {} 现在拥有分片 {}。",
-    "Group {} has shards {} now.": "组 {} 现在拥有分片 {}。",
-    "{} coordinates a transaction of {}'s.": "{} 协调 {} 的一个事务。",
-    "It asks the owner of each shard: can you do your part?": "它询问每个分片的所有者：你那部分能完成吗？",
+    "Group {} hands off shard {}.": "组 {} 交出分片 {}。",
+    "Group {} hands off shards {}.": "组 {} 交出分片 {}。",
+    "No group serves a moving shard until its new owner has all the data.": "在新的所有者收到全部数据之前，无人应答。",
+    "Group {} now owns shard {}.": "组 {} 现在拥有分片 {}。",
+    "Group {} now owns shards {}.": "组 {} 现在拥有分片 {}。",
+    "{} coordinates {}'s transaction.": "{} 协调 {} 的一个事务。",
+    "It asks the owner of each shard to prepare.": "它要求每个分片的所有者做准备。",
     "{}'s transaction is committed.": "{} 的事务已提交。",
-    "{}'s transaction is off.": "{} 的事务已取消。",
+    "{}'s transaction is aborted.": "{} 的事务已中止。",
 }

@@ -43,7 +43,7 @@ def strict_serializability(meaning: Callable[[Any, Any], dict[str, Any] | None])
     """
     rule = Rule(
         "Strict serializability",
-        "Each transaction takes effect once and as a whole, at one instant between its invocation and its reply.",
+        "Each transaction takes effect once, atomically, at an instant between its invocation and its reply.",
     )
 
     @rule.on_end
@@ -94,7 +94,7 @@ def _two_owners(past: Past, step: Step) -> Finding | None:
     group = step.node.rstrip(digits)
     for other, (_, shards) in past.memory.items() if "owns" in step.changed and group in past.memory else ():
         if other != group and (both := [shard for shard in shards if shard in past.memory[group][1]]):
-            hint = "Does the old owner stop before it sends a shard, and does the new one wait for that very copy?"
+            hint = "Does the old owner stop before it sends a shard, and does the new one wait for exactly that copy?"
             return Finding(f"groups {group} and {other} both serve shard {both[0]}", [step.node], hint)
     return None
 

@@ -50,9 +50,9 @@ class SharedMemoryNarrator(Narrator):
         if op == "write":
             words: Phrase = "{} sets {} to {}.", to, place, doing["value"]
         elif op == "read":
-            words = "{} reads {}: {}.", to, place, short(value)
+            words = "{} reads {} and gets {}.", to, place, short(value)
         else:
-            words = "{} does {}.{}({}): {}.", to, place, op, doing["value"], short(value)
+            words = "{} calls {}.{}({}), which returns {}.", to, place, op, doing["value"], short(value)
         since = None if step.flight is None or step.flight.sender != to else step.flight.time
         if since is not None and step.flight is not None:
             labels[step.flight.id] = f"{place}?" if op == "read" else f"{place} = {doing['value']}"
@@ -65,18 +65,20 @@ class SharedMemoryNarrator(Narrator):
         node, result = step.node, step.changed["result"]
         others = [self.run.state[one].get("result") for one in self.run.state if one not in (node, MEMORY)]
         known = [other for other in others if other is not None]
-        why: Phrase = ("So has each one before.",) if known and all(other == result for other in known) else ()
+        why: Phrase = (
+            ("This agrees with all earlier results.",) if known and all(other == result for other in known) else ()
+        )
         if known and not why:
-            why = ("Others have returned {}.", short(known[0]))
+            why = ("Another process returned {}.", short(known[0]))
         return [Caption(("{} returns {}.", node, short(result)), why, [node], HEADLINE)]
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "So has each one before.": "之前的每个也是如此。",
-    "Others have returned {}.": "其他的返回了 {}。",
-    "{} reads {}: {}.": "{} 读取 {}：{}。",
-    "{} does {}.{}({}): {}.": "{} 执行 {}.{}({})：{}。",
+    "This agrees with all earlier results.": "之前的每个也是如此。",
+    "Another process returned {}.": "其他的返回了 {}。",
+    "{} reads {} and gets {}.": "{} 读取 {}：{}。",
+    "{} calls {}.{}({}), which returns {}.": "{} 执行 {}.{}({})：{}。",
     "{} returns {}.": "{} 返回 {}。",
     "done": "完成",
 }

@@ -50,7 +50,7 @@ class TwoPhaseCommitNarrator(Narrator):
         return "transaction" in message
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        return {"decisionrequest": "“what was decided?”", "acknowledged": ""}.get(message["$"].lower())
+        return {"decisionrequest": "decision requests", "acknowledged": ""}.get(message["$"].lower())
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="decision")
@@ -86,8 +86,8 @@ class TwoPhaseCommitNarrator(Narrator):
         asks = [flight for flight in step.sent if flight.name.lower() == "decisionrequest"]
         if asks:
             self._asked.add(node)
-            words: Phrase = "{} asks the others what was decided.", node
-            why: Phrase = ("It has voted yes, so it can neither commit nor abort by itself.",)
+            words: Phrase = "{} asks the others for the decision.", node
+            why: Phrase = ("It has voted yes, so it can neither commit nor abort on its own.",)
             return [Caption(words, why, [node], labels=labels)]
         if decided and node in self._asked and step.flight is not None:
             self._asked.discard(node)
@@ -95,7 +95,12 @@ class TwoPhaseCommitNarrator(Narrator):
             words = "{} learns that transaction {} {}.", node, number, "commits" if decision == "commit" else "aborts"
             told = {step.flight.id: str(decision)}
             return [
-                Caption(words, ("{} knew it.", step.flight.sender), [node, step.flight.sender], labels=told | labels)
+                Caption(
+                    words,
+                    ("{} knew the decision.", step.flight.sender),
+                    [node, step.flight.sender],
+                    labels=told | labels,
+                )
             ]
         return labels_only(labels)
 
@@ -104,13 +109,13 @@ class TwoPhaseCommitNarrator(Narrator):
             return "yes" if message["yes"] else "no"
         if "key" in message:
             return f"{short(message['key'], 8)} = {short(message.get('value'), 8)}?"
-        return str(message.get("decision", {"decisionrequest": "what now?"}.get(message["$"].lower(), "done")))
+        return str(message.get("decision", {"decisionrequest": "decision?"}.get(message["$"].lower(), "done")))
 
     def begin(self, step: Step, message: Mapping[str, Any], asked: int, labels: dict[int, str]) -> Caption:
         node, said = step.node, self.label(message).removesuffix("?")
         self._ballots[str(message["transaction"])] = Ballot(node, said, asked)
-        words: Phrase = "{} asks all: can you write {}?", node, said
-        why: Phrase = ("One no is enough to abort. Whoever says yes must wait for the decision.",)
+        words: Phrase = "{} asks the participants to prepare {}.", node, said
+        why: Phrase = ("A single no aborts the transaction. A participant that votes yes must wait for the decision.",)
         return Caption(words, why, [node], labels=labels, chapter=("{}", said))
 
     def decide(self, step: Step, number: str, decision: str, labels: dict[int, str]) -> Caption:
@@ -118,11 +123,11 @@ class TwoPhaseCommitNarrator(Narrator):
         commits = "commit" in str(decision)
         why: Phrase = ()
         if commits and len(ballot.yes) == ballot.asked:
-            why = ("All {} have voted yes.", ballot.asked)
+            why = ("All {} participants voted yes.", ballot.asked)
         elif not commits and ballot.no:
-            why = ("{} said no.", ballot.no)
+            why = ("{} voted no.", ballot.no)
         elif not commits and len(ballot.yes) < ballot.asked:
-            why = ("Not all votes have come in time.",)
+            why = ("Not all votes arrived before the timeout.",)
         words: Phrase = ("Transaction {} commits." if commits else "Transaction {} aborts.", number)
         title = ("{} is committed" if commits else "{} is aborted", ballot.said)
         nodes = [step.node, *ballot.yes]
@@ -135,7 +140,7 @@ class TwoPhaseCommitNarrator(Narrator):
             return None
         logs = {node: self.get(node, "log") for node in self.run.state}
         doubt = [node for node, log in logs.items() if isinstance(log, Mapping) and "yes" in log.values()]
-        why: Phrase = ("{} have voted yes, and can't decide without it.", doubt) if len(doubt) > 1 else ()
+        why: Phrase = ("{} voted yes and cannot decide without the coordinator.", doubt) if len(doubt) > 1 else ()
         words, chapter = ("{}, the coordinator, crashes.", step.node), ("{} crashes", step.node)
         return [Caption(words, why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
 
@@ -175,10 +180,15 @@ class BankTransferNarrator(Narrator):
             return self.crash(step) if node == COORDINATOR else None
         if step.kind == "invoke" and "Transfer" in sent:
             said = said_of(sent["Transfer"].message)
-            words: Phrase = "{} wants to move {}.", node, said
+            words: Phrase = "{} requests a transfer of {}.", node, said
             return [Caption(words, (), [node, COORDINATOR], labels=labels, chapter=("{}", said))]
         if step.kind == "ok" and heard.get("$") == "Outcome":
-            words = ("{} hears that it's done." if heard["committed"] else "{} hears that it's off.", node)
+            words = (
+                "{} learns that the transfer committed."
+                if heard["committed"]
+                else "{} learns that the transfer aborted.",
+                node,
+            )
             return [Caption(words, (), [node])]
         messages = [heard, *(flight.message for flight in step.sent)]
         if step.kind in ("start", "invoke") or not any("transaction" in message for message in messages):
@@ -201,8 +211,8 @@ class BankTransferNarrator(Narrator):
     def begin(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
         name, said, banks = str(message["transaction"]), said_of(message), list(message["changes"])
         self._ballots[name] = Ballot(step.node, said, len(banks))
-        words: Phrase = "{} asks {}: can you do your part of transaction {}?", step.node, banks, name
-        why: Phrase = ("One no is enough to call it off. Whoever says yes must wait for the decision.",)
+        words: Phrase = "{} asks {} to prepare transaction {}.", step.node, banks, name
+        why: Phrase = ("A single no aborts the transaction. A bank that votes yes must wait for the decision.",)
         return Caption(words, why, [step.node, *banks], labels=labels, chapter=("{}", said))
 
     def decide(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
@@ -210,21 +220,21 @@ class BankTransferNarrator(Narrator):
         ballot = self._ballots.pop(name)
         why: Phrase = ()
         if commit and len(set(ballot.yes)) == ballot.asked:
-            why = ("All banks have voted yes.",)
+            why = ("All banks voted yes.",)
         elif not commit and ballot.no:
-            why = ("{} said no.", ballot.no[0])
+            why = ("{} voted no.", ballot.no[0])
         elif not commit and len(set(ballot.yes)) < ballot.asked:
-            why = ("Not all votes have come in time.",)
-        words: Phrase = ("Transaction {} is committed." if commit else "Transaction {} is off.", name)
-        title = ("{} moved" if commit else "{} not moved", ballot.said)
+            why = ("Not all votes arrived before the timeout.",)
+        words: Phrase = ("Transaction {} is committed." if commit else "Transaction {} is aborted.", name)
+        title = ("Transfer of {} committed" if commit else "Transfer of {} aborted", ballot.said)
         return Caption(words, why, [step.node], HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title)
 
     def doubt(self, step: Step, name: str, labels: dict[int, str]) -> Iterable[Caption]:
         if (step.node, name) in self._asked:
             return labels_only(labels)
         self._asked.add((step.node, name))
-        words: Phrase = "{} asks what became of transaction {}.", step.node, name
-        return [Caption(words, ("It has voted yes, so it can't decide by itself.",), [step.node], labels=labels)]
+        words: Phrase = "{} asks for the decision on transaction {}.", step.node, name
+        return [Caption(words, ("It has voted yes, so it cannot decide on its own.",), [step.node], labels=labels)]
 
     def crash(self, step: Step) -> Iterable[Caption] | None:
         """Without the coordinator, somebody may stay in doubt."""
@@ -232,9 +242,9 @@ class BankTransferNarrator(Narrator):
         doubt = [node for node in self.run.state if self.get(node, "in_doubt")]
         if not doubt:
             return None
-        why: Phrase = ("{} have promised something, and don't know what was decided.", doubt)
+        why: Phrase = ("{} are in doubt: they voted yes and do not know the decision.", doubt)
         if len(doubt) == 1:
-            why = ("{} has promised something, and doesn't know what was decided.", doubt[0])
+            why = ("{} is in doubt: it voted yes and does not know the decision.", doubt[0])
         chapter = ("{} crashes", step.node)
         return [Caption(("The coordinator crashes.",), why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
 
@@ -247,53 +257,53 @@ def said_of(message: Mapping[str, Any]) -> str:
     if "yes" in message:
         return "yes" if message["yes"] else "no"
     if "commit" in message:
-        return "do it" if message["commit"] else "it's off"
+        return "commit" if message["commit"] else "abort"
     if "committed" in message:
-        return "done" if message["committed"] else "it's off"
-    return {"decisionrequest": "what now?", "acknowledged": "done"}.get(message["$"].lower(), "")
+        return "done" if message["committed"] else "abort"
+    return {"decisionrequest": "decision?", "acknowledged": "done"}.get(message["$"].lower(), "")
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "{} asks all: can you write {}?": "{} 询问所有节点：能写入 {} 吗？",
-    "One no is enough to abort. Whoever says yes must wait for the decision.": (
+    "{} asks the participants to prepare {}.": "{} 要求参与者准备 {}。",
+    "A single no aborts the transaction. A participant that votes yes must wait for the decision.": (
         "一个“否”就足以中止。说“是”的必须等待决定。"
     ),
-    "{} asks the others what was decided.": "{} 询问其他节点决定是什么。",
-    "It has voted yes, so it can neither commit nor abort by itself.": "它已投赞成票，所以自己既不能提交也不能中止。",
+    "{} asks the others for the decision.": "{} 询问其他节点决定是什么。",
+    "It has voted yes, so it can neither commit nor abort on its own.": "它已投赞成票，所以自己既不能提交也不能中止。",
     "{} learns that transaction {} {}.": "{} 得知事务 {} 的结果：{}。",
-    "All {} have voted yes.": "全部 {} 个都投了赞成票。",
+    "All {} participants voted yes.": "全部 {} 个都投了赞成票。",
     "Transaction {} commits.": "事务 {} 提交。",
     "Transaction {} aborts.": "事务 {} 中止。",
     "{} is committed": "{} 已提交",
     "{} is aborted": "{} 已中止",
-    "{} have voted yes, and can't decide without it.": "{} 已投赞成票，没有它无法决定。",
+    "{} voted yes and cannot decide without the coordinator.": "{} 已投赞成票，没有它无法决定。",
     "{}, the coordinator, crashes.": "协调者 {} 崩溃。",
-    "“what was decided?”": "“决定是什么？”",
-    "{} said no.": "{} 说否。",
-    "{} knew it.": "{} 知道。",
-    "Not all votes have come in time.": "投票没有全部按时到达。",
-    "what now?": "现在怎么办？",
+    "decision requests": "决定查询",
+    "{} voted no.": "{} 说否。",
+    "{} knew the decision.": "{} 知道该决定。",
+    "Not all votes arrived before the timeout.": "投票没有全部按时到达。",
+    "decision?": "决定是什么？",
     "{} asks {} to write {}.": "{} 请 {} 写入 {}。",
-    "{} wants to move {}.": "{} 想转账 {}。",
-    "{} hears that it's done.": "{} 得知已完成。",
-    "{} hears that it's off.": "{} 得知已取消。",
-    "All banks have voted yes.": "所有银行都投了赞成票。",
+    "{} requests a transfer of {}.": "{} 想转账 {}。",
+    "{} learns that the transfer committed.": "{} 得知转账已提交。",
+    "{} learns that the transfer aborted.": "{} 得知转账已中止。",
+    "All banks voted yes.": "所有银行都投了赞成票。",
     "The coordinator crashes.": "协调者崩溃。",
     "{} votes no on transaction {}.": "{} 对事务 {} 投反对票。",
-    "{} asks {}: can you do your part of transaction {}?": "{} 询问 {}：能完成事务 {} 中你的部分吗？",
-    "One no is enough to call it off. Whoever says yes must wait for the decision.": (
+    "{} asks {} to prepare transaction {}.": "{} 要求 {} 准备事务 {}。",
+    "A single no aborts the transaction. A bank that votes yes must wait for the decision.": (
         "一个“否”就足以取消。说“是”的必须等待决定。"
     ),
     "Transaction {} is committed.": "事务 {} 已提交。",
-    "Transaction {} is off.": "事务 {} 已取消。",
-    "{} moved": "已转账 {}",
-    "{} not moved": "未转账 {}",
-    "{} asks what became of transaction {}.": "{} 询问事务 {} 的结果。",
-    "It has voted yes, so it can't decide by itself.": "它已投赞成票，所以不能自己决定。",
-    "{} have promised something, and don't know what was decided.": "{} 已作出承诺，却不知道决定是什么。",
-    "{} has promised something, and doesn't know what was decided.": "{} 已作出承诺，却不知道决定是什么。",
-    "do it": "执行",
-    "it's off": "取消",
+    "Transaction {} is aborted.": "事务 {} 已中止。",
+    "Transfer of {} committed": "已转账 {}",
+    "Transfer of {} aborted": "未转账 {}",
+    "{} asks for the decision on transaction {}.": "{} 询问事务 {} 的结果。",
+    "It has voted yes, so it cannot decide on its own.": "它已投赞成票，所以不能自己决定。",
+    "{} are in doubt: they voted yes and do not know the decision.": "{} 处于存疑状态：已投赞成票，但不知道决定。",
+    "{} is in doubt: it voted yes and does not know the decision.": "{} 处于存疑状态：已投赞成票，但不知道决定。",
+    "commit": "提交",
+    "abort": "中止",
     "done": "完成",
 }

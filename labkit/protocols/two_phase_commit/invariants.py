@@ -30,7 +30,7 @@ def _disagrees(past: Past, step: Step) -> Finding | None:
     return None
 
 
-decisions_stand = Rule("AC2, decisions stand", "A process never reverses its decision, also across a crash.")
+decisions_stand = Rule("AC2, decisions stand", "A process never reverses its decision, even across a crash.")
 
 
 @decisions_stand.on_change("decision")
@@ -44,7 +44,9 @@ def _reverses(past: Past, step: Step) -> Finding | None:
 commit_needs_all_votes = Rule(
     "AC3, commit needs every Yes", "A transaction commits only if all participants voted Yes."
 )
-no_trivial_abort = Rule("AC4, no trivial abort", "Without a fault or a No, a transaction commits.", "liveness")
+no_trivial_abort = Rule(
+    "AC4, no trivial abort", "A transaction commits if there is no fault and no participant votes No.", "liveness"
+)
 
 
 @commit_needs_all_votes.on_send("Vote")
@@ -79,7 +81,11 @@ def _aborts(past: Past, step: Step) -> Finding | None:
 
 def all_decide(seconds: float = 2.0) -> Rule:
     """AC5: the rule that each process that voted decides, once all faults have been repaired for `seconds`."""
-    rule = Rule("AC5, all decide", f"Once all faults are repaired, a voter decides within {seconds:g} s.", "liveness")
+    rule = Rule(
+        "AC5, all decide",
+        f"Once all faults are repaired, every process that voted decides within {seconds:g} s.",
+        "liveness",
+    )
 
     @rule.on_send("Vote")
     def _voted(past: Past, vote: Envelope) -> None:

@@ -36,13 +36,19 @@ class VectorClockNarrator(Narrator):
         labels = {flight.id: self.label(flight.message) for flight in step.sent}
         if step.flight is None:
             if not step.sent:
-                return [Caption(("{}'s clock goes to {}.", node, numbers(new)), ("Each event counts.",), [node])]
+                return [
+                    Caption(
+                        ("{}'s clock advances to {}.", node, numbers(new)),
+                        ("Every event increments the clock.",),
+                        [node],
+                    )
+                ]
             words: Phrase = "{} sends {} to {}.", node, self.text(step.sent[0].message), step.sent[0].receiver
             why: Phrase = ("The message carries its clock: {}.", numbers(new))
             return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
         stamp = self.get(node, "clock", step.flight.message)
         labels[step.flight.id] = self.label(step.flight.message)
-        words = "{}'s clock goes to {}.", node, numbers(new)
+        words = "{}'s clock advances to {}.", node, numbers(new)
         return [Caption(words, self.because(node, old, stamp, new), [node, step.flight.sender], labels=labels)]
 
     def because(self, node: str, old: Any, stamp: Any, new: Any) -> Phrase:
@@ -55,7 +61,7 @@ class VectorClockNarrator(Narrator):
         }:
             return ()
         return (
-            "Of {} and {} it takes the higher number in each place, and counts this event.",
+            "It takes the element-wise maximum of {} and {}, then increments its own entry.",
             numbers(old),
             numbers(stamp),
         )
@@ -71,11 +77,11 @@ class VectorClockNarrator(Narrator):
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "{}'s clock goes to {}.": "{} 的时钟变为 {}。",
-    "Of {} and {} it takes the higher number in each place, and counts this event.": (
-        "它在每一位上取 {} 与 {} 中较大的数，并计入此事件。"
+    "{}'s clock advances to {}.": "{} 的时钟变为 {}。",
+    "It takes the element-wise maximum of {} and {}, then increments its own entry.": (
+        "它对 {} 和 {} 逐项取最大值，再把自己的分量加一。"
     ),
     "The message carries its clock: {}.": "消息带着它的时钟：{}。",
-    "Each event counts.": "每个事件都计数。",
+    "Every event increments the clock.": "每个事件都计数。",
     "a message": "一条消息",
 }

@@ -45,7 +45,7 @@ def happened_before(trace: Trace) -> nx.DiGraph:
 
 
 exact_clocks = Rule(
-    "Exact clocks", "Entry p of a vector clock counts the sends and receipts of p that its node can know of."
+    "Exact clocks", "Entry p of a vector clock counts p's send and receive events in the node's causal past."
 )
 
 
@@ -62,5 +62,5 @@ def _miscounts(past: Past, step: Step) -> Finding | None:
             clock = known[message] = clock | {node: clock[node] + 1}
     known[node] = clock
     if step.after["vt"] != clock:
-        return Finding(f"{node}'s clock is {step.after['vt']}, and should be {clock}", [node])
+        return Finding(f"{node}'s clock is {step.after['vt']}, but should be {clock}", [node])
     return None

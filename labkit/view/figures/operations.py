@@ -28,8 +28,8 @@ def history(operations: Iterable[Op], verdict: Any = None, *, ax: Axes | None = 
     shown = list(operations)
     if len(shown) > MOST:
         raise LabkitError(
-            f"{len(shown)} operations are too many for one figure (at most {MOST}): give some of them, "
-            "as in history(list(h)[:60], verdict)"
+            f"{len(shown)} operations are too many for one figure (at most {MOST}): pass a subset, as in "
+            "history(list(h)[:60], verdict)"
         )
     timed = bool(shown) and all(op.time is not None for op in shown)
     starts = {id(op): float(op.time if timed and op.time is not None else op.invoked) for op in shown}

@@ -69,7 +69,7 @@ export class Bookmarks {
     else {this.player.tell(
         list.length
           ? `No bookmark ${direction > 0 ? "after" : "before"} this moment`
-          : "There is no bookmark: B makes one",
+          : "There are no bookmarks: press B to add one",
       );}
   }
 
@@ -98,7 +98,7 @@ export class Bookmarks {
     });
     const keep = () => {
       this.add(name.value);
-      player.tell("Bookmark kept");
+      player.tell("Bookmark saved");
       closePopover(player.root);
     };
     name.addEventListener("keydown", (event) => {
@@ -123,7 +123,7 @@ export class Bookmarks {
             }),
             button({
               icon: "close",
-              title: `Forget ${one.name}`,
+              title: `Delete ${one.name}`,
               kind: "lk-tiny",
               onclick: () => {
                 this.remove(one);
@@ -143,7 +143,7 @@ export class Bookmarks {
         "div",
         { class: "lk-row" },
         name,
-        button({ text: "Keep", title: "Keep this moment (Enter)", kind: "lk-primary", onclick: keep }),
+        button({ text: "Save", title: "Bookmark this moment (Enter)", kind: "lk-primary", onclick: keep }),
       ),
       list,
       html("h4", {}, "Link to this moment"),

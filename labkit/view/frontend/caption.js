@@ -15,13 +15,13 @@ export class CaptionPanel {
     this.why = html("p", { class: "lk-why" });
     this.because = button({
       text: "Why now?",
-      title: "Light up what led to this",
+      title: "Highlight the causes of this event",
       kind: "lk-ask",
       onclick: () => player.explain(),
     });
     this.lost = button({
       text: "…",
-      title: "Lose this message, and see what happens then",
+      title: "Drop this message and see what happens",
       kind: "lk-ask",
       onclick: () => player.lose(this._message()),
     });
@@ -73,7 +73,7 @@ export class CaptionPanel {
       ? [say(caption.words), caption.why ? say(caption.why) : ""]
       : ["Nothing has happened yet", this._hint()];
     setText(this.words, words.replaceAll(" = ", "\u00a0=\u00a0")); /* no line breaks within "x = 7" */
-    setText(this.why, waiting ? "The cluster is slower than the picture, which waits for it." : why);
+    setText(this.why, waiting ? "The animation is waiting for the simulation to catch up." : why);
     this.because.hidden = !caption || eventOf(trace, caption) < 0;
     this.problems.hidden = !film.problems.length;
     setText(this.problems, film.problems.join("\n"));
@@ -136,7 +136,7 @@ export class CaptionPanel {
       html(
         "li",
         { class: "lk-note" },
-        "A recording cannot try it. It knows what came after this message, and may have needed it:",
+        "A recording cannot be changed. These later events may depend on this message:",
       ),
       came.slice(0, 4).map((caption) => html("li", {}, say(caption.words))),
     );

@@ -95,7 +95,7 @@ export class Comparison {
     const at = Math.min(trace.time[differs] ?? Infinity, other.time[differs] ?? Infinity);
     refill(
       this.words,
-      html("b", {}, same ? "No difference" : `They differ from event ${differs + 1} on, at ${seconds(at)}`),
+      html("b", {}, same ? "No difference" : `The runs differ from event ${differs + 1} on, at ${seconds(at)}`),
       same
         ? html("span", {}, "both runs are the same so far")
         : html("span", {}, `left: ${eventWords(trace, differs)} · right: ${eventWords(other, differs)}`),
@@ -104,7 +104,7 @@ export class Comparison {
         : button({ text: "Show", title: "Go to the first difference", kind: "lk-tiny", onclick: () => this.show() }),
       button({
         text: "End comparison",
-        title: "Show one run alone",
+        title: "Show only one run",
         kind: "lk-tiny",
         onclick: () => player.compare(null),
       }),

@@ -31,10 +31,10 @@ export class Controls {
     this.element = html(
       "div",
       { class: "lk-controls", role: "toolbar", "aria-label": "Step through", title: HELP, hidden: true },
-      button({ icon: "previous", title: "What was told before (P)", onclick: () => player.jump(-1) }),
+      button({ icon: "previous", title: "Previous caption (P)", onclick: () => player.jump(-1) }),
       button({ icon: "back", title: "Step back (←)", onclick: () => player.step(-1) }),
       button({ icon: "forward", title: "Step forward (→)", onclick: () => player.step(1) }),
-      button({ icon: "next", title: "What is told next (N)", onclick: () => player.jump(1) }),
+      button({ icon: "next", title: "Next caption (N)", onclick: () => player.jump(1) }),
       html("label", { class: "lk-pair" }, "by", this.stepper.element),
       this.now,
       button({
@@ -59,24 +59,24 @@ export class Controls {
       "select",
       {
         class: "lk-pace",
-        title: "How fast time goes by",
+        title: "Playback speed",
         "aria-label": "Pace",
         onchange: () => this._paced(),
       },
       html(
         "optgroup",
-        { label: "Slower where something happens" },
+        { label: "Slower at important events" },
         HASTES.map((haste) =>
           option(
             `film ${haste}`,
-            haste === 1 ? "slower where something happens" : `slower where something happens, ${haste}×`,
+            haste === 1 ? "slower at important events" : `slower at important events, ${haste}×`,
           )
         ),
       ),
       html(
         "optgroup",
-        { label: "Even time: virtual seconds in a real one" },
-        speeds.map((speed) => option(`even ${speed}`, `even time, ${speed}×`)),
+        { label: "Constant speed: virtual seconds per real second" },
+        speeds.map((speed) => option(`even ${speed}`, `constant speed, ${speed}×`)),
       ),
     );
     select.value = player.speed === null ? `film ${player.haste}` : `even ${player.speed}`;
@@ -140,19 +140,19 @@ export class Controls {
           html(
             "span",
             { class: "lk-hint" },
-            ticked.length ? groupWords([ticked, others]) : "Click the nodes of one side",
+            ticked.length ? groupWords([ticked, others]) : "Click the nodes on one side",
           ),
           ticked.length && others.length
             ? made("apply", {
               text: "Split",
               kind: "lk-primary",
-              title: "Split the network so",
+              title: "Apply this partition",
               onclick: () => this._split(),
             })
             : null,
           made("cancel", {
             text: "Cancel",
-            title: "Keep the network whole (Esc)",
+            title: "Cancel the partition (Esc)",
             onclick: () => this._stopSplitting(),
           }),
         ]
@@ -160,7 +160,7 @@ export class Controls {
           made("split", {
             icon: "split",
             text: "Partition",
-            title: "Split the network: choose the nodes of one side, or draw a line across the picture",
+            title: "Partition the network: select the nodes on one side, or draw a line between them",
             onclick: () => {
               player.splitting = true;
               player.refresh();
@@ -168,14 +168,14 @@ export class Controls {
           }),
           made("links", {
             text: "All links",
-            title: "Loss, delay and the like for every link",
+            title: "Set loss, delay and other faults for all links",
             onclick: () => player.select({ type: "link", id: "*>*" }),
           }),
           split
             ? made("heal", {
               icon: "heal",
               text: "Heal",
-              title: "Join the network again",
+              title: "Heal the partition",
               onclick: () => player.fault("heal", []),
             })
             : null,
@@ -184,11 +184,11 @@ export class Controls {
         ? made("copy", {
           icon: "copy",
           text: `${player.port.faultCount} fault${player.port.faultCount === 1 ? "" : "s"} as Python`,
-          title: "What was done to this run, as Python to paste",
+          title: "The faults injected into this run, as Python code",
           onclick: () => this._python(),
         })
         : null,
-      past ? html("small", { class: "lk-forks" }, "Here, in the past, whatever you do begins another run") : null,
+      past ? html("small", { class: "lk-forks" }, "You are in the past: any fault that you inject forks a new run") : null,
     );
     if (held) (this.faultRow.querySelector(`[data-name="${held}"]`) ?? this.faultRow.querySelector("button"))?.focus();
   }
@@ -210,11 +210,11 @@ export class Controls {
     popover(
       this.player.root,
       "python",
-      "What was done, as Python",
+      "The injected faults, as Python",
       html(
         "p",
         {},
-        "Give it to a cluster of the same code and seed, and all of it happens again: Cluster(…, faults=faults)",
+        "To reproduce this run, pass them to a cluster with the same code and seed: Cluster(…, faults=faults)",
       ),
       ...copyRow(`faults = ${this.player.port.faults}`),
     );

@@ -16,18 +16,18 @@ export const NODE_FORMS = [
     say: "Make slow",
     fields: [{
       name: "seconds",
-      label: "seconds for each event",
+      label: "seconds per event",
       value: 0.05,
       step: 0.01,
       min: 0,
-      title: "0: as quick as the others",
+      title: "0: normal speed",
     }],
   },
   {
     action: "clock",
     title: "Clock",
     say: "Change the clock",
-    hint: "from what it shows",
+    hint: "relative to its current time",
     fields: [
       { name: "jump", label: "jump by seconds", step: 0.1 },
       { name: "drift", label: "drift (0.01: gains 1%)", step: 0.01, min: -0.9 },
@@ -39,22 +39,22 @@ export const NODE_FORMS = [
     say: "Set the clock",
     fields: [
       { name: "offset", label: "offset in seconds", value: 0, step: 0.1 },
-      { name: "rate", label: "rate (1: true)", value: 1, step: 0.01, min: 0.01 },
+      { name: "rate", label: "rate (1: accurate)", value: 1, step: 0.01, min: 0.01 },
     ],
   },
   {
     action: "disk",
     title: "Disk",
     say: "Set the disk",
-    hint: "what is left empty stays as it is",
+    hint: "empty fields stay unchanged",
     fields: [
-      { name: "latency", label: "seconds for a sync", step: 0.01, min: 0 },
+      { name: "latency", label: "seconds per sync", step: 0.01, min: 0 },
       { name: "full", label: "full", choices: ["yes", "no"] },
       { name: "survive", label: "after a crash, unsynced writes", choices: ["prefix", "subset", "none"] },
       { name: "lost", label: "writes lost", ...PART },
       { name: "torn", label: "torn by a crash", ...PART },
       { name: "misdirect", label: "misdirected", ...PART },
-      { name: "rot", label: "rotten at boot", ...PART },
+      { name: "rot", label: "bit rot at boot", ...PART },
     ],
   },
 ];
@@ -63,7 +63,7 @@ export const LINK_FORM = {
   action: "link",
   title: "Link",
   say: "Set the link",
-  hint: "shares from 0 to 1; what is left empty stays as it is",
+  hint: "probabilities from 0 to 1; empty fields stay unchanged",
   fields: [
     { name: "loss", label: "loss", ...PART },
     { name: "latency", label: "delay in seconds", step: 0.01, min: 0 },
@@ -99,7 +99,7 @@ export function formOf({ title, say, hint, fields }, apply, now = {}) {
       ? html(
         "select",
         { name, class: "lk-input" },
-        ["", ...choices].map((one) => html("option", { value: one, selected: one === shown }, one || "as it is")),
+        ["", ...choices].map((one) => html("option", { value: one, selected: one === shown }, one || "unchanged")),
       )
       : html("input", {
         name,
@@ -141,7 +141,7 @@ function deed(hands, text, title, action, args, options = {}, kind = "") {
 /** Where the reader stands in the past, what is done begins another run. @param {Hands} hands */
 function hint(hands) {
   return hands.past()
-    ? html("small", { class: "lk-forks" }, "This is the past: what you do here begins another run")
+    ? html("small", { class: "lk-forks" }, "This is the past: a fault injected here forks a new run")
     : null;
 }
 
@@ -167,14 +167,14 @@ export function nodeDeeds(node, others, hands, onlink) {
       "div",
       { class: "lk-row" },
       down
-        ? deed(hands, "Restart", `Start ${id} again`, "restart", [id], {}, "lk-primary")
-        : deed(hands, "Crash", `Stop ${id}: it loses all but its disk`, "crash", [id], {}, "lk-danger"),
-      down ? null : deed(hands, "Restart", `Crash ${id} and start it again`, "restart", [id]),
+        ? deed(hands, "Restart", `Restart ${id}`, "restart", [id], {}, "lk-primary")
+        : deed(hands, "Crash", `Stop ${id}: it loses everything except its disk`, "crash", [id], {}, "lk-danger"),
+      down ? null : deed(hands, "Restart", `Crash and restart ${id}`, "restart", [id]),
       down
         ? null
         : node.paused
-        ? deed(hands, "Resume", `Let ${id} go on`, "resume", [id], {}, "lk-primary")
-        : deed(hands, "Pause", `Stop ${id} as a garbage collection does: what comes waits`, "pause", [id]),
+        ? deed(hands, "Resume", `Resume ${id}`, "resume", [id], {}, "lk-primary")
+        : deed(hands, "Pause", `Pause ${id}, like a long garbage collection: incoming messages wait`, "pause", [id]),
       others.length
         ? deed(hands, "Cut off", `A partition with ${id} alone on one side`, "partition", [[id], others])
         : null,
@@ -222,11 +222,11 @@ export function linkDeeds(from, to, now, hands) {
       { class: "lk-row" },
       any ? null : way,
       now.cut
-        ? press("Mend", "Let messages through again", { cut: false }, "lk-primary")
-        : press("Cut", "Lose every message", { cut: true }, "lk-danger"),
+        ? press("Repair", "Let messages through again", { cut: false }, "lk-primary")
+        : press("Cut", "Drop every message", { cut: true }, "lk-danger"),
       now.clog
-        ? press("Release", "Let all that waits arrive", { clog: false }, "lk-primary")
-        : press("Clog", "Hold every message, and lose none", { clog: true }),
+        ? press("Release", "Deliver all held messages", { clog: false }, "lk-primary")
+        : press("Clog", "Hold every message without dropping any", { clog: true }),
     ),
     hint(hands),
     html("div", { class: "lk-folds" }, formOf(LINK_FORM, set, now)),
@@ -247,15 +247,15 @@ export function messageDeeds(id, hands) {
     html(
       "div",
       { class: "lk-row" },
-      deed(hands, "Deliver now", "Let it arrive before all others", "deliver", [id], {}, "lk-primary"),
-      deed(hands, "Drop", "Lose it", "drop", [id], {}, "lk-danger"),
-      deed(hands, "Duplicate", "A copy arrives with it", "duplicate", [id]),
+      deed(hands, "Deliver now", "Deliver this message before all others", "deliver", [id], {}, "lk-primary"),
+      deed(hands, "Drop", "Drop this message", "drop", [id], {}, "lk-danger"),
+      deed(hands, "Duplicate", "Deliver this message twice", "duplicate", [id]),
       html(
         "span",
         { class: "lk-pair" },
         button({
           text: "Delay by",
-          title: "Let it arrive later",
+          title: "Delay this message",
           onclick: () => hands.fault("delay", [id], { seconds: Number(seconds.value) || 0.1 }),
         }),
         seconds,

@@ -135,7 +135,7 @@ class Editor {
       class: `op${kind}${name === this.chosen ? " chosen" : ""}`,
       style: `left:calc(${op.from - left} * var(--c));width:calc(${op.to - op.from} * var(--c))`,
       "aria-label": `${op.client} ${op.letter === "W" ? "writes" : "reads"} ${op.key} = ${op.value}`,
-      title: "Drag it, or drag an end. Keys: ← → move, Shift with them changes its length, Delete",
+      title: "Drag it, or drag one end. Keys: ← → move it, Shift+← → resize it, Delete",
       onpointerdown: (event) => this.drag(event, op, line),
       onfocus: () => name !== this.chosen && this.choose(name),
       onkeydown: (event) => this.key(event, op, line),

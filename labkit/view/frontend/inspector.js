@@ -110,8 +110,8 @@ export class Inspector {
         .join("  "),
     );
     add("clock", record.clock ? repr(record.clock) : "");
-    add("slow", record.slow ? t(`${repr(record.slow)} s for each event`) : "");
-    add("disk is set", record.faulty ? repr(record.faulty) : "");
+    add("slow", record.slow ? t(`${repr(record.slow)} s per event`) : "");
+    add("disk settings", record.faulty ? repr(record.faulty) : "");
     add("last note", record.note?.text);
     const names = rows.map(([name]) => name).join("\n") + (node.error?.seq ?? "");
     if (names !== this.rowNames) {
@@ -153,7 +153,7 @@ export class Inspector {
       class: "lk-head",
       translate: "no",
       "data-attribute": name,
-      title: `To the next change of ${name} of ${node} (with Shift: the one before)`,
+      title: `To the next change of ${name} of ${node} (with Shift: the previous one)`,
       onclick: (event) => this.handlers.onchange(name, node, event.shiftKey ? -1 : 1),
     }, name);
   }
@@ -171,7 +171,7 @@ export class Inspector {
     const state = (settings) =>
       Object.entries(settings).filter(([name, value]) => value && name !== "one_way").map((
         [name, value],
-      ) => (value === true ? name : `${name} ${repr(value)}`)).join(", ") || "like the rest";
+      ) => (value === true ? name : `${name} ${repr(value)}`)).join(", ") || "default settings";
     const key = JSON.stringify([now, back]);
     if (sameThing && key === this.linkKey) return;
     this.linkKey = key;
@@ -227,7 +227,7 @@ export class Inspector {
         `${seconds(trace.time[arrival])}, after ${seconds(trace.time[arrival] - trace.time[seq])}`,
       ]);
     } else if (trace.due[seq] != null) rows.push(["due", seconds(trace.due[seq])]);
-    if (trace.kind[seq] === "duplicate") rows.push(["a copy", "made by the network"]);
+    if (trace.kind[seq] === "duplicate") rows.push(["a copy", "created by the network"]);
     const flying = this.handlers.live && trace.world(scene.count).flying.has(seq);
     const [from, to] = [trace.node[seq], trace.peer[seq]];
     refill(
@@ -253,14 +253,14 @@ export class Inspector {
         trace.nodes.includes(from) && trace.nodes.includes(to)
           ? button({
             text: "The link",
-            title: `What can be done to ${from} – ${to}`,
+            title: `Inject a fault into ${from} – ${to}`,
             onclick: () => this.handlers.onlink(`${from}>${to}`),
           })
           : null,
-        button({ text: "Go to its sending", onclick: () => this.handlers.onseek(seq) }),
+        button({ text: "Go to when it was sent", onclick: () => this.handlers.onseek(seq) }),
         arrival >= 0
           ? button({
-            text: lost ? "Go to its loss" : "Go to its arrival",
+            text: lost ? "Go to when it was lost" : "Go to when it arrived",
             onclick: () => this.handlers.onseek(arrival),
           })
           : null,
@@ -284,7 +284,7 @@ export class Inspector {
           ? html(
             "p",
             {},
-            "Click a node to see it whole, or to crash it, a link or a message in flight to trouble it. Draw a line across the picture to split the network.",
+            "Click a node to inspect or crash it. Click a link or a message in flight to inject a fault. Draw a line between nodes to partition the network.",
           )
           : null,
       );

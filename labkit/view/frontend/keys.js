@@ -18,7 +18,7 @@ export const KEYS = [
   {
     keys: ["ArrowLeft"],
     shown: "←",
-    words: "step back (with Shift: to the one before)",
+    words: "step back (with Shift: to the previous one)",
     act: (player, event) => (event.shiftKey ? player.jump(-1) : player.step(-1)),
   },
   { keys: ["e"], shown: "E", words: "step by events", act: (player) => player.stepBy({ kind: "event" }) },
@@ -29,11 +29,11 @@ export const KEYS = [
     words: "next notable change: leader, fault, error, violation",
     act: (player) => player.jump(1),
   },
-  { keys: ["p"], shown: "P", words: "the one before", act: (player) => player.jump(-1) },
+  { keys: ["p"], shown: "P", words: "previous notable change", act: (player) => player.jump(-1) },
   {
     keys: ["v"],
     shown: "V",
-    words: "next violation (with Shift: the one before)",
+    words: "next violation (with Shift: the previous one)",
     act: (player, event) => player.stepOnce({ kind: "violation" }, event.shiftKey ? -1 : 1),
   },
   {
@@ -43,7 +43,7 @@ export const KEYS = [
     act: (player) => player.bookmarks.open(),
   },
   { keys: ["]"], shown: "]", words: "next bookmark", act: (player) => player.stepOnce({ kind: "bookmark" }, 1) },
-  { keys: ["["], shown: "[", words: "the bookmark before", act: (player) => player.stepOnce({ kind: "bookmark" }, -1) },
+  { keys: ["["], shown: "[", words: "previous bookmark", act: (player) => player.stepOnce({ kind: "bookmark" }, -1) },
   {
     keys: ["Home"],
     shown: "Home",
@@ -56,11 +56,11 @@ export const KEYS = [
   { keys: ["End", "l"], shown: "End, L", words: "now, or the end", act: (player) => player.goNow() },
   { keys: ["+", "="], shown: "+", words: "faster", act: (player) => player.controls.faster(1) },
   { keys: ["-"], shown: "−", words: "slower", act: (player) => player.controls.faster(-1) },
-  { keys: ["r"], shown: "R", words: "the next run, where there are several", act: (player) => player.runs?.next() },
+  { keys: ["r"], shown: "R", words: "next run, if there are several", act: (player) => player.runs?.next() },
   {
     keys: ["c"],
     shown: "C",
-    words: "in the space-time diagram: what the event here could know, and what could know of it",
+    words: "in the space-time diagram: the causal past and future of the current event",
     act: (player) => {
       if (!player.frame.light()) player.tell("The space-time diagram is not shown");
     },
@@ -68,14 +68,14 @@ export const KEYS = [
   {
     keys: ["f"],
     shown: "F",
-    words: "the faults: to the buttons of what was chosen",
+    words: "go to the fault buttons of the selection",
     act: (player) => player.controls.toFaults(),
   },
   { keys: ["?"], shown: "?", words: "these keys", act: (player) => showKeys(player.root) },
   {
     keys: ["Escape"],
     shown: "Esc",
-    words: "close, let go of what was chosen",
+    words: "close, or clear the selection",
     act: (player) => {
       if (!closePopover(player.root)) player.escape();
     },

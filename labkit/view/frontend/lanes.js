@@ -62,8 +62,8 @@ export class Lanes {
       html(
         "div",
         { class: "lk-zoom" },
-        zoom(1.6, "−", "Show a longer time"),
-        zoom(1 / 1.6, "+", "Show a shorter time"),
+        zoom(1.6, "−", "Zoom out"),
+        zoom(1 / 1.6, "+", "Zoom in"),
       ),
     );
     this.start = 0;

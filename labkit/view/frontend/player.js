@@ -194,7 +194,7 @@ export class Player extends Playback {
   fault(action, args, options = {}) {
     const off = this.faultsOff();
     if (off) {
-      this.say(`Nothing was done: ${off}.`);
+      this.say(`No action was taken: ${off}.`);
       return;
     }
     if (this._tooLate(action, args)) {
@@ -222,7 +222,7 @@ export class Player extends Playback {
     this.pause();
     this.splitting = false;
     this.ticked.clear();
-    this.tell("Another run begins here");
+    this.tell("A new run branches off here");
     this.session.fork({ time: this.time, count: this.count, action, args, options }, both);
   }
 

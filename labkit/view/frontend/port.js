@@ -83,7 +83,7 @@ export class KernelPort {
     hostOf(this.root).classList.toggle("labkit-live", alive);
     if (alive === this.silent) {
       this.player.say(
-        alive ? null : "The kernel does not answer: it is busy, or gone. What was recorded can still be played.",
+        alive ? null : "The kernel is busy or disconnected. You can still play the recorded part.",
       );
     }
     this.silent = !alive;

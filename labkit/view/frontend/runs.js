@@ -54,7 +54,7 @@ export class RunStrip {
         const to = Math.max(from + 0.6, (100 * Math.max(now ?? at, at)) / end);
         const title = run
           ? `From ${seconds(at)} of ${parent ? `run ${parent}` : "the first run"}: ${what}`
-          : "The run of the cluster itself";
+          : "The original run";
         return html(
           "div",
           { class: "lk-run" },
@@ -82,7 +82,7 @@ export class RunStrip {
           shown ? html("span", { class: "lk-here-word" }, "shown") : button({
             text: compared === run ? "Compared" : "Compare",
             kind: "lk-tiny",
-            title: `Beside the run that is shown: ${RunStrip.title(entry)}`,
+            title: `Compare with the current run: ${RunStrip.title(entry)}`,
             onclick: () => this.session.compare(compared === run ? null : run),
           }),
         );

@@ -25,14 +25,14 @@ export class SpaceTime {
     this.handlers = handlers;
     this.canvas = html("canvas", {
       role: "img",
-      "aria-label": "Space-time diagram: one line for each node, one arrow for each message",
+      "aria-label": "Space-time diagram: one line per node, one arrow per message",
     });
     this.tip = html("div", { class: "lk-tip", hidden: true });
     this.causes = html("button", {
       type: "button",
       class: "lk-button lk-tiny",
       "aria-pressed": "false",
-      title: "Light up the causal past and future of the event at the cursor, or of the message that was chosen (C)",
+      title: "Highlight the causal past and future of the event at the cursor, or of the selected message (C)",
       onclick: () => this.toggleCauses(),
     }, "Causes");
     const zoom = (factor, text, title) =>
@@ -47,8 +47,8 @@ export class SpaceTime {
       "div",
       { class: "lk-zoom" },
       this.causes,
-      zoom(1.6, "−", "Show a longer time"),
-      zoom(1 / 1.6, "+", "Show a shorter time"),
+      zoom(1.6, "−", "Zoom out"),
+      zoom(1 / 1.6, "+", "Zoom in"),
     );
     this.told = html("p", { class: "lk-note lk-causes", "aria-live": "polite", hidden: true });
     this.element = html("div", { class: "lk-spacetime lk-panel" }, this.canvas, this.zoom, this.tip, this.told);
@@ -100,8 +100,8 @@ export class SpaceTime {
         !this.lighting
           ? ""
           : playing
-          ? "Pause to see what an event could know."
-          : "Nothing happens at a node here: step to an event, or choose a message.",
+          ? "Pause to see an event's causal past and future."
+          : "There is no node event here: step to an event, or select a message.",
       );
       return;
     }
@@ -116,7 +116,7 @@ export class SpaceTime {
       " · ",
       `■ ${
         plural(counts.past, "event")
-      } in its past · ◆ ${counts.future} in its future · ○ ${counts.apart} neither · vector clock: ${clocks}`,
+      } in its past · ◆ ${counts.future} in its future · ○ ${counts.apart} concurrent · vector clock: ${clocks}`,
     );
   }
 

@@ -8,7 +8,7 @@ import { repr } from "./words.js";
  * @typedef {object} Knowing
  * @property {number[]} seqs  when it was learnt, forgotten, learnt again ...: even places learnt, odd places forgotten
  * @property {string | null} from  who told it; null if nobody did
- * @property {number} round  how many hops from where it began
+ * @property {number} round  how many hops from the origin
  */
 /**
  * @typedef {object} Rumour

@@ -5,7 +5,7 @@ const ABOUT_MESSAGES = new Set(["send", "duplicate", "deliver", "drop"]);
 const UNIT_NAMES = {
   event: "events",
   message: "messages",
-  moment: "what is told",
+  moment: "captions",
   violation: "violations",
   bookmark: "bookmarks",
 };
@@ -66,7 +66,7 @@ export class Stepper {
     this.trace = trace;
     this.element = html("select", {
       class: "lk-button lk-unit",
-      title: "What the arrows step by",
+      title: "Step size of the arrow keys",
       "aria-label": "Step by",
       onchange: () => onchoose(unitOf(this.element.value)),
     });

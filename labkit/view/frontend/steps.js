@@ -165,7 +165,7 @@ export class Steps {
       this.stepEvent(1);
     } else if (this.stepsTried < STEPS_TRIED_AT_MOST) this._askForStep();
     else if (this.wanted) {
-      this.tell(`The cluster ran on to ${seconds(this.trace.now)} without: ${unitWords(this.wanted)}`);
+      this.tell(`The cluster ran until ${seconds(this.trace.now)} without: ${unitWords(this.wanted)}`);
       this.wanted = null;
       this.stepsTried = 0;
       this.goNow();

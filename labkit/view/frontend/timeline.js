@@ -123,7 +123,7 @@ export class Timeline {
       set(block, "class", "lk-chapter lk-chapter-open");
       block.style.flexGrow = "1";
       setText(block.children[0], "not yet decided");
-      setText(block.children[1], "play on, or break something");
+      setText(block.children[1], "keep playing, or inject a fault");
     }
   }
 

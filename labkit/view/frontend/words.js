@@ -84,19 +84,19 @@ export function told(value) {
 }
 
 const REASONS = {
-  loss: "the network lost it",
-  partition: "the partition stopped it",
+  loss: "the network dropped it",
+  partition: "a partition blocked it",
   cut: "the link is cut",
   down: "the receiver was not running",
   corrupt: "its checksum did not match",
-  fault: "it was dropped by hand",
+  fault: "it was dropped by an injected fault",
   queue: "the link's queue was full",
 };
 
 const WAITS = {
   pause: "the node is paused",
   slow: "the node is busy",
-  disk: "the node waits for its disk",
+  disk: "the node is waiting for its disk",
   clog: "the link is clogged",
 };
 
@@ -104,8 +104,8 @@ const DAMAGES = {
   torn: "was half written",
   lost: "was never written",
   misdirected: "was overwritten by another value",
-  rotten: "has changed by itself",
-  wiped: "is lost with the disk",
+  rotten: "was silently corrupted",
+  wiped: "was lost with the disk",
 };
 
 /** Why a message did not arrive. @param {string} reason */
@@ -132,7 +132,7 @@ export function clause(trace, seq) {
     case "send":
       return `sends ${trace.name(seq)} to ${peer}`;
     case "duplicate":
-      return `the network copies ${trace.name(seq)} for ${peer}`;
+      return `the network duplicates ${trace.name(seq)} for ${peer}`;
     case "deliver":
       return `${node} receives ${trace.name(seq)} from ${peer}`;
     case "drop":
@@ -144,7 +144,7 @@ export function clause(trace, seq) {
         ? `${trace.name(seq)} from ${peer} to ${node} is delivered now`
         : `${trace.name(seq)} from ${peer} to ${node} is delayed to ${seconds(trace.due[seq])}`;
     case "corrupt":
-      return `${trace.name(seq)} is altered on its way to ${peer}: ${clip(repr(data), 60)}`;
+      return `${trace.name(seq)} is corrupted on its way to ${peer}: ${clip(repr(data), 60)}`;
     case "timer":
       return `${node}'s timer ${data} fires`;
     case "state":
@@ -162,9 +162,9 @@ export function clause(trace, seq) {
     case "pause":
       return `${node} pauses`;
     case "resume":
-      return `${node} goes on`;
+      return `${node} resumes`;
     case "slow":
-      return data.seconds ? `${node} takes ${repr(data.seconds)} s for each event` : `${node} is no longer slow`;
+      return data.seconds ? `${node} takes ${repr(data.seconds)} s per event` : `${node} is no longer slow`;
     case "faulty":
       return `${node}'s disk is set: ${settings(data)}`;
     case "add":

@@ -160,7 +160,7 @@ class Files:
             return io.StringIO(self.read(name))
         if mode == "w":
             return _Written(self, name)
-        raise ValueError(f'mode {mode!r}: open a file with "r" or "w", or add a record with append')
+        raise ValueError(f'invalid mode {mode!r}: open a file with "r" or "w", or add a record with append')
 
 
 class _Written(io.StringIO):

@@ -78,7 +78,7 @@ class Worker(ChunkServer):
     @on(Fetch)
     def fetch(self, msg, sender):
         if msg.handle not in self.mapped:
-            return Error(RETRY, f"{self.id} has mapped nothing of chunk {msg.handle}")
+            return Error(RETRY, f"{self.id} has no map output for chunk {msg.handle}")
         return Pairs(self.mapped[msg.handle][msg.part])
 
     @on(Reduce)

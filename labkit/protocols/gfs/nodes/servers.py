@@ -105,7 +105,7 @@ class Master(Machine):
             return Error(ABSENT, f"{msg.name} has {len(chunks)} chunks")
         handle = chunks[index]
         if msg.write and not await self.lease(handle):
-            return Error(RETRY, "nobody may write to this chunk yet")
+            return Error(RETRY, "this chunk has no primary yet")
         servers = self._leases[handle] if msg.write else self.replicas.get(handle, [])
         return Chunk(index, handle, self.versions.get(handle, 0), servers)
 
@@ -333,9 +333,9 @@ class ChunkServer(Machine):
     def apply(self, msg, sender):
         data = self._pushed.pop(msg.id, None) if msg.id else ""
         if self.versions.get(msg.handle) != msg.version or data is None:
-            return Error(RETRY, f"{self.id} can't write this")
+            return Error(RETRY, f"{self.id} cannot apply this write")
         if msg.serial <= self._serials.get(msg.handle, 0):
-            return Error(RETRY, "a later order was here first")
+            return Error(RETRY, "a later write has already been applied")
         self._serials[msg.handle] = msg.serial
         self.put(msg.handle, msg.offset, data)
         return Done()
@@ -357,7 +357,7 @@ class ChunkServer(Machine):
     @on(Lease)
     def become_primary(self, msg, sender):
         if self.versions.get(msg.handle) != msg.version:
-            return Error(RETRY, f"{self.id} has another version")
+            return Error(RETRY, f"{self.id} has a different version")
         self._leases[msg.handle] = msg
         self.after(msg.seconds, self.lease_ends, msg)
         return Done()

@@ -103,7 +103,7 @@ add({
     trace,
   ) => (gather(trace, Ballots).any
     ? null
-    : 'No ballot yet: no node has a public attribute `promised` or `accepted_n` that is set. Run the cluster on, or name yours: `drawn = {"promised": "my_promise"}`.'),
+    : 'No ballot yet: no node has a public attribute `promised` or `accepted_n` that is set. Run the cluster for longer, or name your attribute: `drawn = {"promised": "my_promise"}`.'),
   make(trace, { goTo, select, refresh }) {
     const all = gather(trace, Ballots);
     const majority = Math.floor(trace.nodes.length / 2) + 1;
@@ -124,7 +124,7 @@ add({
       html(
         "p",
         { class: "lk-note" },
-        `○ promised, “had 3”: it had accepted ballot 3 and said so · ● accepted · ✓ chosen: accepted by a majority (${majority} of ${trace.nodes.length})`,
+        `○ promised, “had 3”: it reported that it had accepted ballot 3 · ● accepted · ✓ chosen: accepted by a majority (${majority} of ${trace.nodes.length})`,
       ),
     );
     const head = (ballot, scene, at) => {
@@ -132,11 +132,11 @@ add({
       const future = ballot.seq >= scene.count;
       const outbid = !chosen && all.all[at] !== ballot && !future;
       const state = future
-        ? "to come"
+        ? "not started yet"
         : chosen
         ? `✓ ${clip(shown(value), 9)} chosen`
         : outbid
-        ? `outbid: ${accepts || promises} ${accepts ? "accepted" : "promised"}`
+        ? `preempted: ${accepts || promises} ${accepts ? "accepted" : "promised"}`
         : accepts
         ? `${accepts} of ${majority} accepted`
         : promises
@@ -247,17 +247,17 @@ add({
     zh: {
       "Ballots": "提案编号",
       "ballot": "提案编号",
-      'No ballot yet: no node has a public attribute `promised` or `accepted_n` that is set. Run the cluster on, or name yours: `drawn = {"promised": "my_promise"}`.':
+      'No ballot yet: no node has a public attribute `promised` or `accepted_n` that is set. Run the cluster for longer, or name your attribute: `drawn = {"promised": "my_promise"}`.':
         '还没有提案：没有节点设置了公开属性 `promised` 或 `accepted_n`。请继续运行集群，或指明属性：`drawn = {"promised": "my_promise"}`。',
-      "○ promised, “had 3”: it had accepted ballot 3 and said so": "○ 已承诺，“曾接受 3”：此前已接受编号 3 并告知",
+      "○ promised, “had 3”: it reported that it had accepted ballot 3": "○ 已承诺，“曾接受 3”：此前已接受编号 3 并告知",
       "● accepted": "● 已接受",
       "✓ chosen: accepted by a majority ({#} of {#})": "✓ 已选定：被多数派（{2} 中的 {1}）接受",
       "ballot {=}": "编号 {}",
       "by {}": "由 {} 提出",
       "by ?": "提出者未知",
       "✓ {=} chosen": "✓ 已选定 {}",
-      "outbid: {#} accepted": "被超越：{} 个接受",
-      "outbid: {#} promised": "被超越：{} 个承诺",
+      "preempted: {#} accepted": "被超越：{} 个接受",
+      "preempted: {#} promised": "被超越：{} 个承诺",
       "{#} of {#} accepted": "{2} 中 {1} 个接受",
       "{#} of {#} promised": "{2} 中 {1} 个承诺",
       "asks": "询问中",

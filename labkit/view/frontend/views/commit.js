@@ -143,14 +143,14 @@ function outcome(transaction, count) {
     [...transaction.marks.keys()].map((node) => known(transaction, node, count)?.look).filter(Boolean),
   );
   if (looks.has("commit") && looks.has("abort")) return { look: "alarm", text: "‼ commit and abort" };
-  if (looks.has("commit")) return { look: "commit", text: looks.has("doubt") ? "✓ commit, not all know" : "✓ commit" };
-  if (looks.has("abort")) return { look: "abort", text: looks.has("doubt") ? "✗ abort, not all know" : "✗ abort" };
-  return { look: "doubt", text: looks.size ? "? undecided" : "to come" };
+  if (looks.has("commit")) return { look: "commit", text: looks.has("doubt") ? "✓ commit, not yet known to all" : "✓ commit" };
+  if (looks.has("abort")) return { look: "abort", text: looks.has("doubt") ? "✗ abort, not yet known to all" : "✗ abort" };
+  return { look: "doubt", text: looks.size ? "? undecided" : "not started yet" };
 }
 
 add({
   name: "commit",
-  title: "Commitment",
+  title: "Atomic commit",
   offered: 6,
   height: { base: 218, node: 59, most: 900 },
   quick: true,
@@ -158,7 +158,7 @@ add({
     trace,
   ) => (gather(trace, Transactions).all.length
     ? null
-    : 'No transaction yet: no node has a public attribute that says yes, commit or abort of one, such as `log = {1: "yes"}` or `decision = {1: "commit"}`. Run the cluster on.'),
+    : 'No transaction yet: no node has a public attribute that records yes, commit or abort for a transaction, such as `log = {1: "yes"}` or `decision = {1: "commit"}`. Run the cluster for longer.'),
   make(trace, { goTo, seek, refresh, select }) {
     const all = gather(trace, Transactions);
     const participants = trace.nodes;
@@ -167,7 +167,7 @@ add({
     let drawn = "";
     let fitted = 0;
     const grid = new Grid({
-      label: "What every node knows of each transaction",
+      label: "What every node knows about each transaction",
       corner: "transaction",
       wide: 104,
       onturn: refresh,
@@ -224,7 +224,7 @@ add({
       });
     };
     const lanes = new Lanes(trace, {
-      label: "One transaction along time",
+      label: "One transaction over time",
       rows: () => participants,
       seek,
       refresh,
@@ -237,7 +237,7 @@ add({
     const legend = html(
       "p",
       { class: "lk-note" },
-      "… collects votes, a tick for each that comes · ? voted yes, in doubt: can neither commit nor abort · ◐ ready to commit · ✓ commit · ✗ abort · × crashed",
+      "… collects votes, one tick per vote received · ? voted yes, in doubt: can neither commit nor abort · ◐ ready to commit · ✓ commit · ✗ abort · × crashed",
     );
     const overview = (scene, at) => {
       const [from, to] = grid.window(all.all.length, at);
@@ -245,7 +245,7 @@ add({
       const heads = columns.map((transaction) => {
         const { look, text } = transaction.seq < scene.count
           ? outcome(transaction, scene.count)
-          : { look: "", text: "to come" };
+          : { look: "", text: "not started yet" };
         return {
           text: `${title(transaction)}\n${text}`,
           goes: true,
@@ -310,7 +310,7 @@ add({
         if (current !== before || end > fitted * 1.1) lanes.fit(trace.time[current.seq], fitted = end);
         setText(
           head,
-          `${title(current)} along time: ${current.seq < scene.count ? outcome(current, scene.count).text : "to come"}`,
+          `${title(current)} over time: ${current.seq < scene.count ? outcome(current, scene.count).text : "not started yet"}`,
         );
         lanes.draw(scene, scene.time < end);
       },
@@ -328,20 +328,20 @@ add({
   },
   words: {
     zh: {
-      "Commitment": "原子提交",
+      "Atomic commit": "原子提交",
       "transaction": "事务",
       "the transaction": "该事务",
-      "What every node knows of each transaction": "各节点对每个事务的了解",
-      "One transaction along time": "单个事务随时间的过程",
+      "What every node knows about each transaction": "各节点对每个事务的了解",
+      "One transaction over time": "单个事务随时间的过程",
       "coordinator": "协调者",
       "participant": "参与者",
-      "{*} along time: {*}": "{} 随时间：{}",
+      "{*} over time: {*}": "{} 随时间：{}",
       "{#} of {#} yes": "{2} 中 {1} 个赞成",
       "‼ commit and abort": "‼ 既提交又中止",
       "✓ commit": "✓ 提交",
       "✗ abort": "✗ 中止",
-      "✓ commit, not all know": "✓ 提交，并非全部知晓",
-      "✗ abort, not all know": "✗ 中止，并非全部知晓",
+      "✓ commit, not yet known to all": "✓ 提交，并非全部知晓",
+      "✗ abort, not yet known to all": "✗ 中止，并非全部知晓",
       "? undecided": "? 未决",
       "in doubt": "存疑",
       "ready to commit": "准备提交",
@@ -365,14 +365,14 @@ add({
       "{}, {*}: {*} since {#} s": "{1}，{2}：自 {4} s 起{3}",
       "the vote of {} arrives at {#} s": "{} 的投票于 {} s 到达",
       "{*}: ✓ commit ({*})": "{}：✓ 提交（{}）",
-      "{*}: ✓ commit, not all know ({*})": "{}：✓ 提交，并非全部知晓（{}）",
+      "{*}: ✓ commit, not yet known to all ({*})": "{}：✓ 提交，并非全部知晓（{}）",
       "{*}: ✗ abort ({*})": "{}：✗ 中止（{}）",
-      "{*}: ✗ abort, not all know ({*})": "{}：✗ 中止，并非全部知晓（{}）",
+      "{*}: ✗ abort, not yet known to all ({*})": "{}：✗ 中止，并非全部知晓（{}）",
       "{*}: ? undecided ({*})": "{}：? 未决（{}）",
       "{*}: ‼ commit and abort ({*})": "{}：‼ 既提交又中止（{}）",
-      'No transaction yet: no node has a public attribute that says yes, commit or abort of one, such as `log = {1: "yes"}` or `decision = {1: "commit"}`. Run the cluster on.':
+      'No transaction yet: no node has a public attribute that records yes, commit or abort for a transaction, such as `log = {1: "yes"}` or `decision = {1: "commit"}`. Run the cluster for longer.':
         '还没有事务：没有节点的公开属性对某事务给出 `yes`、`commit` 或 `abort`，例如 `log = {1: "yes"}` 或 `decision = {1: "commit"}`。请继续运行集群。',
-      "… collects votes, a tick for each that comes": "… 收集投票，每到一票一个刻度",
+      "… collects votes, one tick per vote received": "… 收集投票，每到一票一个刻度",
       "? voted yes, in doubt: can neither commit nor abort": "? 已投赞成票，存疑：既不能提交也不能中止",
     },
   },

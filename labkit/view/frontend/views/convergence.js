@@ -140,7 +140,7 @@ add({
     trace,
   ) => (shared(trace).length
     ? null
-    : 'No two nodes have a value to compare yet: a public attribute that all replicas have, such as `value`. Run the cluster on, or name yours: `drawn = {"replica": "counts"}`.'),
+    : 'No two nodes have a value to compare yet: a public attribute that all replicas have, such as `value`. Run the cluster for longer, or name your attribute: `drawn = {"replica": "counts"}`.'),
   make(trace, { goTo, seek, refresh, select }) {
     const what = new Choice("Attribute", refresh);
     const summary = html("p", { class: "lk-summary" });
@@ -161,7 +161,7 @@ add({
       html(
         "p",
         { class: "lk-note" },
-        "Same shape and letter: the same value; A is the most common one now. Thick line below: all replicas that run agree.",
+        "Same shape and letter: the same value; A is the most common one now. Thick line below: all running replicas agree.",
       ),
     );
     const look = (scene) => {
@@ -314,10 +314,10 @@ add({
       "{} has none": "{} 没有",
       "{} not started": "{} 未启动",
       "{}: {=} hold {=}": "{}：{} 持有 {}",
-      "Same shape and letter: the same value; A is the most common one now. Thick line below: all replicas that run agree.":
+      "Same shape and letter: the same value; A is the most common one now. Thick line below: all running replicas agree.":
         "相同形状和字母：相同取值；A 是现在最常见的。下方粗线：所有运行中的副本一致。",
       "No two nodes have a value to compare yet": "还没有两个节点有可比较的值",
-      'No two nodes have a value to compare yet: a public attribute that all replicas have, such as `value`. Run the cluster on, or name yours: `drawn = {"replica": "counts"}`.':
+      'No two nodes have a value to compare yet: a public attribute that all replicas have, such as `value`. Run the cluster for longer, or name your attribute: `drawn = {"replica": "counts"}`.':
         '还没有两个节点有可比较的值：所有副本都有的公开属性，如 `value`。请继续运行集群，或指明属性：`drawn = {"replica": "counts"}`。',
     },
   },

@@ -86,7 +86,7 @@ add({
     trace,
   ) => (gather(trace, Terms).all.length
     ? null
-    : 'No election yet: no node has a public attribute `term` above 0 with a `role` or `voted_for`. Run the cluster on, or name yours: `drawn = {"vote": "my_vote"}`.'),
+    : 'No election yet: no node has a public attribute `term` above 0 with a `role` or `voted_for`. Run the cluster for longer, or name your attribute: `drawn = {"vote": "my_vote"}`.'),
   make(trace, { goTo, select, refresh }) {
     const terms = gather(trace, Terms);
     let shown = [];
@@ -119,7 +119,7 @@ add({
     const outcome = ({ won, stood, votes }) => {
       if (won.length > 1) return `${won.join(", ")}: ${won.length} winners!`;
       if (won.length) return `${won[0]} won`;
-      if (!stood.length && !votes.length) return "to come";
+      if (!stood.length && !votes.length) return "not started yet";
       return stood.length > 1 ? `${stood.length} stand` : stood.length ? `${stood[0]} stands` : "open";
     };
     return {
@@ -135,7 +135,7 @@ add({
         const columns = shown.map((term, j) => {
           const tally = tallies[j];
           const open = !tally.won.length && shown[j + 1]?.seq < scene.count;
-          const said = open && tally.stood.length ? "nobody won" : outcome(tally);
+          const said = open && tally.stood.length ? "no winner" : outcome(tally);
           const when = seconds(trace.time[tally.won.length ? term.won[0].seq : term.seq]);
           return {
             text: `term ${term.term}\n${said}\n${when}`,
@@ -183,7 +183,7 @@ add({
               sign: "▲",
               text: plural(cast, "vote"),
               kind: `lk-is-stood${future}`,
-              title: `${id} stood in term ${shown[j].term}: ${plural(cast, "vote")}, its own included`,
+              title: `${id} stood in term ${shown[j].term}: ${plural(cast, "vote")}, including its own`,
               goes: true,
             };
           }
@@ -221,8 +221,8 @@ add({
       "term": "任期",
       "{} won": "{} 当选",
       "{=}: {#} winners!": "{}：{} 个当选者！",
-      "to come": "尚未发生",
-      "nobody won": "无人当选",
+      "not started yet": "尚未发生",
+      "no winner": "无人当选",
       "open": "未定",
       "{#} stand": "{} 个参选",
       "{} stands": "{} 参选",
@@ -230,20 +230,20 @@ add({
       "▲ stood for election": "▲ 参选",
       "→ voted for": "→ 投票给",
       "‼ a second vote in one term, or a second winner": "‼ 同一任期重复投票或出现第二个当选者",
-      'No election yet: no node has a public attribute `term` above 0 with a `role` or `voted_for`. Run the cluster on, or name yours: `drawn = {"vote": "my_vote"}`.':
+      'No election yet: no node has a public attribute `term` above 0 with a `role` or `voted_for`. Run the cluster for longer, or name your attribute: `drawn = {"vote": "my_vote"}`.':
         '还没有选举：没有节点的公开属性 `term` 大于 0 且带有 `role` 或 `voted_for`。请继续运行集群，或指明属性：`drawn = {"vote": "my_vote"}`。',
       "Go to {*}": "跳到 {}",
       "Go to term {#}: {*}": "跳到任期 {}：{}",
       "{} won term {#} with {#} vote(s)": "{} 以 {3} 票赢得任期 {2}",
       "{} voted {#} times in term {#}": "{1} 在任期 {3} 投了 {2} 次票",
-      "{} stood in term {#}: {#} vote(s), its own included": "{} 在任期 {} 参选：{} 票，含自己的一票",
+      "{} stood in term {#}: {#} vote(s), including its own": "{} 在任期 {} 参选：{} 票，含自己的一票",
       "{} voted for {} in term {#}, at {#} s": "{1} 在任期 {3} 投票给 {2}（{4} s）",
       "{} for {}": "{}→{}",
       "votes {} for {}": "得票 {}→{}",
       "No election yet": "还没有选举",
       "No ballot yet": "还没有提案",
       "No transaction yet": "还没有事务",
-      "No client has asked for anything yet": "还没有客户端发出请求",
+      "No client has sent a request yet": "还没有客户端发出请求",
     },
   },
 });

@@ -45,7 +45,7 @@ add({
     trace,
   ) => (offered(trace).length
     ? null
-    : 'Nothing spreads yet: a public attribute that several nodes have, a set such as `rumours` or a number such as `version`; or a message. Run the cluster on, or name yours: `drawn = {"rumour": "facts"}`.'),
+    : 'Nothing is spreading yet: a public attribute that several nodes have, a set such as `rumours` or a number such as `version`; or a message. Run the cluster for longer, or name your attribute: `drawn = {"rumour": "facts"}`.'),
   make(trace, { seek, goTo, refresh, select }) {
     const what = new Choice("What", refresh);
     const which = new Choice("Rumour", refresh);
@@ -70,7 +70,7 @@ add({
       html(
         "p",
         { class: "lk-note" },
-        "Round: hops from where it began · filled: knows · dashed: does not know yet · struck out: knew and forgot · ✕ crashed",
+        "Round: hops from the origin · filled: knows · dashed: does not know yet · struck out: knew and forgot · ✕ crashed",
       ),
     );
     /** @type {import("../spread.js").Rumour | null} */
@@ -107,10 +107,10 @@ add({
         .map(({ word, found }) => `${word} at ${seconds(trace.time[found.seq])}`);
     };
     const said = (scene) => {
-      if (!rumour) return "Nobody has anything to tell yet.";
+      if (!rumour) return "No node has a rumour to spread yet.";
       const knowing = at(scene.count);
       const first = [...rumour.by].find(([, { seqs }]) => seqs[0] < scene.count);
-      const began = first ? `began at ${first[0]}, ${seconds(trace.time[first[1].seqs[0]])}` : "nobody knows it yet";
+      const began = first ? `began at ${first[0]}, ${seconds(trace.time[first[1].seqs[0]])}` : "no node knows it yet";
       return `${knowing.length} of ${plural(trace.nodes.length, "node")} know ${clip(rumour.text, 40)} (${
         Math.round((100 * knowing.length) / trace.nodes.length)
       } %) · ${[began, ...milestones(scene.count)].join(" · ")}`;
@@ -156,7 +156,7 @@ add({
                   : "lk-forgot";
                 const words = knowing === null
                   ? `${id} does not know it`
-                  : `${told(id, knowing)}${kind === "lk-forgot" ? "; it has forgotten it since" : ""}`;
+                  : `${told(id, knowing)}${kind === "lk-forgot" ? "; it has since forgotten it" : ""}`;
                 return html(
                   "button",
                   {
@@ -227,23 +227,23 @@ add({
       "message {}": "消息 {}",
       "round {#}": "第 {} 轮",
       "not yet": "尚未知晓",
-      "Nobody has anything to tell yet.": "还没有人有可传播的内容。",
+      "No node has a rumour to spread yet.": "还没有人有可传播的内容。",
       "{#} of {#} node(s) know {=} ({#} %)": "{2} 个节点中 {1} 个知晓 {3}（{4} %）",
       "began at {}, {#} s": "始于 {}，{} s",
-      "nobody knows it yet": "尚无人知晓",
+      "no node knows it yet": "尚无人知晓",
       "half at {#} s": "半数于 {} s",
       "all at {#} s": "全部于 {} s",
       "{} learnt it at {#} s from {}": "{1} 于 {2} s 从 {3} 得知",
       "{} learnt it at {#} s, by itself": "{} 于 {} s 自行得知",
-      "it has forgotten it since": "此后已遗忘",
+      "it has since forgotten it": "此后已遗忘",
       "{} does not know it": "{} 不知晓",
       "Share of nodes that know: {*}": "知晓的节点比例：{}",
-      "Round: hops from where it began": "轮：距起点的跳数",
+      "Round: hops from the origin": "轮：距起点的跳数",
       "filled: knows": "实心：知晓",
       "dashed: does not know yet": "虚线：尚不知晓",
       "struck out: knew and forgot": "划去：曾知晓而遗忘",
-      "Nothing spreads yet": "还没有传播",
-      'Nothing spreads yet: a public attribute that several nodes have, a set such as `rumours` or a number such as `version`; or a message. Run the cluster on, or name yours: `drawn = {"rumour": "facts"}`.':
+      "Nothing is spreading yet": "还没有传播",
+      'Nothing is spreading yet: a public attribute that several nodes have, a set such as `rumours` or a number such as `version`; or a message. Run the cluster for longer, or name your attribute: `drawn = {"rumour": "facts"}`.':
         '还没有传播：多个节点共有的公开属性，如集合 `rumours` 或数 `version`；或一条消息。请继续运行集群，或指明属性：`drawn = {"rumour": "facts"}`。',
     },
   },

@@ -88,14 +88,14 @@ function places(trace, operations) {
 
 add({
   name: "history",
-  title: "History of the clients",
+  title: "Client history",
   height: { base: 120, client: 40, most: 600 },
   quick: true,
   wants: (
     trace,
   ) => (gather(trace, Operations).all.length
     ? null
-    : 'No client has asked for anything yet: `cluster.client("c1").call("n1", request)` makes an operation.'),
+    : 'No client has sent a request yet: `cluster.client("c1").call("n1", request)` starts an operation.'),
   make(trace, { goTo, seek, refresh, select }) {
     const operations = gather(trace, Operations);
     let seen = -1;
@@ -201,7 +201,7 @@ add({
       return [...drawn, ...lines, ...numbers];
     };
     const lanes = new Lanes(trace, {
-      label: "The operations of the clients",
+      label: "The clients' operations",
       rows: () => operations.clients,
       seek,
       refresh,
@@ -231,7 +231,7 @@ add({
         " ",
         html("span", { translate: "no" }, evidence.why),
         " ",
-        placed.wrong ? turn("Show", "Go to the operation that has no place", () => choose(placed.wrong)) : null,
+        placed.wrong ? turn("Show", "Go to the operation that fits no order", () => choose(placed.wrong)) : null,
       );
     } else verdict.hidden = true;
     return {
@@ -243,7 +243,7 @@ add({
         html(
           "div",
           { class: "lk-row lk-op-row" },
-          turn("‹ operation", "Go to the operation before", () => step(-1)),
+          turn("‹ operation", "Go to the previous operation", () => step(-1)),
           turn("operation ›", "Go to the next operation", () => step(1)),
           detail,
         ),
@@ -270,15 +270,15 @@ add({
                 ? "outcome unknown"
                 : "no answer yet",
               chosen === placed.wrong
-                ? "it has no place in any order"
+                ? "it fits no valid order"
                 : point
-                ? `takes effect as number ${point.number}`
+                ? `takes effect at position ${point.number}`
                 : "",
             ].filter(Boolean).join(" · ")
             : `${plural(upperBound(operations.all, now - 1, ({ invoked }) => invoked), "operation")} so far.${
               evidence
                 ? " Numbered points: the order in which they take effect."
-                : " Give a verdict to see where each takes effect: Replay(trace, evidence=verdict)."
+                : " Pass a verdict to see where each takes effect: Replay(trace, evidence=verdict)."
             }`,
         );
       },
@@ -293,26 +293,26 @@ add({
   },
   words: {
     zh: {
-      "History of the clients": "客户端历史",
-      "The operations of the clients": "客户端的操作",
+      "Client history": "客户端历史",
+      "The clients' operations": "客户端的操作",
       "‹ operation": "‹ 操作",
       "operation ›": "操作 ›",
-      "Go to the operation before": "跳到上一个操作",
+      "Go to the previous operation": "跳到上一个操作",
       "Go to the next operation": "跳到下一个操作",
       "{#} operation(s) so far: {=}": "至今 {} 个操作：{}",
       "{#} operation(s) so far: {=}.": "至今 {} 个操作：{}。",
-      "Give a verdict to see where each takes effect: {=}": "提供判定即可查看每个操作的生效时刻：{}",
+      "Pass a verdict to see where each takes effect: {=}": "提供判定即可查看每个操作的生效时刻：{}",
       "Numbered points: the order in which they take effect.": "带编号的点：操作生效的顺序。",
-      "Go to the operation that has no place": "跳到无法安放的操作",
-      'No client has asked for anything yet: `cluster.client("c1").call("n1", request)` makes an operation.':
+      "Go to the operation that fits no order": "跳到无法安放的操作",
+      'No client has sent a request yet: `cluster.client("c1").call("n1", request)` starts an operation.':
         '还没有客户端发出请求：`cluster.client("c1").call("n1", request)` 产生一个操作。',
       "{} asks {}: {=}": "{} 请求 {}：{}",
       "from {#} s": "自 {} s",
       "answered after {#} s": "{} s 后得到回答",
       "outcome unknown": "结果未知",
       "no answer yet": "尚无回答",
-      "it has no place in any order": "它在任何顺序中都无法安放",
-      "takes effect as number {#}": "第 {} 个生效",
+      "it fits no valid order": "它在任何顺序中都无法安放",
+      "takes effect at position {#}": "第 {} 个生效",
       "✓ {*} ({=})": "✓ {}（{}）",
       "✗ not {*} ({=})": "✗ 不满足{}（{}）",
       "? {*} ({=})": "? {}（{}）",

@@ -215,7 +215,7 @@ add({
     trace,
   ) => (queues(trace).any
     ? null
-    : 'No server has anything to do yet: a public attribute `queue` (or `waiting`), a list or a number, and `active` for what is being served; or requests that are answered, as `Get` is by `GetReply`. Run the cluster on, or name yours: `drawn = {"waiting": "my_list"}`.'),
+    : 'No server has any work yet: a public attribute `queue` (or `waiting`), a list or a number, and `active` for what is being served; or requests that are answered, as `Get` is by `GetReply`. Run the cluster for longer, or name your attribute: `drawn = {"waiting": "my_list"}`.'),
   make(trace, { seek, select }) {
     const strips = new Strips({
       label: "Load of every server over time",
@@ -264,8 +264,8 @@ add({
         set(note, "data-top", most);
         setText(
           note,
-          `Filled: being served · striped: waiting. Over time both together, full height ${most} · dashed line: slow or paused · ×××: crashed${
-            all.byAttributes ? "" : " · from the messages: what a server was asked and has not answered"
+          `Filled: being served · striped: waiting. The chart shows their sum, with a maximum of ${most} · dashed line: slow or paused · ×××: crashed${
+            all.byAttributes ? "" : " · inferred from messages: requests that a server has not answered yet"
           }`,
         );
       },
@@ -294,12 +294,12 @@ add({
       "{} {#} served": "{}：正在服务 {} 个",
       "{} {#} waiting": "{}：{} 个等待",
       "Filled: being served": "实心：正在服务",
-      "striped: waiting. Over time both together, full height {#}": "条纹：等待。随时间合计，满高为 {}",
+      "striped: waiting. The chart shows their sum, with a maximum of {#}": "条纹：等待。随时间合计，满高为 {}",
       "dashed line: slow or paused": "虚线：变慢或暂停",
       "×××: crashed": "×××：已崩溃",
-      "from the messages: what a server was asked and has not answered": "根据消息：已请求而未回答的数量",
-      "No server has anything to do yet": "还没有服务器有工作",
-      'No server has anything to do yet: a public attribute `queue` (or `waiting`), a list or a number, and `active` for what is being served; or requests that are answered, as `Get` is by `GetReply`. Run the cluster on, or name yours: `drawn = {"waiting": "my_list"}`.':
+      "inferred from messages: requests that a server has not answered yet": "根据消息：已请求而未回答的数量",
+      "No server has any work yet": "还没有服务器有工作",
+      'No server has any work yet: a public attribute `queue` (or `waiting`), a list or a number, and `active` for what is being served; or requests that are answered, as `Get` is by `GetReply`. Run the cluster for longer, or name your attribute: `drawn = {"waiting": "my_list"}`.':
         '还没有服务器有工作：公开属性 `queue`（或 `waiting`），列表或数，以及表示正在服务的 `active`；或有回答的请求，如 `Get` 由 `GetReply` 回答。请继续运行集群，或指明属性：`drawn = {"waiting": "my_list"}`。',
     },
   },

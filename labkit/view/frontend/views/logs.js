@@ -75,7 +75,7 @@ add({
     trace,
   ) => (gather(trace, LogChanges).any
     ? null
-    : 'No node has a log yet: a public attribute `log`, a list of entries. Run the cluster on, or say which attribute it is: `drawn = {"log": "my_log"}`.'),
+    : 'No node has a log yet: a public attribute `log`, a list of entries. Run the cluster for longer, or say which attribute it is: `drawn = {"log": "my_log"}`.'),
   make(trace, { goTo, select, refresh }) {
     let all = [];
     let first = 0;
@@ -188,7 +188,7 @@ add({
           legend,
           `Number: the entry's term · dashed: only stored · ${
             small ? "solid: committed · with a bar: applied" : "✓ committed · ✓✓ applied"
-          } · ≠ and slanted: not what ${compared.node.id}${
+          } · ≠ and italic: not what ${compared.node.id}${
             compared.node.look === "leader" ? ", the leader," : ""
           } has at this index`,
         );
@@ -220,7 +220,7 @@ add({
       "discarded": "已丢弃",
       "{} has discarded index {#}": "{} 已丢弃索引 {}",
       "crashed, on disk": "已崩溃，在磁盘上",
-      'No node has a log yet: a public attribute `log`, a list of entries. Run the cluster on, or say which attribute it is: `drawn = {"log": "my_log"}`.':
+      'No node has a log yet: a public attribute `log`, a list of entries. Run the cluster for longer, or say which attribute it is: `drawn = {"log": "my_log"}`.':
         '还没有节点拥有日志，即公开属性 `log`（条目列表）。请继续运行集群，或指明属性：`drawn = {"log": "my_log"}`。',
       "Number: the entry's term": "数字：条目的任期",
       "dashed: only stored": "虚线：仅存储",
@@ -228,8 +228,8 @@ add({
       "✓✓ applied": "✓✓ 已应用",
       "solid: committed": "实线：已提交",
       "with a bar: applied": "带横条：已应用",
-      "≠ and slanted: not what {} has at this index": "≠ 与斜体：与 {} 在此索引处不同",
-      "≠ and slanted: not what {}, the leader, has at this index": "≠ 与斜体：与领导者 {} 在此索引处不同",
+      "≠ and italic: not what {} has at this index": "≠ 与斜体：与 {} 在此索引处不同",
+      "≠ and italic: not what {}, the leader, has at this index": "≠ 与斜体：与领导者 {} 在此索引处不同",
       "commit {#}": "提交 {}",
       "♛ commit {#}": "♛ 提交 {}",
       "{#} committed": "{} 个已提交",

@@ -97,7 +97,7 @@ add({
   name: "rates",
   title: "Message rates and latencies",
   height: { base: 460 },
-  wants: (trace) => (trace.sends.length ? null : "No message was sent yet: run the cluster on."),
+  wants: (trace) => (trace.sends.length ? null : "No message has been sent yet: run the cluster for longer."),
   make(trace, { seek }) {
     const counts = new Strips({ label: "Messages sent, by type", tall: 22, onseek: seek });
     const times = new Strips({ label: "Latencies", tall: 54, onseek: seek });
@@ -112,7 +112,7 @@ add({
       return [
         ...names.slice(0, TYPES_DRAWN),
         ...(traffic.lost.length ? ["\u00d7 lost"] : []),
-        ...(traffic.doubled.length ? ["\u2016 doubled"] : []),
+        ...(traffic.doubled.length ? ["\u2016 duplicated"] : []),
       ];
     };
     /* percentiles of all that were over before the cursor; sorted once for each place of it */
@@ -250,7 +250,7 @@ add({
       text(scene) {
         const { sent, lost, doubled } = gather(trace, Traffic);
         const by = [...sent].map(([name, seqs]) => `${past(seqs, scene.count)} ${name}`).join(", ");
-        return `${by} sent; ${past(lost, scene.count)} lost, ${past(doubled, scene.count)} doubled. Flights: ${
+        return `${by} sent; ${past(lost, scene.count)} lost, ${past(doubled, scene.count)} duplicated. Flights: ${
           latency("flights", scene.count)
         }. Operations: ${latency("operations", scene.count)}`;
       },
@@ -270,10 +270,9 @@ add({
       "Operations": "操作",
       "{=} sent": "已发送 {}",
       "{#} lost": "丢失 {}",
-      "{#} doubled": "重复 {}",
-      "doubled": "重复",
+      "{#} duplicated": "重复 {}",
       "{#} messages lost so far": "至今丢失 {} 条消息",
-      "{#} messages doubled so far": "至今重复 {} 条消息",
+      "{#} messages duplicated so far": "至今重复 {} 条消息",
       "{}: {#} message(s) so far": "{}：至今 {} 条消息",
       "p{#} {#} ms": "p{} {} 毫秒",
       "p{#} {#} ms of {#} flight(s)": "p{} {} 毫秒（共 {} 次传输）",
@@ -294,8 +293,8 @@ add({
       "corrupt {#}": "损坏 {}",
       "fault {#}": "手动丢弃 {}",
       "queue {#}": "队列满 {}",
-      "No message was sent yet: run the cluster on.": "还没有发送消息：请继续运行集群。",
-      "No message was sent yet": "还没有发送消息",
+      "No message has been sent yet: run the cluster for longer.": "还没有发送消息：请继续运行集群。",
+      "No message has been sent yet": "还没有发送消息",
     },
   },
 });

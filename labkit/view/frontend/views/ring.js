@@ -124,7 +124,7 @@ function changeWords(trace, { changed, before, tokens, moved, size, had, stored,
   const keys = [...had.values()];
   const away = keys.filter(({ at }) => at !== null && ownerOf(before, at) !== ownerOf(tokens, at)).length;
   const gone = keys.filter(({ key }) => !stored.has(key)).map(({ key }) => key);
-  return `${who} at ${seconds(trace.time[changed])}: ${percent(total)} of the ring changed hands${
+  return `${who} at ${seconds(trace.time[changed])}: ${percent(total)} of the ring changed owner${
     moved.length ? ` (${transferWords(moved, size)})` : ""
   }, with ${away} of ${plural(keys.length, "key")}${
     gone.length ? `; ${gone.length} of them stored nowhere now: ${clip(gone.join(", "), 40)}` : ""
@@ -139,7 +139,7 @@ add({
     trace,
   ) => (gather(trace, Members).seqs.length
     ? null
-    : 'No node is on a ring yet: a public attribute `tokens`, its positions on the circle (one or more numbers), and `keys`, what it stores, as {key: position}. Run the cluster on, or name yours: `drawn = {"tokens": "vnodes"}`.'),
+    : 'No node is on a ring yet: a public attribute `tokens`, its positions on the circle (one or more numbers), and `keys`, what it stores, as {key: position}. Run the cluster for longer, or name your attribute: `drawn = {"tokens": "vnodes"}`.'),
   make(trace, { select, goTo }) {
     const picture = svg("svg", { class: "lk-circle", viewBox: "-175 -150 350 300", role: "img" });
     const list = html("div", { class: "lk-shares" });
@@ -158,7 +158,7 @@ add({
       html(
         "p",
         { class: "lk-note" },
-        "A position belongs to the next token clockwise · tick: a token · dot: a key at its owner · ✕: its owner does not have it · dashed band outside: changed hands last",
+        "A position belongs to the next token clockwise · tick: a token · dot: a key at its owner · ✕: its owner does not have it · dashed band outside: most recently changed owner",
       ),
     );
     const places = new Map(trace.nodes.map((id, i) => [id, i]));
@@ -313,7 +313,7 @@ add({
       const unplaced = keys.filter(({ at }) => at === null).length;
       return [
         `${plural(share.length, "node")} with ${plural(tokens.length, "token")}`,
-        share.length ? `the largest share is ${(Math.max(...share) * share.length).toFixed(2)} times the fair one` : "",
+        share.length ? `the largest share is ${(Math.max(...share) * share.length).toFixed(2)} times the fair share` : "",
         plural(keys.length, "key"),
         wrong.length ? `${wrong.length} not at their owner: ${clip(wrong.map(({ key }) => key).join(", "), 40)}` : "",
         unplaced ? `${unplaced} without a position` : "",
@@ -360,7 +360,7 @@ add({
     zh: {
       "Hash ring": "哈希环",
       "{#} node(s) with {#} token(s)": "{} 个节点，{} 个令牌",
-      "the largest share is {#} times the fair one": "最大份额是平均份额的 {} 倍",
+      "the largest share is {#} times the fair share": "最大份额是平均份额的 {} 倍",
       "{#} not at their owner: {=}": "{} 个不在其所有者处：{}",
       "{#} without a position": "{} 个没有位置",
       "if {} left: {*}": "若 {} 离开：{}",
@@ -370,9 +370,9 @@ add({
       "tokens moved": "令牌移动",
       "{} owns {#} %": "{} 拥有 {} %",
       "{} owns {#} %, up to {#}": "{} 拥有 {} %，直到 {}",
-      "{*} at {#} s: {#} % of the ring changed hands, with {#} of {#} key(s)":
+      "{*} at {#} s: {#} % of the ring changed owner, with {#} of {#} key(s)":
         "{2} s，{1}：环的 {3} % 易手，涉及 {5} 个键中的 {4} 个",
-      "{*} at {#} s: {#} % of the ring changed hands ({*}), with {#} of {#} key(s)":
+      "{*} at {#} s: {#} % of the ring changed owner ({*}), with {#} of {#} key(s)":
         "{2} s，{1}：环的 {3} % 易手（{4}），涉及 {6} 个键中的 {5} 个",
       "{#} of them stored nowhere now: {=}": "其中 {} 个现在无处存储：{}",
       "{=} at {#}: belongs to {*}, stored at {=}": "{}，位置 {}：属于 {}，存于 {}",
@@ -383,9 +383,9 @@ add({
       "tick: a token": "刻度：令牌",
       "dot: a key at its owner": "圆点：在其所有者处的键",
       "✕: its owner does not have it": "✕：其所有者没有它",
-      "dashed band outside: changed hands last": "外侧虚线带：最近易手的部分",
+      "dashed band outside: most recently changed owner": "外侧虚线带：最近易手的部分",
       "No node is on a ring yet": "还没有节点在环上",
-      'No node is on a ring yet: a public attribute `tokens`, its positions on the circle (one or more numbers), and `keys`, what it stores, as {key: position}. Run the cluster on, or name yours: `drawn = {"tokens": "vnodes"}`.':
+      'No node is on a ring yet: a public attribute `tokens`, its positions on the circle (one or more numbers), and `keys`, what it stores, as {key: position}. Run the cluster for longer, or name your attribute: `drawn = {"tokens": "vnodes"}`.':
         '还没有节点在环上：公开属性 `tokens`（它在环上的位置，一个或多个数）和 `keys`（它存储的内容，形如 `{键: 位置}`）。请继续运行集群，或指明属性：`drawn = {"tokens": "vnodes"}`。',
     },
   },
