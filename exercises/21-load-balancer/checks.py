@@ -167,9 +167,7 @@ def adversary(s: Scenario) -> None:
 
 
 TAIL = Measure("tail latency (mean of the slowest 5%)", "s", rules.slowest, reference=0.915, full=2.2, none=3.0)
-LATE = Measure(
-    "share of orders not done in time", "of all", partial(rules.unserved, patience=PATIENCE), 0.369, 1.2, 1.6
-)
+LATE = Measure("orders not done in time", "of all orders", partial(rules.unserved, patience=PATIENCE), 0.369, 1.2, 1.6)
 part = partial(Part, roles=roles())
 
 exercise = Exercise(

@@ -132,8 +132,8 @@ class Cluster(FaultInjection, display.Displayable):
     ) -> bool | None:
         """Run for `seconds` of virtual time, or until `until(cluster)` is true, for at most `limit` seconds.
 
-        `until` is evaluated before every step. Returns whether it became true, or None without it. An exception in a node
-        crashes that node and is printed. Raises BudgetExceeded if time stands still or messages multiply without end.
+        `until` is evaluated before every step. Returns whether it became true (None without `until`). An exception in
+        a node crashes it and is printed. Raises BudgetExceeded if time stands still or messages multiply without end.
         """
         if (seconds is None) == (until is None):
             raise LabkitError("specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, limit=60)")

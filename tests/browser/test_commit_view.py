@@ -43,7 +43,7 @@ def test_a_transaction_is_drawn_along_time_with_its_votes(page: Page, tmp_path):
     expect(view.locator(".lk-phase-doubt")).to_have_count(4)
     expect(view.locator(".lk-phase-commit")).to_have_count(5)
     view.locator("thead .lk-cell", has_text="T4").click()
-    expect(view.locator(".lk-note").first).to_contain_text("T4 along time")
+    expect(view.locator(".lk-note").first).to_contain_text("T4 over time")
     expect(view.locator(".lk-phase-abort")).to_have_count(4)
     expect(view.locator(".lk-phase-down")).to_have_count(1)
     view.locator(".lk-phase-down").click()

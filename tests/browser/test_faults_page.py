@@ -22,11 +22,11 @@ FAULTS = [
 ]
 WORDS = {
     "pause": "pauses",
-    "resume": "n3 goes on",
+    "resume": "n3 resumes",
     "slow": "n3 takes 0.01 s per event",
     "faulty": "n2's disk is set: survive 'none', torn 1",
     "wait": "waits: the node is paused",
-    "corrupt": "is altered on its way to",
+    "corrupt": "is corrupted on its way to",
     "damage": "was half written",
     "partition": "the network splits one way: n1 | n2 n3",
 }

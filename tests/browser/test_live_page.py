@@ -33,7 +33,7 @@ def test_an_empty_view_says_what_to_do(widget: Page):
 def test_a_picture_that_is_quicker_than_its_cluster_waits_smoothly_and_says_so(page: Page):
     open_widget(page, known=0.0, openAt=0.0, speed=1, slow=0.004)
     page.click(".lk-play")
-    expect(page.locator(".lk-why")).to_contain_text("The cluster is slower than the picture")
+    expect(page.locator(".lk-why")).to_contain_text("The animation is waiting for the simulation")
     frames = """() => new Promise(done => {
       const seen = [];
       const look = stamp => {
@@ -127,7 +127,7 @@ def test_what_is_done_in_the_past_begins_another_run(seen: Page):
     seen.focus(".lk-timeline")
     seen.keyboard.press("Home")
     seen.click(".lk-node[data-node=n1] .lk-ring")
-    expect(seen.locator(".lk-inspector small").first).to_contain_text("begins another run")
+    expect(seen.locator(".lk-inspector small").first).to_contain_text("forks a new run")
     seen.click(".lk-inspector .lk-danger, .lk-inspector .lk-primary")
     assert said(seen, "fault") == [] and said(seen, "fork")[0]["count"] == 0
     seen.keyboard.press("l")
@@ -264,7 +264,7 @@ def test_a_silent_kernel_gives_its_place_to_the_recording(page: Page):
     page.evaluate("() => { view.model.answering = false; }")
     page.click(".lk-play")
     page.clock.run_for(8000)
-    expect(page.locator(".lk-alert")).to_contain_text("The kernel does not answer")
+    expect(page.locator(".lk-alert")).to_contain_text("The kernel is busy or disconnected")
     expect(page.locator(".labkit-live")).to_have_count(0)
 
 

@@ -82,7 +82,7 @@ def test_the_full_height_is_the_longest_queue_of_the_run(page: Page, tmp_path):
         if node in state:
             mine = state[node]
             most = max(most, len(mine.get("queue", [])) + mine.get("active", 0) + len(door.get(node, ())))
-    expect(view.locator(".lk-note")).to_contain_text(f"full height {most} ")
+    expect(view.locator(".lk-note")).to_contain_text(f"with a maximum of {most} ")
 
 
 def test_a_server_that_says_nothing_is_measured_by_the_requests_it_has_not_answered(page: Page, tmp_path):
@@ -101,7 +101,7 @@ def test_a_server_that_says_nothing_is_measured_by_the_requests_it_has_not_answe
     for id in ("s1", "s2", "s3", "s4"):
         told = words(opened[id], at_the_door(document, id, at))
         expect(line(view, id).locator(".lk-line-words > span").last).to_have_text(told)
-    expect(view.locator(".lk-note")).to_contain_text("what a server was asked and has not answered")
+    expect(view.locator(".lk-note")).to_contain_text("requests that a server has not answered yet")
     assert any(opened.values())
 
 

@@ -47,7 +47,7 @@ def test_counts_and_rates_by_type_are_those_of_the_trace(page: Page, tmp_path, a
     expect(lost).to_have_text(
         " · ".join([str(kinds["drop"]), *[", ".join(f"{k} {n}" for k, n in why.most_common())] * bool(why)])
     )
-    expect(view.locator("[data-line$=doubled] .lk-line-words")).to_have_text(str(kinds["duplicate"]))
+    expect(view.locator("[data-line$=duplicated] .lk-line-words")).to_have_text(str(kinds["duplicate"]))
     assert sum(sent.values()) > 50
 
 

@@ -62,7 +62,7 @@ def seek_to(page: Page, words: str) -> None:
 
 def test_a_sentence_says_what_happens_and_one_line_why(raft: Page):
     seek_to(raft, "n4 stands for election")
-    expect(raft.locator(".lk-why")).to_contain_text("Nobody leads yet")
+    expect(raft.locator(".lk-why")).to_contain_text("There is no leader yet")
     size = raft.locator(".lk-words").evaluate("one => parseFloat(getComputedStyle(one).fontSize)")
     assert 22 <= size <= 25
     place = raft.locator(".lk-words").bounding_box()
@@ -130,7 +130,7 @@ def test_votes_stand_around_a_candidate(raft: Page):
 
 
 def test_entries_stand_under_their_node_and_are_dashed_until_they_are_committed(raft: Page):
-    seek_to(raft, "n4 writes x = 7 into its log")
+    seek_to(raft, "n4 appends x = 7 to its log")
     expect(raft.locator(".lk-node[data-node=n4] .lk-block-open")).to_have_text("x=7")
     seek_to(raft, "n4, the leader, crashes")
     expect(raft.locator(".lk-node[data-node=n1] .lk-block-sure")).to_have_text("x=7")
@@ -157,8 +157,8 @@ def test_why_now_lights_up_the_causes_in_their_order(raft: Page):
 def test_a_recording_tells_what_came_of_a_message(raft: Page):
     seek_to(raft, "n4 needs one more vote")
     raft.click("text=What if n5's “yes, n4” is lost?")
-    expect(raft.locator(".lk-causes-list")).to_contain_text("A recording cannot try it")
-    expect(raft.locator(".lk-causes-list")).to_contain_text("n4 leads in term 1")
+    expect(raft.locator(".lk-causes-list")).to_contain_text("A recording cannot be changed")
+    expect(raft.locator(".lk-causes-list")).to_contain_text("n4 becomes leader in term 1")
 
 
 def test_what_if_a_message_is_lost_plays_both_runs(page: Page):

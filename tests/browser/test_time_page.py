@@ -107,7 +107,7 @@ def test_a_bookmark_has_a_name_a_flag_and_a_place_in_the_recording(seen: Page):
     seen.keyboard.press("]")
     assert clock(seen) == at
     seen.keyboard.press("b")
-    seen.click("[aria-label='Forget the first leader']")
+    seen.click("[aria-label='Delete the first leader']")
     expect(seen.locator(".lk-flags i")).to_have_count(0)
     seen.keyboard.press("Escape")
     expect(seen.locator(".lk-popover")).to_have_count(0)
@@ -202,7 +202,7 @@ def test_the_tree_of_runs_is_walked_by_clicks_and_by_a_key(forked: Page):
 def test_two_runs_stand_side_by_side_from_their_first_difference(forked: Page):
     forked.click(".lk-run >> text=Compare")
     words = forked.locator(".lk-versus")
-    expect(words).to_contain_text("They differ from event")
+    expect(words).to_contain_text("The runs differ from event")
     expect(words).to_contain_text("left: n1 crashes")
     forked.click(".lk-versus >> text=Show")
     expect(forked.locator(".lk-twin:not(.lk-other) .lk-node.lk-down[data-node=n1]")).to_have_count(1)

@@ -34,7 +34,7 @@ def test_status_0_says_that_it_holds(stale, skewed):
     result = run(stale, "--model", "kv", "--consistency", "sequential")
     assert (result.exit_code, result.stdout) == (
         0,
-        "sequential (kv): holds. There is an order that explains the answers.\n",
+        "sequential (kv): holds. There is an order that explains the results.\n",
     )
     assert run(skewed, "--model", "list-append", "--consistency", "snapshot-isolation").exit_code == 0
 
@@ -43,7 +43,8 @@ def test_status_1_says_that_it_does_not_and_why(stale, skewed):
     result = run(stale, "--model", "kv")
     assert result.exit_code == 1
     assert (
-        "b: get(x) -> nil cannot take effect before its answer: the only possible state of x there: 1" in result.stdout
+        "b: get(x) -> nil cannot take effect before it returns: at that point, the only possible value of x is 1"
+        in result.stdout
     )
     result = run(skewed, "--model", "list-append")
     assert result.exit_code == 1
@@ -59,15 +60,15 @@ def test_status_2_says_that_it_is_unknown(tmp_path):
 @pytest.mark.parametrize(
     ("text", "options", "complaint"),
     [
-        ("nonsense", ["--model", "kv"], "h.jsonl, line 1: this is not JSON"),
+        ("nonsense", ["--model", "kv"], "h.jsonl, line 1: invalid JSON"),
         ("", ["--model", "kv"], "has no operations"),
         ('{"process": 1, "type": "invoke", "f": "jump"}', ["--model", "kv"], "the model kv has no operation 'jump'"),
-        (READ, ["--model", "list-append"], "is no transaction"),
-        (READ, ["--model", "kv", "--consistency", "serializable"], "is about transactions"),
+        (READ, ["--model", "list-append"], "is not a transaction"),
+        (READ, ["--model", "kv", "--consistency", "serializable"], "is for transactions"),
         (READ, ["--model", "kv", "--consistency", "casual"], "'casual' is not one of"),
         (READ, ["--model", "kx"], "'kx' is not one of"),
-        (READ, ["--model", "set", "--initial", "3"], "begins with a list"),
-        (READ, ["--model", "kv", "--initial", "x"], "a string needs its quotes"),
+        (READ, ["--model", "set", "--initial", "3"], "must be a list"),
+        (READ, ["--model", "kv", "--initial", "x"], "a string needs double quotes"),
     ],
 )  # fmt: skip
 def test_status_3_says_what_is_wrong_with_the_input(tmp_path, text, options, complaint):
@@ -87,7 +88,7 @@ def test_a_history_may_come_from_the_standard_input():
     result = CliRunner().invoke(main, ["check", "-", "--model", "kv"], input=given)
     assert result.exit_code == 0 and "holds" in result.stdout
     result = CliRunner().invoke(main, ["check", "-", "--model", "kv"], input="{")
-    assert result.exit_code == 3 and "standard input, line 1: this is not JSON" in result.stderr
+    assert result.exit_code == 3 and "standard input, line 1: invalid JSON" in result.stderr
 
 
 def test_an_answer_that_the_model_cannot_read_is_bad_input(tmp_path):

@@ -208,7 +208,7 @@ def test_no_disagreement_breaks_a_promise_about_the_end():
     assert "a and b do not agree about x yet" in consistent(told("a:wx=1 b:wx=2 a:rx=1 b:rx=2"), "kv", "eventual").why
     assert consistent(told("a:wx=1 b:wx=2 a:rx=1 b:rx=2 a:rx=2"), "kv", "eventual").outcome == "holds"
     assert consistent(told("a:rx=nil a:wx=1 b:rx=nil"), "kv", "eventual").outcome == "unknown"
-    assert "read 7, which nobody wrote" in consistent(told("a:wx=1 a:rx=7"), "kv", "eventual").why
+    assert "read 7, which was never written" in consistent(told("a:wx=1 a:rx=7"), "kv", "eventual").why
 
 
 def test_reads_of_the_same_appends_agree_on_their_order():
@@ -232,7 +232,7 @@ def test_the_table_shows_itself():
 
 
 def test_an_unknown_model_is_refused():
-    with pytest.raises(LabkitError, match="there is no consistency model 'casual'"):
+    with pytest.raises(LabkitError, match="unknown consistency model 'casual'"):
         consistent(told("a:wx=1"), "kv", "casual")
 
 

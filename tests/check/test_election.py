@@ -78,7 +78,7 @@ def test_a_leader_needs_votes_that_have_arrived_in_its_own_term():
     story = three().vote("n2", "n1", 1).state("n1", role="leader", term=1)
     assert elected_by_majority(story.trace) is None
     story = three().vote("n2", "n1", 1, delivered=False).state("n1", role="leader", term=1)
-    assert "n1 leads term 1 with 1 of 3 votes (n1)" in elected_by_majority(story.trace).message
+    assert "n1 is the leader of term 1 with only 1 of 3 votes (n1)" in elected_by_majority(story.trace).message
     story = three().vote("n2", "n1", 1).state("n1", role="leader", term=2)
     assert elected_by_majority(story.trace) is not None
     story = three().vote("n2", "n1", 1, granted=False).state("n1", role="leader", term=1)

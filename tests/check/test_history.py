@@ -53,10 +53,10 @@ def test_an_unknown_result_equals_everything_but_has_no_truth():
 @pytest.mark.parametrize(
     ("events", "complaint"),
     [
-        (['{"process": 1'], "line 1: this is not JSON"),
-        ([[1, 2]], "line 1: an event is an object"),
+        (['{"process": 1'], "line 1: invalid JSON"),
+        ([[1, 2]], "line 1: an event must be an object"),
         ([event(1, "invoke"), {"process": 1, "type": "ok"}], "line 2: the event has no 'f'"),
-        ([event(1, "began")], "line 1: type 'began' is none of invoke, ok, fail, info"),
+        ([event(1, "began")], "line 1: type 'began' is not one of invoke, ok, fail, info"),
         (
             [event(1, "invoke"), "", event(1, "invoke")],
             r"line 3: process 1 invokes 'read' while its 'read' \(.*line 1\)",
@@ -64,17 +64,20 @@ def test_an_unknown_result_equals_everything_but_has_no_truth():
         ([event("nemesis", "info", None), event(1, "begin")], "line 2: type 'begin'"),
         (
             [event(1, "invoke", time=10**18 + 1), event(1, "ok", time=10**18)],
-            "time 1000000000000000000 comes before 10",
+            "time 1000000000000000000 is earlier than the preceding time 10",
         ),
-        (["[" * 100_000], "line 1: lists within lists, too deep to read"),
-        ([event(1, "invoke"), "", "{"], "line 3: this is not JSON"),
-        ([event(1, "ok")], "line 1: an 'ok' of process 1, which had invoked nothing"),
+        (["[" * 100_000], "line 1: the lists are nested too deeply"),
+        ([event(1, "invoke"), "", "{"], "line 3: invalid JSON"),
+        ([event(1, "ok")], "line 1: the 'ok' event of process 1 has no matching invocation"),
         ([event(1, "invoke"), event(1, "ok", "write")], "line 2: process 1 invoked 'read', but 'write' completes"),
-        ([event(1, "invoke", time=2), event(1, "ok", time=1)], "line 2: time 1 comes before 2 above it"),
-        ([event(1, "invoke", key="x"), event(1, "ok", key="y")], "line 2: the request had key 'x', the answer 'y'"),
+        ([event(1, "invoke", time=2), event(1, "ok", time=1)], "line 2: time 1 is earlier than the preceding time 2"),
+        (
+            [event(1, "invoke", key="x"), event(1, "ok", key="y")],
+            "line 2: the invocation has key 'x', but the completion has key 'y'",
+        ),
         ([event(1.5, "invoke")], "line 1: process 1.5 is neither"),
-        ([event(1, "invoke", "txn", value=[["r", "x"]])], r"line 1: \['r', 'x'\] is no part of a transaction"),
-        ([event(1, "invoke", "txn", value=3)], "line 1: a transaction's value is a list"),
+        ([event(1, "invoke", "txn", value=[["r", "x"]])], r"line 1: \['r', 'x'\] is not a valid step of a transaction"),
+        ([event(1, "invoke", "txn", value=3)], "line 1: a transaction's value must be a list"),
     ],
 )
 def test_a_bad_line_is_named(tmp_path, events, complaint):
@@ -93,13 +96,13 @@ def test_pairs_of_key_and_value_are_told_from_plain_values():
     assert (op.key, op.value) == (None, (1, 2))
     (op,) = History([event(1, "invoke", "cas", value=["x", [1, 2]])], independent=True)
     assert (op.key, op.value) == ("x", (1, 2))
-    with pytest.raises(LabkitError, match="a value is a pair"):
+    with pytest.raises(LabkitError, match="a value must be a pair"):
         History([event(1, "invoke", "write", value=3)], independent=True)
 
 
 def test_what_is_no_text_is_named_by_its_line(tmp_path):
     (tmp_path / "h.jsonl").write_bytes(json.dumps(event(1, "invoke")).encode() + b"\n\xff\xfe\n")
-    with pytest.raises(LabkitError, match="line 2: this is not JSON"):
+    with pytest.raises(LabkitError, match="line 2: invalid JSON"):
         History.open(tmp_path / "h.jsonl")
     (tmp_path / "bom.jsonl").write_bytes(b"\xef\xbb\xbf" + json.dumps(event(1, "invoke")).encode())
     assert len(History.open(tmp_path / "bom.jsonl")) == 1
@@ -239,7 +242,7 @@ def test_a_refusal_means_that_it_did_not_happen():
 def test_a_cluster_without_a_trace_has_no_history():
     cluster = Cluster(Store, size=1, trace=False)
     cluster.client("c1").call("n1", Put(key="x", value=3))
-    with pytest.raises(LabkitError, match="keeps no trace"):
+    with pytest.raises(LabkitError, match="records no trace"):
         History.of(cluster)
 
 
@@ -259,9 +262,9 @@ def test_a_history_can_be_drawn_as_text():
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("W(x)1", "names no client"),
-        ("Ann: W(x)", r"“W\(x\)” is no operation"),
-        ("Ann: W(x)1W(x)2", "no operation"),
+        ("W(x)1", "does not name a client"),
+        ("Ann: W(x)", r"“W\(x\)” is not a valid operation"),
+        ("Ann: W(x)1W(x)2", "not a valid operation"),
         ("Ann: W(x)1\nAnn: R(x)1", "two lines"),
     ],
 )

@@ -115,11 +115,11 @@ def test_what_nobody_wrote_is_seen_at_once_however_much_is_open():
     writes = "".join(f"{n} write {n}\n" for n in range(200))
     verdict = linearizable(told(writes + "R read\nR ok 999\n" + "".join(f"{n} ok\n" for n in range(200))), "register")
     assert verdict.outcome == "violated" and str(verdict.operation) == "R: read() -> 999"
-    assert "nobody had asked to put 999 there before that answer" in verdict.why
+    assert "no client had tried to write 999 before it returned" in verdict.why
     failed = told("A read\nB write 3\nB fail\nA ok 3")
-    assert "nobody had asked to put 3" in linearizable(failed, "cas-register").why
+    assert "no client had tried to write 3" in linearizable(failed, "cas-register").why
     later = told("A read\nA ok 3\nB write 3\nB ok")
-    assert "nobody had asked to put 3" in linearizable(later, "cas-register").why
+    assert "no client had tried to write 3" in linearizable(later, "cas-register").why
 
 
 def test_a_store_of_strings_that_begins_empty_is_told_by_its_gets():
@@ -166,7 +166,7 @@ def test_many_keys_leave_each_enough_memory():
     ("step", "complaint"),
     [
         (lambda self, state, op, value, result: 1 // 0, "raised ZeroDivisionError.*at event 0: A: write.3.*in state 0"),
-        (lambda self, state, op, value, result: [value], "a state has to be hashable: use tuples, not lists"),
+        (lambda self, state, op, value, result: [value], "a state must be hashable: use tuples, not lists"),
         (lambda self, state: state, "raised TypeError"),
     ],
 )
@@ -230,7 +230,7 @@ def test_a_model_of_ones_own_needs_a_start_and_a_step():
 def test_an_operation_that_the_model_does_not_know_is_refused_by_name():
     with pytest.raises(LabkitError, match="the model register has no operation 'cas'"):
         linearizable(told("A cas 1 2\nA ok"), "register")
-    with pytest.raises(LabkitError, match="there is no model 'regster'"):
+    with pytest.raises(LabkitError, match="unknown model 'regster'"):
         linearizable(told("A read\nA ok"), "regster")
 
 
@@ -238,20 +238,20 @@ def test_no_budget_gives_no_guess():
     asked = "".join(f"{n} enqueue {n}\n" for n in range(16))
     history = told(asked + "R peek\nR ok 99\n" + "".join(f"{n} ok\n" for n in range(16)))
     verdict = linearizable(history, "queue", max_steps=0)
-    assert verdict.outcome == "unknown" and not verdict and "0 steps were not enough" in verdict.why
+    assert verdict.outcome == "unknown" and not verdict and "0 steps before it could" in verdict.why
 
 
 @pytest.mark.parametrize(
     ("history", "said"),
     [
-        ("A write 3\nA ok\nA write 5\nA ok\nB read\nB ok 3", "B read 3 after A had been told that 5 is stored"),
-        ("A write 5\nA ok\nB read\nB ok nil", "B read nothing after A had been told that 5 is stored"),
+        ("A write 3\nA ok\nA write 5\nA ok\nB read\nB ok 3", "B read 3 after A had finished writing 5"),
+        ("A write 5\nA ok\nB read\nB ok nil", "B read nothing after A had finished writing 5"),
         ("A write 3\nA ok\nA write 5\nB read\nB ok 5\nC read\nC ok 3", "C read 3 after B had read 5"),
         ("A write 3\nA ok\nA write 5\nB read\nB ok 5\nB read\nB ok 3", "B read 3 after it had read 5"),
-        ("A write 3\nA ok\nB read\nB ok 4", "B read 4, which nobody had written"),
+        ("A write 3\nA ok\nB read\nB ok 4", "B read 4, which no client had written"),
         (
             "A write 3\nB write 5\nA ok\nB ok\nC read\nC ok 3\nD read\nD ok 5",
-            "D read 5, though it could only be 3 then",
+            "D read 5, although it could only have been 3 at that time",
         ),
     ],
 )

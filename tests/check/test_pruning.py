@@ -119,7 +119,7 @@ def test_timed_out_writes_that_nobody_saw_do_not_hide_a_stale_read():
     lost = "".join(f"L write {100 + n}\nL ?\n" for n in range(100))
     verdict = linearizable(told(lost + "A write 1\nA ok\nA write 2\nA ok\nA read\nA ok 1"), "register", max_steps=1_000)
     assert verdict.outcome == "violated" and verdict.states == ("2", "a value that no client saw")
-    assert explain_violation(verdict) == "A read 1 after it had been told that 2 is stored"
+    assert explain_violation(verdict) == "A read 1 after it had finished writing 2"
 
 
 def test_a_failed_cas_may_depend_on_a_write_that_nobody_saw():

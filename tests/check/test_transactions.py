@@ -166,11 +166,11 @@ def test_linearizable_keys_tell_more_of_the_versions_of_a_register():
 def test_what_is_no_history_of_transactions_is_refused():
     with pytest.raises(LabkitError, match="T1 and T2 both write 1 to x"):
         serializable(told("A ax1\nB ax1"))
-    with pytest.raises(LabkitError, match="is no transaction"):
+    with pytest.raises(LabkitError, match="is not a transaction"):
         serializable([{"process": 1, "type": "invoke", "f": "read"}])
-    with pytest.raises(LabkitError, match="'w' is no part of a list-append history"):
+    with pytest.raises(LabkitError, match="'w' is not allowed in a list-append history"):
         serializable(told("A wx1"), "list-append")
-    with pytest.raises(LabkitError, match="there is no level 'serialisable'"):
+    with pytest.raises(LabkitError, match="unknown isolation level 'serialisable'"):
         serializable(told("A ax1"), consistency="serialisable")
 
 

@@ -33,8 +33,8 @@ def test_a_latency_counts_from_when_a_request_was_due():
     result = told(outage, ("kill", "n2", 5.03), ("start", "n2", 6.9))
     assert result.percentile(0.5) == pytest.approx(0.01) and result.percentile(0.99) == pytest.approx(1.85)
     first, kill, waiting = result.sentences()
-    assert first == "200 requests, all of them answered. Latency: p50 10 ms, p99 1.85 s, the slowest 1.95 s."
-    assert kill == "n2 was killed at 5.0 s, and was back at 6.9 s. Nobody was served for 1.99 s."
+    assert first == "200 requests, all of them answered. Latency: p50 10 ms, p99 1.85 s, maximum 1.95 s."
+    assert kill == "n2 was killed at 5.0 s and restarted at 6.9 s. The service was unavailable for 1.99 s."
     assert "would have measured a p99 of 10 ms" in waiting  # one slow answer in 161: they asked once in the outage
 
 
@@ -42,11 +42,11 @@ def test_a_kill_that_nobody_notices_gets_no_blame():
     steady = [(n / 10, n / 10 + 0.01) for n in range(100)]
     result = told([*steady, (9.95,)], ("kill", "n2", 5.05), ("kill", "n3", 9.97))
     first, quiet, last = result.sentences()
-    assert "1 of them without an answer" in first
+    assert "1 of them unanswered" in first
     assert (
-        quiet == "n2 was killed at 5.0 s. The service went on, and no pause between two answers was longer than 100 ms."
+        quiet == "n2 was killed at 5.0 s. The service stayed available: the longest gap between two replies was 100 ms."
     )
-    assert last == "n3 was killed at 10.0 s. Nobody was served after that."
+    assert last == "n3 was killed at 10.0 s. No request was served after that."
 
 
 @pytest.mark.slow
@@ -61,7 +61,7 @@ def test_a_server_that_forgets_is_found_out_for_real(tmp_path):
         main, ["load-test", "rpc", str(own), *options, "--out", str(page), "--history", str(history)]
     )
     assert ran.exit_code == 0, ran.output
-    assert "The server was killed at 1." in ran.output and "✗ What the customers were told is not" in ran.output
+    assert "The server was killed at 1." in ran.output and "✗ The clients' history is not" in ran.output
     assert "data:image/svg+xml" in page.read_text("utf-8")
     assert linearizable(History.open(history), KeyValueSpec()).outcome == "violated"
 
@@ -73,7 +73,7 @@ def test_a_service_serves_again_after_a_kill_and_has_lost_nothing(tmp_path, serv
     options = ["--seconds", "6", "--rate", "10", "--kill", f"{victim}@1.5", "--back", "0.2", "--history", str(history)]
     ran = CliRunner().invoke(main, ["load-test", service, *options, "--out", str(tmp_path / "page.html")])
     assert ran.exit_code == 0, ran.output
-    assert "was killed at" in ran.output and "Nobody was served after that" not in ran.output
+    assert "was killed at" in ran.output and "No request was served after that" not in ran.output
     assert linearizable(History.open(history), KeyValueSpec()).outcome == "holds"
 
 
@@ -111,10 +111,10 @@ def alive(pid):
 @pytest.mark.parametrize(
     ("arguments", "why"),
     [
-        (["nothing"], "there is no service 'nothing'; there are rpc"),
+        (["nothing"], "unknown service 'nothing'; the services are rpc"),
         (["rpc", "--kill", "leader@2"], "'leader' cannot be killed in rpc: choose one of server"),
-        (["rpc", "--kill", "server"], "write who and when, such as leader@5"),
-        (["rpc", "--rate", "0"], "a load test takes up to 3600 seconds"),
+        (["rpc", "--kill", "server"], "specify a server and a time, such as leader@5"),
+        (["rpc", "--rate", "0"], "a load test can run for at most 3600 seconds"),
         (["rpc", "nowhere.ipynb"], "nowhere.ipynb cannot be read: No such file"),
         (["replicated-store", str(COURSE.lab("rpc").solved)], "has no class Clerk, which replicated-store needs"),
     ],

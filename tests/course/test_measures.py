@@ -49,7 +49,7 @@ def test_twice_as_much_has_a_part_of_them_and_is_told_why():
 def test_what_was_never_reached_has_none():
     measure = Measure("time to detect", "s", lambda trace: math.inf, 1.0)
     assert measure.share([0.5, math.inf]) == 0
-    assert "in 1 of 2 runs it was never reached" in measure.sentence([0.5, math.inf])
+    assert "never occurred in 1 of 2 runs" in measure.sentence([0.5, math.inf])
 
 
 @given(st.lists(st.floats(0, 1e6), min_size=1), st.floats(0.01, 1e3))

@@ -10,7 +10,7 @@ ASKS = "self.broadcast(RequestVote(term=self.term, candidate=self.id))"
 PROGRAMS = {
     "a loop that waits for a message": (
         ASKS, ASKS + "\n        while self.role == 'candidate':\n            pass",
-        "is caught in an endless loop (line 39, in stand: `while self.role == 'candidate':`)",
+        "is stuck in an endless loop (line 39, in stand: `while self.role == 'candidate':`)",
     ),
     "a timer that is never cancelled": (
         "    def heartbeat(self):",

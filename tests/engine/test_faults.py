@@ -180,9 +180,9 @@ def test_faults_done_before_the_start_hold_from_the_start():
 
 
 def test_faults_refuse_what_they_are_not():
-    with pytest.raises(LabkitError, match="no fault 'explode'"):
+    with pytest.raises(LabkitError, match="unknown fault 'explode'"):
         Fault(1.0, "explode")
-    with pytest.raises(LabkitError, match="zero or more"):
+    with pytest.raises(LabkitError, match="non-negative"):
         Fault(-1.0, "heal")
-    with pytest.raises(LabkitError, match="not a list of faults"):
+    with pytest.raises(LabkitError, match="not a JSON list of faults"):
         Faults.from_json("{")

@@ -53,10 +53,10 @@ def test_a_message_cannot_be_changed():
         (Free(value=lambda: 1), "Free.value cannot be sent"),
         (Free(value=[(1, 2)]), r"Free.value would arrive changed: sent \[\(1, 2\)\], received \[\[1, 2\]\]"),
         (Free(value=Entry(1, "a")), "Free.value would arrive changed"),
-        (Flat(n="one"), "Flat.n is not what it is declared to be"),
-        (Flat(n=True), "Flat.n is not what it is declared to be"),
-        (Append(entries=[1]), "Append.entries is not what it is declared to be"),
-        (Free(many={"a": ["x"]}), "Free.many is not what it is declared to be"),
+        (Flat(n="one"), "Flat.n does not match its declared type"),
+        (Flat(n=True), "Flat.n does not match its declared type"),
+        (Append(entries=[1]), "Append.entries does not match its declared type"),
+        (Free(many={"a": ["x"]}), "Free.many does not match its declared type"),
     ],
 )
 def test_what_cannot_be_sent_is_refused_by_the_name_of_its_field(message, words):

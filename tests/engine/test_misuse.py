@@ -18,7 +18,7 @@ def test_a_node_cannot_keep_what_is_not_data(capsys):
 
     cluster = Cluster(Keeper, size=1)
     cluster.run(0)
-    assert "disk['me']['node'] is a Keeper; only data can be kept" in capsys.readouterr().err
+    assert "disk['me']['node'] is a Keeper; only data can be stored" in capsys.readouterr().err
 
 
 def test_an_error_crashes_its_node_and_shows_the_students_line(capsys):
@@ -128,12 +128,12 @@ def test_a_message_class_defined_again_is_explained(capsys):
             self.send("n2", new(n=1))
 
     pair(Sender, Server).run(1.0)
-    assert "run the cell of Server again too" in capsys.readouterr().err
+    assert "run the cell that defines Server again" in capsys.readouterr().err
 
 
 def test_handlers_with_a_wrong_signature_are_refused_where_they_are_written():
     with pytest.raises(
-        HandlerError, match=r"the handler ask\(self, msg\) cannot be called: a handler takes \(self, msg, sender\)"
+        HandlerError, match=r"the handler ask\(self, msg\) cannot be called: a handler must take \(self, msg, sender\)"
     ):
 
         class Wrong(Node):
@@ -152,7 +152,7 @@ def test_handlers_with_a_wrong_signature_are_refused_where_they_are_written():
             def again(self, msg, sender):
                 pass
 
-    with pytest.raises(HandlerError, match="give the class of the messages"):
+    with pytest.raises(HandlerError, match="pass the class of the messages"):
         on("Ask")
 
 
@@ -163,7 +163,7 @@ def test_a_handler_that_returns_something_else_is_told(capsys):
             return msg.n
 
     pair(Caller, Odd).run(2.0)
-    assert "a handler returned 21: it returns None, or a Message" in capsys.readouterr().err
+    assert "a handler returned 21: it must return None, or a Message" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
@@ -171,9 +171,9 @@ def test_a_handler_that_returns_something_else_is_told(capsys):
     [
         (lambda node: node.send("n9", Ask(n=1)), "n1 cannot send to 'n9': no such node; the nodes are n1, n2"),
         (lambda node: node.send("n2", {"n": 1}), "only a Message can be sent, not 'dict'"),
-        (lambda node: node.after(-1, node.start), "zero or more"),
+        (lambda node: node.after(-1, node.start), "non-negative"),
         (lambda node: node.after(1, node.start()), "without parentheses"),
-        (lambda node: node.every(0, node.start), "above zero"),
+        (lambda node: node.every(0, node.start), "positive number"),
     ],
 )
 def test_misuse_is_explained(wrong, words, capsys):
@@ -203,13 +203,13 @@ def test_unknown_ids_and_wrong_clusters_are_refused():
         cluster.link("n1", "n2", loss=3)
     with pytest.raises(LabkitError, match="no setting 'lost'"):
         cluster.link("n1", "n2", lost=0.3)
-    with pytest.raises(LabkitError, match="how many nodes"):
+    with pytest.raises(LabkitError, match="number of nodes is missing"):
         Cluster(Doubler)
-    with pytest.raises(LabkitError, match="derives from Node"):
+    with pytest.raises(LabkitError, match="subclass of Node"):
         Cluster(Ask, size=3)
-    with pytest.raises(LabkitError, match="say how long"):
+    with pytest.raises(LabkitError, match="specify how long"):
         cluster.run()
-    with pytest.raises(LabkitError, match="zero or more"):
+    with pytest.raises(LabkitError, match="non-negative"):
         cluster.run(-1)
 
 
@@ -223,7 +223,7 @@ def test_nodes_that_never_let_time_pass_are_stopped_and_the_cluster_stays_usable
             self.send(sender, msg)
 
     cluster = Cluster(Hot, size=2, latency=0.0, trace=False)
-    with pytest.raises(BudgetExceeded, match="time stands still"):
+    with pytest.raises(BudgetExceeded, match="time stood still"):
         cluster.run(1.0)
     assert cluster.now == 0.0
 
@@ -274,7 +274,7 @@ def test_a_storm_of_messages_is_stopped(monkeypatch):
             self.broadcast(msg)
 
     cluster = Cluster(Rabbit, size=5, trace=False)
-    with pytest.raises(BudgetExceeded, match="a storm"):
+    with pytest.raises(BudgetExceeded, match="a message storm"):
         cluster.run(60.0)
 
 
@@ -286,7 +286,7 @@ def test_a_third_argument_of_send_is_refused(capsys):
     cluster = Cluster(Late, size=2)
     cluster.run(1.0)
     assert not cluster.up("n1")
-    assert "what is 0.5 for?" in capsys.readouterr().err
+    assert "extra argument 0.5" in capsys.readouterr().err
 
 
 def test_an_attribute_whose_comparison_is_no_truth_value_is_watched():
@@ -323,7 +323,7 @@ def test_timers_without_end_are_stopped(monkeypatch):
             self.after(1000.0, self.hoard)
 
     cluster = Cluster(Hoarder, size=2, trace=False)
-    with pytest.raises(BudgetExceeded, match="over 30,000 messages and timers are waiting: a storm, or endless timers"):
+    with pytest.raises(BudgetExceeded, match="over 30,000 messages and timers are pending: a message storm"):
         cluster.run(60.0)
     assert set(cluster.nodes) == {"n1", "n2"}
 
@@ -340,7 +340,9 @@ def test_a_step_that_sets_timers_without_end_is_stopped(capsys, monkeypatch):
     cluster = Cluster(nodes={"n1": Hoarder, "n2": Doubler}, trace=False)
     cluster.run(0.5)
     assert cluster.up("n2") and not cluster.up("n1")
-    assert "over 10,000 messages and timers are waiting, and one step makes ever more" in capsys.readouterr().err
+    assert (
+        "over 10,000 messages and timers are pending, and a single step keeps creating more" in capsys.readouterr().err
+    )
 
 
 def test_an_interrupt_between_two_lines_leaves_a_traceback_that_ipython_can_print():

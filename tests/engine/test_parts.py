@@ -269,8 +269,8 @@ def test_mistakes_are_explained(capsys):
         self.part("log", Counter)
         self.disk["log.sum"] = 3
 
-    assert "n1 has a part 'log' already" in error_of(twice)
-    assert "'the log' cannot be the name of a part" in error_of(lambda self: self.part("the log", Counter) and None)
+    assert "n1 already has a part 'log'" in error_of(twice)
+    assert "'the log' is not a valid name for a part" in error_of(lambda self: self.part("the log", Counter) and None)
     assert "Counter has no handler for Put" in error_of(unhandled)
     assert "disk['log.sum'] belongs to a part of this node" in error_of(in_a_corner)
 

@@ -66,12 +66,12 @@ def test_a_system_without_connections_is_the_cluster_of_its_nodes():
 @pytest.mark.parametrize(
     ("do", "words"),
     [
-        (lambda system: system.add_node("a", Greeter), "has a node 'a' already"),
+        (lambda system: system.add_node("a", Greeter), "already has a node 'a'"),
         (lambda system: system.connect("a", "z"), "no node 'z' to connect"),
-        (lambda system: system.connect("a", "a"), "no connection to itself"),
-        (lambda system: (system.start(), system.add_node("d", Greeter)), "has started: add a node before that"),
-        (lambda system: (system.start(), system.connect("a", "c")), "has started: connect nodes before that"),
-        (lambda system: DistributedSystem().start(), "one node or more"),
+        (lambda system: system.connect("a", "a"), "cannot be connected to itself"),
+        (lambda system: (system.start(), system.add_node("d", Greeter)), "has already started: add a node before"),
+        (lambda system: (system.start(), system.connect("a", "c")), "has already started: connect nodes before"),
+        (lambda system: DistributedSystem().start(), "at least one node"),
         (lambda system: system.stop("z"), "no node 'z'"),
     ],
 )

@@ -52,7 +52,7 @@ def test_a_bad_file_is_refused_with_its_line(cluster, tmp_path):
     cluster.trace.save(path)
     lines = path.read_text().splitlines()
     path.write_text("\n".join([*lines[:4], "[1, 2]", *lines[5:]]))
-    with pytest.raises(LabkitError, match="line 5: an event is an array of 7 values"):
+    with pytest.raises(LabkitError, match="line 5: an event must be an array of 7 values"):
         Trace.open(path)
     path.write_text('{"format": "other"}\n')
     with pytest.raises(LabkitError, match="not a labkit trace"):

@@ -31,14 +31,14 @@ def lines(tmp_path):
 @pytest.mark.parametrize(
     ("line", "said"),
     [
-        ("[1, 2]", "an event is an array of 7 values"),
-        ('{"time": 1}', "an event is an array of 7 values"),
+        ("[1, 2]", "an event must be an array of 7 values"),
+        ('{"time": 1}', "an event must be an array of 7 values"),
         ('["soon", "send", "n1", "n2", 1, null, null]', "expected `float`, got `str` as its time"),
-        ('[0.1, "sned", "n1", "n2", 1, null, null]', "there is no kind of event 'sned'"),
+        ('[0.1, "sned", "n1", "n2", 1, null, null]', "unknown event kind 'sned'"),
         ('[0.1, "send", 7, "n2", 1, null, null]', "as its node"),
-        ('[0.1, "send", "n1", "n2"', "not JSON"),
-        ("", "not JSON"),
-        ('[-1.0, "send", "n1", "n2", 1, null, null]', "is before that of the line above"),
+        ('[0.1, "send", "n1", "n2"', "invalid JSON"),
+        ("", "invalid JSON"),
+        ('[-1.0, "send", "n1", "n2", 1, null, null]', "is earlier than that of the previous line"),
     ],
 )
 def test_a_broken_line_is_named_with_what_is_wrong(lines, line, said):

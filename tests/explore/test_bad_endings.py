@@ -63,7 +63,7 @@ def test_a_first_run_that_does_not_end_is_told_with_its_line_when_it_is_interrup
         cluster.run(0.5)
         raise KeyboardInterrupt  # the stop button, in an endless loop
 
-    with pytest.raises(LabkitError, match=r"had not come to its end.*at 0.5 virtual s.*endless, line"):
+    with pytest.raises(LabkitError, match=r"had not finished.*at 0.5 virtual s.*endless, line"):
         explore(Player, endless, size=2, progress=False)
 
 
@@ -73,7 +73,7 @@ def test_a_run_that_never_ends_in_a_worker_is_told(monkeypatch):
             time.sleep(0.01)
 
     monkeypatch.setattr(search, "GRACE", -29.5)
-    with pytest.raises(LabkitError, match=r"loop for ever in run \d.*workers=1"):
+    with pytest.raises(LabkitError, match=r"loop forever in run \d.*workers=1"):
         explore(Player, hangs, size=2, seconds=30, workers=2, progress=False)
 
 

@@ -62,7 +62,7 @@ def test_the_register_is_atomic_in_all_states_with_two_clients():
 def test_a_bound_that_was_asked_for_is_told_with_the_verdict():
     report = all_orders(AskingOnce, TWO_READS, atomic, size=3, depth=8)
     assert report
-    assert "as deep as was asked for: depth 8" in report.headline()
+    assert "to the requested depth: depth 8" in report.headline()
 
 
 def test_a_lost_answer_leaves_a_request_pending():
@@ -231,5 +231,5 @@ def test_a_script_that_makes_no_sense_is_refused(script, words):
 
 
 def test_a_property_of_answers_needs_clients_that_ask():
-    with pytest.raises(LabkitError, match=r"no client asks anything.*Script"):
+    with pytest.raises(LabkitError, match=r"there are no client requests.*Script"):
         all_orders(Eager, None, atomic, size=2, depth=3)

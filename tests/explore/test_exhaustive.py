@@ -267,7 +267,7 @@ def test_draws_from_a_few_values_are_all_searched():
     ("body", "why"),
     [
         (lambda self: setattr(self, "x", self.now), "it reads its clock"),
-        (lambda self: setattr(self, "x", self.random.random() < 0.5), "it decides by a random number"),
+        (lambda self: setattr(self, "x", self.random.random() < 0.5), "it branches on a continuous random value"),
     ],
 )
 def test_a_node_with_a_clock_or_a_dice_is_searched_and_the_report_says_so(body, why):
@@ -351,7 +351,7 @@ def test_writes_that_were_not_synced_survive_in_every_way():
 
 
 def test_bounds_are_told():
-    assert "as deep as was asked for: depth 3" in search(Election, size=3, depth=3).headline()
+    assert "to the requested depth: depth 3" in search(Election, size=3, depth=3).headline()
     few = search(Election, size=3, runs=2_000)
     assert few.outcome == "unknown"
     assert "but there are more" in few.headline()

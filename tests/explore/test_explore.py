@@ -196,17 +196,17 @@ def test_a_scenario_may_run_into_a_timeout():
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"node": 5}, "neither a class that derives from Node nor a function"),
-        ({"node": int}, "neither a class"),
+        ({"node": 5}, "neither a subclass of Node nor a function"),
+        ({"node": int}, "neither a subclass"),
         ({"node": lambda seed, faults: 3, "size": None}, "not a Cluster"),
-        ({"node": lambda: 3, "size": None}, "no cluster came of"),
+        ({"node": lambda: 3, "size": None}, "failed to create a cluster"),
         ({"scenario": 3}, "3 is not a scenario"),
         ({"properties": [3]}, "3 is not a property"),
-        ({"properties": [lambda trace: True]}, "returned True: a property returns None if it holds"),
+        ({"properties": [lambda trace: True]}, "returned True: a property must return None if it holds"),
         ({"runs": 0}, "runs=0"),
         ({"seconds": "x"}, "seconds='x'"),
-        ({"strategy": "luck"}, "no strategy"),
-        ({"size": None}, "how many nodes"),
+        ({"strategy": "luck"}, "unknown strategy"),
+        ({"size": None}, "number of nodes is missing"),
     ],
 )
 def test_what_cannot_be_searched_is_refused_in_words(arguments, message):

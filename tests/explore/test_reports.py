@@ -52,7 +52,7 @@ def command(*arguments):
 
 def test_what_cannot_be_imported_is_left_to_the_reader(report, monkeypatch):
     monkeypatch.setattr(Forgetful, "__module__", "passed.raft-log")
-    assert "# Put here, or import: Forgetful" in report.finding.as_test()
+    assert "# Define here, or import: Forgetful" in report.finding.as_test()
 
 
 @pytest.mark.slow
@@ -91,10 +91,10 @@ def test_the_command_tells_by_its_status(program):
         ("my_raft.py:Forgetful", ["--size", "3", "--property", "wrong"], "property wrong failed"),
         ("my_raft.py:Forgetful", ["--size", "3", "--property", "nothing"], "has no class or function 'nothing'"),
         ("my_raft.py:Nobody", ["--size", "3"], "has no class or function 'Nobody'"),
-        ("my_raft.py", ["--size", "3"], "say which class"),
+        ("my_raft.py", ["--size", "3"], "name a class"),
         ("none.py:Raft", ["--size", "3"], "no such file"),
-        ("my_raft.py:Forgetful", [], "how many nodes"),
-        ("my_raft.py:Forgetful", ["--size", "3", "--faults", "fire"], "no kind of fault 'fire'"),
+        ("my_raft.py:Forgetful", [], "number of nodes is missing"),
+        ("my_raft.py:Forgetful", ["--size", "3", "--faults", "fire"], "unknown kind of fault 'fire'"),
         ("my_raft.py:Forgetful", ["--size", "0"], "--size"),
         ("my_raft.py:Forgetful", ["--size", "3", "--property", "no.such:thing"], "No module named"),
     ],

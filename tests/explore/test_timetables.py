@@ -92,15 +92,15 @@ def test_the_highest_channel_comes_first_until_it_falls():
 
 
 def test_what_is_no_timetable_is_refused():
-    with pytest.raises(LabkitError, match="is no delivery"):
+    with pytest.raises(LabkitError, match="is not a delivery"):
         Timetable([("n1", "n2", "Vote", 0, 0.1)])
-    with pytest.raises(LabkitError, match="is no delivery"):
+    with pytest.raises(LabkitError, match="is not a delivery"):
         Timetable([("n1", "n2")])
-    with pytest.raises(LabkitError, match="no timetable in JSON"):
+    with pytest.raises(LabkitError, match="not a timetable in JSON"):
         timetable.from_json("[]")
-    with pytest.raises(LabkitError, match="numbers of deliveries"):
+    with pytest.raises(LabkitError, match="delivery numbers"):
         Priorities(1, (0,))
     cluster = Cluster(Door, 3)
     cluster.run(0.1)
-    with pytest.raises(LabkitError, match="whole run"):
+    with pytest.raises(LabkitError, match="only one schedule"):
         cluster.follow(Timetable())

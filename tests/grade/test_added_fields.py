@@ -51,7 +51,7 @@ def test_a_request_carries_the_added_defaults_in_both() -> None:
     ("change", "said"),
     [
         ("class Answer(Message):\n    number: int\n", "Answer lacks the given field `n`"),
-        (ASK + "    hops: int\n", "send Ask without the fields that you added (hops): give each a default"),
+        (ASK + "    hops: int\n", "send Ask without the fields you added (hops): give each a default"),
         ("class Tick(Message):\n    n: int\n    m: int = 0\n", "define a message class of your own"),
     ],
 )

@@ -39,5 +39,5 @@ def test_recorded_runs_can_be_had_again_without_the_key(tmp_path: Path) -> None:
     with pytest.raises(LabkitError, match="no seeds for bully"):
         seeds.secret("bully")
     path.write_text("{}")
-    with pytest.raises(LabkitError, match="can't be replayed"):
+    with pytest.raises(LabkitError, match="cannot be replayed"):
         recorded_seeds(path)

@@ -34,7 +34,7 @@ def test_a_lock_whose_processes_never_try_gets_nothing():
     source = "class TwoLock(TwoLock):\n    async def run(self):\n        pass"
     result = judged(source, {"two"})
     assert result.score == 0
-    assert "leave `run` as it is" in result.parts[0].message
+    assert "leave `run` unchanged" in result.parts[0].message
 
 
 def test_a_failure_is_the_shortest_schedule_as_a_table_a_picture_and_a_test():
@@ -44,10 +44,10 @@ def test_a_failure_is_the_shortest_schedule_as_a_table_a_picture_and_a_test():
     failure = result.parts[0].failure
     space = suite.namespace(source)
     assert len(failure.steps) == len(search(space["TwoLock"], 2).finding.run.schedule)
-    assert "The shortest schedule" in result_text(result)
+    assert "The shortest counterexample" in result_text(result)
     assert "labkit-replay" in result_html(result)
     exec(failure.test, space)
-    with pytest.raises(AssertionError, match="together"):
+    with pytest.raises(AssertionError, match="at the same time"):
         space["test_mutual_exclusion"]()
 
 
@@ -55,7 +55,7 @@ def test_a_program_that_says_of_all_its_states_that_they_are_one_is_found_out(mo
     monkeypatch.setattr(process, "digest", lambda key: "always the same")
     result = judged("", {"two"})
     assert result.score == 0
-    assert "not a function of what its steps returned" in result.parts[0].message
+    assert "is not deterministic" in result.parts[0].message
 
 
 def test_the_given_locks_are_those_that_the_schedules_are_judged_by():

@@ -57,8 +57,8 @@ def test_no_schedule_breaks_the_right_paxos():
 @pytest.mark.parametrize(
     ("answer", "says"),
     [
-        (None, "is a dict of texts"),
-        ({"crash": 3}, "is a text of at most"),
+        (None, "must be a dict of strings"),
+        ({"crash": 3}, "must be a string of at most"),
         ({"crash": "beta restarts\n" * 41}, "41 lines"),
     ],
 )

@@ -65,8 +65,8 @@ def test_the_untouched_stub_gets_nothing_and_is_told_why(name: str) -> None:
     assert result.score == 0, result_text(result)
     told = (
         "NotImplementedError",
-        "There is no history yet",
-        "There is no schedule yet",
+        "You have not written a history yet",
+        "You have not written a schedule yet",
         "has no log",
         "has no discarded",
     )

@@ -189,7 +189,7 @@ def test_a_spinning_lock_that_may_starve_one_is_shown_with_a_fair_circle():
     run = result.finding.run
     loop = [row.process for row in run.rows[run.loop :]]
     assert set(loop) == {0, 1}
-    assert "others pass" in result.finding.message
+    assert "other processes keep entering" in result.finding.message
     assert run.rows[run.loop - 1].memory == run.rows[-1].memory
     assert run.rows[run.loop - 1].phases == run.rows[-1].phases
 
@@ -342,7 +342,7 @@ def test_without_memory_of_its_own_the_reader_goes_back_in_time():
         async def read(self):
             return (await self.register.read())[1]
 
-    assert "new, then old" in search(Forgetful, 2).finding.message
+    assert "new-old inversion" in search(Forgetful, 2).finding.message
 
 
 def test_readers_that_do_not_write_let_one_another_go_back():
@@ -351,7 +351,7 @@ def test_readers_that_do_not_write_let_one_another_go_back():
             self.newest = max(getattr(self, "newest", (0, 0)), await self.table[0, self.me].read())
             return self.newest[1]
 
-    assert "new, then old" in search(Silent, 3).finding.message
+    assert "new-old inversion" in search(Silent, 3).finding.message
 
 
 # --- findings
@@ -377,4 +377,4 @@ def test_a_finding_shows_itself_as_a_table():
     finding = search(Careless, 2).finding
     assert "flag[1] → False" in repr(finding)
     html = finding._repr_mimebundle_()["text/html"]
-    assert "<table>" in html and "together" in html
+    assert "<table>" in html and "at the same time" in html

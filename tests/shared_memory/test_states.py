@@ -99,7 +99,7 @@ def test_a_program_with_a_secret_of_its_own_is_found_out():
                 await self.x.read()
             await self.x.write(1)
 
-    with pytest.raises(LabkitError, match="not a function of what its steps returned"):
+    with pytest.raises(LabkitError, match="is not deterministic"):
         search(Sly, 2)
 
 
@@ -107,15 +107,15 @@ def test_a_program_with_a_secret_of_its_own_is_found_out():
     ("make", "told"),
     [
         (lambda: Register([]), "a register holds numbers"),
-        (lambda: Safe(0), "say what a read may return"),
+        (lambda: Safe(0), "specify what a read may return"),
         (lambda: search(int, 2), "is not a program"),
-        (lambda: search(Peterson, 0), "give a number from 1 to 10"),
-        (lambda: search(Peterson, 2, rounds=0), "how often"),
+        (lambda: search(Peterson, 0), "pass a number from 1 to 10"),
+        (lambda: search(Peterson, 2, rounds=0), "number of rounds"),
         (lambda: search(Peterson, 2, properties=["mutex"]), "is not a property"),
-        (lambda: search(FromTestAndSet, 2, inputs=(1,)), "one for each of the 2"),
+        (lambda: search(FromTestAndSet, 2, inputs=(1,)), "one input for each of the 2"),
         (lambda: play(Peterson, 2, [0, 2]), "step 2 of the schedule is 2"),
         (lambda: play(Peterson, 2, [(0, True)]), "has no outcome True"),
-        (lambda: play(Count, 1, [0, 0, 0], rounds=1), "p0 is done"),
+        (lambda: play(Count, 1, [0, 0, 0], rounds=1), "p0 has finished"),
         (lambda: play(Peterson, 2, [("flush", 0)]), "store buffer of p0 is empty"),
         (lambda: search(Peterson, 2).schedules, "infinitely many schedules"),
     ],

@@ -196,7 +196,7 @@ def test_nodes_at_the_wrong_address_are_refused(caplog):
         one.endpoint.addresses["n2"] = two.address
         two.endpoint.addresses["n1"] = one.address
         one.start()
-        await until(lambda: "n1 looks for n2, and this is n3" in caplog.text)
+        await until(lambda: "n1 is trying to reach n2, but this is n3" in caplog.text)
         await close(one, two)
 
     run(scenario)

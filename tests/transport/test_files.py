@@ -77,7 +77,7 @@ def test_a_class_that_cannot_be_found_again_is_refused_when_it_is_written():
 def test_a_class_that_is_gone_is_named():
     with pytest.raises(LabkitError, match="the disk holds a Gone"):
         unpack(["message", __name__, "Gone", {}])
-    with pytest.raises(LabkitError, match="the disk holds a Entry that is not as"):
+    with pytest.raises(LabkitError, match="the disk holds a Entry that does not match"):
         unpack(["message", __name__, "Entry", {"term": 1, "extra": 2}])
 
 
@@ -115,7 +115,7 @@ def test_damage_before_whole_records_is_refused(tmp_path):
     data = bytearray((tmp_path / "log").read_bytes())
     data[len(data) // 2] ^= 1
     (tmp_path / "log").write_bytes(data)
-    with pytest.raises(LabkitError, match="is damaged at byte"):
+    with pytest.raises(LabkitError, match="is corrupt at byte"):
         FileStore(tmp_path, "n1")
 
 

@@ -36,8 +36,8 @@ def test_messages_are_found_by_their_name_and_kept_apart():
     codec = Codec(handled(Player), __name__)
     for message in (Ping(n=1, load=b"x"), Secret(n=3), Ping(n=2)):
         assert codec.decode(codec.encode(7, None, 1 << 33, message)[4:]) == (7, None, 1 << 33, message)
-    with pytest.raises(Unreadable, match="not a Ping as it is declared here"):
+    with pytest.raises(Unreadable, match="does not match this node's declaration of Ping"):
         codec.decode(msgspec.msgpack.encode([7, None, None, {"$": "Ping", "n": "one"}]))
     double = type("Ping", (Message,), {"__annotations__": {"other": int}, "__module__": "elsewhere"})
-    with pytest.raises(LabkitError, match="two messages called Ping"):
+    with pytest.raises(LabkitError, match="two message classes named Ping"):
         Codec([Ping, double], __name__)

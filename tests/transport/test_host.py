@@ -128,7 +128,7 @@ def test_nodes_that_never_let_time_pass_are_stopped(capsys):
     async def scenario():
         wire, ends = Wire(), []
         wire.add(Nemesis, "n1", failed=ends.append).boot()
-        assert len(ends) == 1 and "time stands still" in str(ends[0])
+        assert len(ends) == 1 and "time stood still" in str(ends[0])
         assert wire.kinds("n1")[-1] == "crash"
         assert not wire.time.stands
         wire.time.halt()
@@ -183,7 +183,7 @@ def test_a_message_to_nobody_is_refused_where_it_is_sent():
 
 def test_what_is_no_node_is_refused():
     async def scenario():
-        with pytest.raises(Exception, match="derives from Node"):
+        with pytest.raises(Exception, match="subclass of Node"):
             Wire().add(int, "n1")
 
     run(scenario)

@@ -170,7 +170,7 @@ def test_kill_9_keeps_what_was_answered(program, start, tmp_path):
                 assert client.call(program.Add(n=1), timeout=20).n == total
             killer = threading.Timer(draw.uniform(0.0, 0.02), node.process.kill)
             killer.start()
-            with pytest.raises(NodeDown, match=r"may have taken effect or not|is closed; connect again"):
+            with pytest.raises(NodeDown, match=r"may or may not have taken effect|is closed; connect again"):
                 while True:
                     client.call(program.Add(n=1), timeout=20)
                     total += 1
@@ -208,13 +208,13 @@ def test_a_disk_is_one_process_s_own(program, start, tmp_path):
         (["node", "counting.py:Nobody", "--id", "n1"], "has no Nobody that derives from Node"),
         (["node", "nowhere.py:Node", "--id", "n1"], "no such file"),
         (["node", "counting", "--id", "n1"], "write module:Node or file.py:Node"),
-        (["node", "counting.py:Counter", "--id", "n1"], "where to listen?"),
-        (["node", "counting.py:Counter", "--id", "n1", "--listen", "here"], "'here' is no address"),
-        (["node", "counting.py:Counter", "--id", "n1", "--listen", ":1", "--peer", "n1=:2"], "no address"),
-        (["node", "counting.py:Counter", "--id", "n1", "--listen", "a:1", "--peer", "n1=b:2"], "this node itself"),
+        (["node", "counting.py:Counter", "--id", "n1"], "no address to listen on"),
+        (["node", "counting.py:Counter", "--id", "n1", "--listen", "here"], "'here' is not a valid address"),
+        (["node", "counting.py:Counter", "--id", "n1", "--listen", ":1", "--peer", "n1=:2"], "not a valid address"),
+        (["node", "counting.py:Counter", "--id", "n1", "--listen", "a:1", "--peer", "n1=b:2"], "that is this node"),
         (["node", "counting.py:Counter", "--id", "n1", "--cluster", "x.toml"], "no table [nodes]"),
         (["call", "127.0.0.1:1", "counting.py:Add", '{"n": 1}'], "cannot connect to 127.0.0.1:1: Connection refused"),
-        (["call", "127.0.0.1:1", "counting.py:Add", '{"n": "x"}'], "are not the fields of a Add"),
+        (["call", "127.0.0.1:1", "counting.py:Add", '{"n": "x"}'], "with the fields of a Add"),
     ],
 )
 def test_what_cannot_be_is_said_in_a_sentence(program, tmp_path, arguments, why):

@@ -34,14 +34,14 @@ HELLO = greeting(Hello(VERSION, "c1", "n1"))
 @pytest.mark.parametrize(
     ("data", "why"),
     [
-        (b"GET / HTTP/1.1\r\n\r\n", "a frame of 1,195,725,856 bytes came"),
-        (framed(b"\x01"), "its first frame is no greeting"),
+        (b"GET / HTTP/1.1\r\n\r\n", "a frame of 1,195,725,856 bytes, but"),
+        (framed(b"\x01"), "its first frame is not a handshake"),
         (greeting(Hello(99, "c1", "n1")), "speaks version 99"),
-        (greeting(Hello(VERSION, "", "n1")), "it gave no proper id"),
-        (greeting(Hello(VERSION, "n1", "n1")), "it calls itself n1, as this node"),
-        (HELLO + struct.pack(">I", 1 << 30), "a frame of 1,073,741,824 bytes came"),
-        (HELLO + framed(b"rubbish"), "a frame came that is no packet"),
-        (HELLO + framed(msgspec.msgpack.encode([1, None, None, 5])), "a packet came without a message"),
+        (greeting(Hello(VERSION, "", "n1")), "it sent no valid id"),
+        (greeting(Hello(VERSION, "n1", "n1")), "it claims this node's id, n1"),
+        (HELLO + struct.pack(">I", 1 << 30), "a frame of 1,073,741,824 bytes, but"),
+        (HELLO + framed(b"rubbish"), "a frame that is not a valid packet"),
+        (HELLO + framed(msgspec.msgpack.encode([1, None, None, 5])), "a packet without a message"),
     ],
 )
 @pytest.mark.slow
@@ -66,7 +66,7 @@ def test_who_says_nothing_is_not_waited_for(caplog, monkeypatch):
         node = make(Sink, "n1")
         node.start()
         assert await speak(node.address, b"", hang_up=False) == b""
-        await until(lambda: "no greeting came in 0.05 s" in caplog.text)
+        await until(lambda: "no handshake within 0.05 s" in caplog.text)
         await node.close()
 
     run(scenario)

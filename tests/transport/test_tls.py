@@ -84,12 +84,12 @@ def refused(caplog, one_tls, two_tls, *reasons, claims="n2"):
 
 def test_another_authority_s_certificate_is_refused(certificates, caplog):
     ours, theirs = Tls(certificates / "ours", "n1"), Tls(certificates / "theirs", "n2")
-    refused(caplog, ours, theirs, ["its certificate does not hold", "unknown ca"])
+    refused(caplog, ours, theirs, ["its certificate is not valid", "unknown ca"])
 
 
 def test_a_certificate_for_another_id_is_refused(certificates, caplog):
     ours, stolen = Tls(certificates / "ours", "n1"), Tls(certificates / "ours", "n2")
-    reason = "it calls itself n3, but its certificate is for n2"
+    reason = "it claims to be n3, but its certificate is for n2"
     refused(caplog, ours, stolen, ["refused 127.0.0.1"], [reason], claims="n3")
 
 
@@ -98,7 +98,7 @@ def test_who_dials_an_impostor_finds_out(certificates, caplog):
         impostor = node("n3", {}, Tls(certificates / "ours", "n2"))
         one = node("n1", {"n3": impostor.endpoint.address}, Tls(certificates / "ours", "n1"))
         one.start()
-        await until(lambda: "n1 cannot connect to n3: it calls itself n3, but its certificate is for n2" in caplog.text)
+        await until(lambda: "n1 cannot connect to n3: it claims to be n3, but its certificate is for n2" in caplog.text)
         await one.close()
         await impostor.close()
 
@@ -164,11 +164,11 @@ def test_certificates_are_made_and_added_to(tmp_path):
         Tls(folder, id)
     (folder / "ca.key").unlink()
     assert "cannot be signed" in run(main, ["certificates", str(folder), "n2"]).output
-    assert "cannot be in a certificate" in run(main, ["certificates", str(folder), "../n2"]).output
+    assert "cannot be used in a certificate" in run(main, ["certificates", str(folder), "../n2"]).output
 
 
 def test_missing_certificates_are_named_with_the_command_that_makes_them(tmp_path):
-    with pytest.raises(LabkitError, match=r"ca.pem is not there: `labkit certificates .* n1`"):
+    with pytest.raises(LabkitError, match=r"ca.pem does not exist: `labkit certificates .* n1`"):
         Tls(tmp_path, "n1")
     for name in ("ca.pem", "n1.pem", "n1.key"):
         (tmp_path / name).write_text("no certificate")

@@ -130,7 +130,7 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} stands for election.": lambda facts, node: facts.of(node, "role") == "candidate",
     "{} needs one more vote to win.": lambda facts, node: len(facts.granted(node)) == facts.majority - 1,
     "{} needs {} more votes to win.": lambda facts, node, n: len(facts.granted(node)) == facts.majority - n,
-    "{} becomes the leader of term {}.": lambda facts, node, term: (
+    "{} becomes leader in term {}.": lambda facts, node, term: (
         (facts.of(node, "role"), facts.of(node, "term")) == ("leader", term)
     ),
     "{} leads.": lambda facts, node: facts.of(node, "role") == "leader",
@@ -239,23 +239,28 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     ),
     "{} finds that {}'s clock is {} ahead.": lambda facts, node, _, span: _about(facts.of(node, "offset"), span),
     "{} finds that {}'s clock is {} behind.": lambda facts, node, _, span: _about(-facts.of(node, "offset"), span),
-    "{} starts a snapshot and records a balance of {}.": lambda facts, node, money: str(facts.of(node, "money")) == money,
-    "{} receives a marker and records a balance of {}.": lambda facts, node, money: str(facts.of(node, "money")) == money,
+    "{} starts a snapshot and records a balance of {}.": lambda facts, node, money: (
+        str(facts.of(node, "money")) == money
+    ),
+    "{} receives a marker and records a balance of {}.": lambda facts, node, money: (
+        str(facts.of(node, "money")) == money
+    ),
     "{}'s snapshot is complete.": lambda facts, node: bool(facts.of(node, "snapshots")),
 }
 
 REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answer, or what was done to the cluster
-    "{}'s transaction is committed.", "{}'s transaction is off.",
+    "{}'s transaction is committed.", "{}'s transaction is aborted.",
     "Nothing new: {}.", "Nothing new for {}.", "Meanwhile: {}.", "{} pass.", "{} of silence.",
     "{} sends {} to {}.", "{} has its answer: {}.", "{} gets no answer.", "{} asks {} to store {}.",
     "{} asks {} to write {}.", "{} asks {} to read {}.", "{} asks {} for the time.", "{} asks {}: {}.",
-    "{} asks for promises, with number {}.", "{} proposes {}.", "{} asks the others what they have.",
-    "{} tells all: {}.", "{} knows that it is written.", "{} reads {}.", "{} reads {}: {}.", "{} does {}.{}({}): {}.",
-    "{} asks all: can you write {}?", "{} asks the others what was decided.", "{} gives {} a copy of everything.",
-    "{} passes it on to {}.", "{} writes to {}.", "{} turns {} away.", "{} says {}.", "{} passes {} on.",
-    "{} sends its number around the ring.", "{} send their numbers around the ring.", "Customer {} asks {}.",
-    "{} sends customer {} to {}.", "{} serves customer {}.", "{} has served customer {}.", "Customer {} is served.",
-    "{} asks {} for {}.", "{} tells {}: {}.", "{} proposes {} for slot {}.",
+    "{} starts phase 1 with ballot {}.", "{} proposes {}.", "{} queries the other replicas.",
+    "{} sends {} to the other replicas.", "{}'s write is acknowledged.", "{} reads {}.", "{} reads {} and gets {}.",
+    "{} gives {} a copy of everything.", "{} passes it on to {}.", "{} calls {}.{}({}), which returns {}.",
+    "{} asks the participants to prepare {}.", "{} asks the others for the decision.", "{} transfers its state to {}.",
+    "{} forwards the update to {}.", "{} writes to {}.", "{} rejects {}'s request.", "{} says {}.", "{} passes {} on.",
+    "{} sends its number around the ring.", "{} send their numbers around the ring.", "Request {} is sent to {}.",
+    "{} routes request {} to {}.", "{} starts on request {}.", "{} finishes request {}.", "Request {} is complete.",
+    "{} asks {} for {}.", "{} sends {} the update {}.", "{} proposes {} for slot {}.",
     "{} sends shard {} to {}.", "{} sends shards {} to {}.", "Configuration {} begins.",
 }  # fmt: skip
 
@@ -281,7 +286,9 @@ WHYS: dict[str, Callable[..., bool]] = {
         (event.data.get("token") or 0) <= token for event in facts.trace.select("state") if event.seq <= facts.seq
     ),
     "{} has released it.": lambda facts, node: "Release" in facts.heard_from(node),
-    "{} of {} acceptors have accepted it, so every majority includes one of them.": lambda facts, count, size: count > size / 2,
+    "{} of {} acceptors have accepted it, so every majority includes one of them.": lambda facts, count, size: (
+        count > size / 2
+    ),
     "The queue at {} is empty.": lambda facts, nodes: all(facts.of(node, "queue") == 0 for node in nodes),
 }
 

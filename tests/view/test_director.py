@@ -92,7 +92,7 @@ def test_own_words_with_too_many_gaps_are_refused():
     class Wrong(Player):
         drawn = {"says": {"rallies": "{} {} {}"}}
 
-    with pytest.raises(LabkitError, match="has two gaps"):
+    with pytest.raises(LabkitError, match="needs two placeholders"):
         Cluster(Wrong, size=2)
 
 
@@ -100,7 +100,9 @@ def test_a_learner_s_raft_gets_the_sentences_of_ours():
     cluster = Cluster(election.Raft, size=5, seed=5)
     cluster.run(0.6)
     text = " ".join(sentences(cluster))
-    assert "stands for election." in text and "needs one more vote to lead." in text and "leads in term 1." in text
+    assert (
+        "stands for election." in text and "needs one more vote to win." in text and "becomes leader in term 1." in text
+    )
 
 
 @pytest.mark.parametrize("name", EVERY)
@@ -165,7 +167,7 @@ def test_a_violation_is_the_last_caption_of_a_run_that_stops_there():
 
 def test_votes_are_counted_around_a_candidate():
     captions = story(elections(4).trace)["captions"]
-    needs = next(caption for caption in captions if caption["words"][0] == "{} needs one more vote to lead.")
+    needs = next(caption for caption in captions if caption["words"][0] == "{} needs one more vote to win.")
     assert needs["votes"] == {"n4": {"from": ["n2", "n4"], "need": 3}}
 
 
@@ -182,7 +184,9 @@ def test_only_members_are_counted():
 def test_votes_are_counted_when_they_arrive():
     cluster = run("two-phase commit", 1)
     asks = next(
-        caption for caption in story(cluster.trace)["captions"] if caption["words"][0].startswith("{} asks all")
+        caption
+        for caption in story(cluster.trace)["captions"]
+        if caption["words"][0].startswith("{} asks the participants")
     )
     votes = asks["votes"]["n1"]
     assert votes["from"] == [] and votes["need"] == 4
@@ -215,4 +219,4 @@ def test_what_follows_a_fault_is_told_though_the_like_was_told_before():
         cluster.run(0.5)
         cluster.restart(old)
     text = " ".join(sentences(cluster))
-    assert text.count("leads in term") >= 3 and text.count("stands for election") >= 3
+    assert text.count("becomes leader in term") >= 3 and text.count("stands for election") >= 3

@@ -61,11 +61,11 @@ def test_the_still_follows_it():
     [
         (
             {"lable": "x"},
-            r"Odd.drawn has 'lable', and there is no such sign. Did you mean 'label'\? There are label, badge",
+            r"Odd.drawn has the unknown key 'lable'. Did you mean 'label'\? The valid keys are label, badge",
         ),
-        ({"label": "_x"}, "give the name of a public attribute"),
-        ({"label": 3}, "give the name of a public attribute"),
-        (["label"], "give a dict such as"),
+        ({"label": "_x"}, "use the name of a public attribute"),
+        ({"label": 3}, "use the name of a public attribute"),
+        (["label"], "must be a dict such as"),
     ],
 )
 def test_what_cannot_be_drawn_is_refused_when_the_cluster_is_made(value, message):

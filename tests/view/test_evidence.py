@@ -44,7 +44,7 @@ def test_a_history_without_fault_gives_an_order_of_all_operations_and_no_mark():
 
 def test_evidence_of_another_run_and_what_is_no_verdict_are_refused():
     verdict = linearizable(History.of(copies()), "register")
-    with pytest.raises(LabkitError, match="the verdict is on another run: this trace has no operation of"):
+    with pytest.raises(LabkitError, match="the verdict is about a different run: this trace has no operation by"):
         Replay(eventful_run(), evidence=verdict)
-    with pytest.raises(LabkitError, match="and not a str"):
+    with pytest.raises(LabkitError, match="not a str"):
         Replay(eventful_run(), evidence="violated")

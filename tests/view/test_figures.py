@@ -124,5 +124,5 @@ def test_suspicions_are_bars_over_the_lane_of_who_is_suspected_and_say_whether_t
 
 
 def test_suspicions_of_nodes_without_any_are_refused():
-    with pytest.raises(LabkitError, match="no node has an attribute suspects"):
+    with pytest.raises(LabkitError, match="no node has the attribute suspects"):
         suspicions(gossip_run())

@@ -31,7 +31,7 @@ def test_the_story_of_a_part_is_told_as_that_of_a_node():
     cluster = run()
     leader = next(id for id in SERVERS if cluster.nodes[id].raft.role == "leader")
     story = transcript(cluster.trace)
-    assert f"{leader} leads in term 1." in story
+    assert f"{leader} becomes leader in term 1." in story
     assert "of 3 voted for it" in story, "others that run beside them have no vote"
     assert "raft." not in story
 

@@ -54,7 +54,7 @@ def test_bad_input_is_refused_with_status_3_and_a_wrong_use_with_2(saved, tmp_pa
     status, said = labkit(saved, "--to", tmp_path / "a.html", "--views", "lgos")
     assert status == 3 and "Did you mean 'logs'" in said
     status, said = labkit(saved, "--events", "--node", "n9")
-    assert status == 3 and "no node or client 'n9' in this run; there are n1, n2, n3" in said
+    assert status == 3 and "no node or client 'n9' in this run; the ids are n1, n2, n3" in said
     status, said = labkit(saved, "--to", tmp_path / "nowhere" / "a.json")
     assert status == 3 and "a.json cannot be written: No such file or directory" in said
     assert labkit(saved, "--kind", "crash")[0] == 2

@@ -90,7 +90,7 @@ class ElectionNarrator(Narrator):
         return [
             Caption(
                 ("There is no leader yet.",),
-                ("Each node waits for a heartbeat until its random election timeout expires.",),
+                ("Each node waits for its random election timeout.",),
                 self.run.nodes,
             )
         ]
@@ -159,13 +159,13 @@ class ElectionNarrator(Narrator):
         voters = self._voters.pop(node, [])
         self._leader = max(self._leader or (term, node), (term, node))
         members = self.members_for(node)
-        why: Phrase = "{} of {} nodes voted for it: {}.", len(voters), len(members), voters
+        why: Phrase = "{} of {} voted for it: {}.", len(voters), len(members), voters
         if len(voters) < self.majority_for(node):
-            why = "Only {} of {} nodes voted for it, which is not a majority!", len(voters), len(members)
+            why = "Only {} of {} voted for it, which is not a majority!", len(voters), len(members)
         if not voters:  # it never stood, so nobody has counted
             why = ()
         tells = {flight.id: "I'm the leader" for flight in step.sent if _HEARTBEAT.match(flight.name)}
-        words, title = ("{} becomes the leader of term {}.", node, term), ("{} is elected", node)
+        words, title = ("{} becomes leader in term {}.", node, term), ("{} is elected", node)
         return Caption(words, why, [node, *voters], HEADLINE, labels=tells, chapter=self.chapter(), title=title)
 
     def give_up(self, step: Step) -> Caption:
@@ -327,7 +327,7 @@ ZH = {
     "An election": "一次选举",
     "{} voted for it, and it voted for itself.": "{} 投了它，它自己的一票也算。",
     "{} needs {} more votes to win.": "{} 还差 {} 票才能当选。",
-    "{} of {} nodes voted for it: {}.": "{2} 个中有 {1} 个投了它：{3}。",
+    "{} of {} voted for it: {}.": "{2} 个中有 {1} 个投了它：{3}。",
     "I'm the leader": "我是领导者",
     "It hasn't heard that {} is the leader, so it tries again in term {}.": (
         "它还不知道 {} 是领导者，于是在任期 {} 再次拉票。"
@@ -335,16 +335,14 @@ ZH = {
     "{} request votes": "{} 拉票",
     "{} requests votes": "{} 拉票",
     "{} needs one more vote to win.": "{} 还差一票就能当选。",
-    "Only {} of {} nodes voted for it, which is not a majority!": "{2} 个中只有 {1} 个投了它：这不是多数！",
-    "{} becomes the leader of term {}.": "{} 在任期 {} 当选领导者。",
+    "Only {} of {} voted for it, which is not a majority!": "{2} 个中只有 {1} 个投了它：这不是多数！",
+    "{} becomes leader in term {}.": "{} 在任期 {} 当选领导者。",
     "{} is elected": "{} 当选",
     "It has seen a higher term, {}.": "它看到了更高的任期 {}。",
     "{} steps down as leader.": "{} 不再是领导者。",
     "There is no leader yet.": "还没有领导者。",
     "There is no leader yet": "还没有领导者",
-    "Each node waits for a heartbeat until its random election timeout expires.": (
-        "每个节点等待心跳，直到其随机的选举超时到期。"
-    ),
+    "Each node waits for its random election timeout.": ("每个节点等待各自随机的选举超时。"),
     "The previous term had no winner, so it tries again in term {}.": "上一任期无人当选，于是它在任期 {} 再次拉票。",
     "{} has the votes of a majority.": "{} 得到多数票。",
     "There is no leader yet, so it requests votes for term {}.": ("还没有领导者，于是它在任期 {} 请其他节点投票。"),

@@ -188,7 +188,9 @@ export class Controls {
           onclick: () => this._python(),
         })
         : null,
-      past ? html("small", { class: "lk-forks" }, "You are in the past: any fault that you inject forks a new run") : null,
+      past
+        ? html("small", { class: "lk-forks" }, "You are in the past: any fault that you inject forks a new run")
+        : null,
     );
     if (held) (this.faultRow.querySelector(`[data-name="${held}"]`) ?? this.faultRow.querySelector("button"))?.focus();
   }

@@ -51,7 +51,11 @@ def test_a_program_that_is_always_the_same(tmp_path):
 @pytest.mark.parametrize(
     ("source", "kind", "cause"),
     [
-        ("self.known", "hash seed, so", "loops over a set: `for rumour in self.known:`; take it in order: sorted(...)"),
+        (
+            "self.known",
+            "hash seed, so",
+            "loops over a set: `for rumour in self.known:`; iterate in a fixed order: sorted(...)",
+        ),
         ("[str(hash('x'))]", "hash seed, so", "in tick: hash(), "),
         ("[str(random.random())]", "same hash seed too", "in tick: random.random(), "),
         ("[str(datetime.datetime.now())]", "same hash seed too", "in tick: datetime.now(), "),
@@ -95,7 +99,7 @@ def test_seed_and_seconds_are_those_asked_for(tmp_path):
     [
         ("program.txt", "", "neither a Python file"),
         ("book.ipynb", "{}", "is not a notebook"),
-        ("program.py", "print(1)", "makes no Cluster"),
+        ("program.py", "print(1)", "creates no Cluster"),
         ("program.py", "1 / 0", "ZeroDivisionError"),
         ("program.py", "def", "SyntaxError"),
     ],

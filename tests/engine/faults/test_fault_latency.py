@@ -82,10 +82,10 @@ def test_latencies_refuse_what_they_are_not():
         (lambda: latency.Exponential(mean=-1), "mean is -1"),
         (lambda: latency.Exponential(mean=0.1, floor=0.2), "0.2 or more"),
         (lambda: latency.LogNormal(median="long", sigma=1), "median is 'long'"),
-        (lambda: latency.Pareto(shortest=0, alpha=1), "above zero"),
-        (lambda: latency.Measured(samples=[]), "at least one"),
+        (lambda: latency.Pareto(shortest=0, alpha=1), "must be positive"),
+        (lambda: latency.Measured(samples=[]), "non-empty list"),
         (lambda: latency.Measured(samples=[0.1, -0.1]), "each sample is -0.1"),
-        (lambda: Cluster(Source, size=2, latency="fast"), "latency='fast': give a number of seconds, or a pair"),
+        (lambda: Cluster(Source, size=2, latency="fast"), "latency='fast': pass a number of seconds, a pair"),
         (lambda: Cluster(Source, size=2, latency=(0.2, 0.1)), "shortest, longest"),
         (lambda: Faults.from_json('[[1, "link", [], {"latency": {"$": "Normal"}}]]'), "no distribution"),
     ):

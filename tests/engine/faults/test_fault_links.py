@@ -43,7 +43,7 @@ def test_the_bandwidth_of_a_cluster_is_not_a_fault_and_is_back_after_one():
     cluster.run(3.0)
     assert came(cluster) == came(cluster.fork()) == [(n, round(1.05 + 0.1 * (n + 1), 6)) for n in range(10)]
     assert Past.of(cluster.trace).stable_for == 3.0
-    with pytest.raises(LabkitError, match="bytes a second, above zero"):
+    with pytest.raises(LabkitError, match="positive number of bytes per second"):
         Cluster(Burst, size=2, bandwidth=0)
 
 
@@ -219,9 +219,9 @@ def test_a_one_way_partition_lets_through_what_comes_back():
 def test_links_refuse_what_they_cannot_do():
     cluster = Cluster(Source, size=2)
     for settings, text in (
-        ({"bandwidth": 0}, "bytes a second, above zero"),
-        ({"queue": 1.5}, "a whole number"),
-        ({"burst": 0.5}, "1 or more"),
+        ({"bandwidth": 0}, "positive number of bytes per second"),
+        ({"queue": 1.5}, "as an integer"),
+        ({"burst": 0.5}, "at least 1"),
         ({"corrupt": 2}, "between 0 and 1"),
         ({"loss": True}, "between 0 and 1"),
         ({"clog": 1}, "True or False"),

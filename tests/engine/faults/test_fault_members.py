@@ -113,7 +113,7 @@ def test_errors_say_why_a_node_cannot_join():
     cluster.remove("n2")
     cluster.client("c1")
     for taken in ("n1", "n2", "n4", "c1"):
-        with pytest.raises(LabkitError, match=f"{taken} cannot join: the name is taken"):
+        with pytest.raises(LabkitError, match=f"{taken} cannot join: the name has already been used"):
             cluster.add(taken)
     with pytest.raises(LabkitError, match="there is no node 'n9'"):
         cluster.add("n5", like="n9")
@@ -121,7 +121,7 @@ def test_errors_say_why_a_node_cannot_join():
         cluster.add("n5", peers=["n1", "n9"])
     with pytest.raises(LabkitError, match="there is no node 'n9'"):
         cluster.inject([Fault(5.0, "add", "n5"), Fault(6.0, "crash", "n9")])
-    with pytest.raises(LabkitError, match="n5 cannot join: the name is taken"):
+    with pytest.raises(LabkitError, match="n5 cannot join: the name has already been used"):
         cluster.inject([Fault(5.0, "add", "n5"), Fault(6.0, "add", "n5")])
     cluster.add("n5")  # what was refused left nothing behind
     with pytest.raises(LabkitError, match="this cluster has a topology"):

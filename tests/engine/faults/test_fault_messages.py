@@ -94,7 +94,7 @@ def test_the_third_message_of_a_node_is_lost_at_once():
 
 def test_a_message_that_is_not_on_its_way_is_refused_by_code_and_passed_over_in_a_script():
     cluster = flying()
-    with pytest.raises(LabkitError, match="on their way: Number 1 from n1 to n2"):
+    with pytest.raises(LabkitError, match="in flight: Number 1 from n1 to n2"):
         cluster.drop("n2", "n1")
     assert not cluster.faults
     scripted = Cluster(Quick, size=3, seed=1, latency=0.1, faults=[Fault(0.135, "drop", "n2", "n1")])
@@ -107,8 +107,8 @@ def test_a_message_that_is_not_on_its_way_is_refused_by_code_and_passed_over_in_
     [
         (("n1",), {}, "takes a sender, a receiver"),
         (("n1", "n2", "Vote", 0), {}, "takes a sender, a receiver"),
-        (("n1", "n2"), {}, "by how much"),
-        (("n1", "n2"), {"seconds": -1}, "zero or more"),
+        (("n1", "n2"), {}, "needs the option seconds"),
+        (("n1", "n2"), {"seconds": -1}, "non-negative"),
         (("n1", "n2"), {"seconds": 1, "loss": 0.5}, "no option 'loss'"),
     ],
 )

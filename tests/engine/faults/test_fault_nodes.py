@@ -193,7 +193,7 @@ def test_a_restart_waits_for_the_crash_and_a_fault_for_an_event_by_its_number():
 
 
 def test_a_fault_cannot_wait_for_what_is_not_recorded():
-    with pytest.raises(LabkitError, match="leave out trace=False"):
+    with pytest.raises(LabkitError, match="remove trace=False"):
         Cluster(Source, size=2, trace=False, faults=[Fault(0.0, "heal", when=3)])
 
 

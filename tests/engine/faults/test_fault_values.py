@@ -57,15 +57,15 @@ def test_wrong_faults_are_refused_when_they_are_made():
         (lambda: Fault(1.0, "crash"), "the id of one node"),
         (lambda: Fault(1.0, "crash", "n1", loss=1), "crash has no option 'loss'; it has within"),
         (lambda: Fault(1.0, "heal", "n1"), "takes no arguments"),
-        (lambda: Fault(1.0, "clock", "n1", rate=-1), "above zero"),
+        (lambda: Fault(1.0, "clock", "n1", rate=-1), "must be positive"),
         (lambda: Fault(1.0, "clock", "n1", rate=1.0, jump=1.0), "not both"),
-        (lambda: Fault(1.0, "clock", "n1", drift=-2), "above -1"),
+        (lambda: Fault(1.0, "clock", "n1", drift=-2), "greater than -1"),
         (lambda: Fault(1.0, "slow", "n1", seconds=-1), "seconds=-1"),
-        (lambda: Fault(1.0, "link", "n1", "n2", "n3"), "ids of two nodes"),
+        (lambda: Fault(1.0, "link", "n1", "n2", "n3"), "one or two node ids"),
         (lambda: Fault(1.0, "partition"), "needs groups"),
-        (lambda: Fault(1.0, "crash", "n1", when=("sing", "n1", 1)), "nothing of the kind 'sing' happens"),
-        (lambda: Fault(1.0, "crash", "n1", when=("send", "n1")), "how many"),
-        (lambda: Faults(["crash"]), "is no fault"),
+        (lambda: Fault(1.0, "crash", "n1", when=("sing", "n1", 1)), "unknown event kind 'sing'"),
+        (lambda: Fault(1.0, "crash", "n1", when=("send", "n1")), "count"),
+        (lambda: Faults(["crash"]), "is not a fault"),
         (lambda: CRASHES.only("explode"), "no fault 'explode'"),
     ):
         with pytest.raises(LabkitError, match=text):
@@ -74,7 +74,7 @@ def test_wrong_faults_are_refused_when_they_are_made():
         Cluster(RaftElection, size=3, faults=[Fault(9.0, "partition", ["n1"], ["n9"])])
     cluster = Cluster(RaftElection, size=3)
     cluster.run(2.0)
-    with pytest.raises(LabkitError, match="is past, at 2 s"):
+    with pytest.raises(LabkitError, match="is in the past, because the time is 2 s"):
         cluster.inject(CRASHES)
 
 
@@ -155,11 +155,11 @@ def test_after_the_healing_everything_is_as_it_was(seed):
 
 def test_a_nemesis_refuses_what_makes_no_sense():
     for make, text in (
-        (lambda: nemesis(1, 5, 10, kinds=["magic"]), "no kind of fault 'magic'"),
+        (lambda: nemesis(1, 5, 10, kinds=["magic"]), "unknown kind of fault 'magic'"),
         (lambda: nemesis(1, 0, 10), "nodes=0"),
         (lambda: nemesis(1, "n1", 10), "nodes='n1'"),
         (lambda: nemesis(1, 3, 0), "seconds=0"),
-        (lambda: nemesis("x", 3, 1), "a whole number"),
+        (lambda: nemesis("x", 3, 1), "an integer"),
         (lambda: nemesis(1, 3, 1, heal_at=-1), "heal_at=-1"),
     ):
         with pytest.raises(LabkitError, match=text):

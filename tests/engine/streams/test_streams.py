@@ -280,10 +280,10 @@ def test_a_server_closes_and_waits_for_its_connections():
     ("call", "reason"),
     [
         (lambda: asyncio.open_connection("n7", 80), "no such node"),
-        (lambda: asyncio.open_connection("n1", "http"), "a port is a whole number"),
+        (lambda: asyncio.open_connection("n1", "http"), "a port must be an integer"),
         (lambda: asyncio.open_connection("n1", 443, ssl=True), "create_connection(ssl=...)"),
         (lambda: asyncio.start_server(silent, "n1", 80), "n2 cannot listen as 'n1'"),
-        (lambda: asyncio.start_server(silent, port=99999), "a port is a whole number"),
+        (lambda: asyncio.start_server(silent, port=99999), "a port must be an integer"),
     ],
 )
 def test_what_cannot_be_connected_is_refused_with_a_reason(call, reason):

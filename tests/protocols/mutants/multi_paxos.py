@@ -68,11 +68,11 @@ class ReadsAlone(MultiPaxos):
 
 
 MUTANTS = (
-    Mutant("begins anew", BeginsAnew, {"gaps": "One command for each index"}, seed=1),
-    Mutant("takes the lowest number", TakesTheLowestNumber, {"two entries": "One command for each index"}),
+    Mutant("begins anew", BeginsAnew, {"gaps": "One command per index"}, seed=1),
+    Mutant("takes the lowest number", TakesTheLowestNumber, {"two entries": "One command per index"}),
     Mutant("leaves gaps", LeavesGaps, {"gaps": "Progress"}, seed=11),
-    Mutant("breaks its promise", BreaksItsPromise, {"gaps": "One command for each index"}, seed=16),
-    Mutant("believes what it accepted", BelievesWhatItAccepted, {"adversary": "One command for each index"}, seed=2),
+    Mutant("breaks its promise", BreaksItsPromise, {"gaps": "One command per index"}, seed=16),
+    Mutant("believes what it accepted", BelievesWhatItAccepted, {"adversary": "One command per index"}, seed=2),
     Mutant("answers at once", AnswersAtOnce, {"gaps": "Linearizability"}),
     Mutant("reads alone", ReadsAlone, {"gaps": "Linearizability"}, seed=2),
 )

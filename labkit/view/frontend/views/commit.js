@@ -143,8 +143,12 @@ function outcome(transaction, count) {
     [...transaction.marks.keys()].map((node) => known(transaction, node, count)?.look).filter(Boolean),
   );
   if (looks.has("commit") && looks.has("abort")) return { look: "alarm", text: "‼ commit and abort" };
-  if (looks.has("commit")) return { look: "commit", text: looks.has("doubt") ? "✓ commit, not yet known to all" : "✓ commit" };
-  if (looks.has("abort")) return { look: "abort", text: looks.has("doubt") ? "✗ abort, not yet known to all" : "✗ abort" };
+  if (looks.has("commit")) {
+    return { look: "commit", text: looks.has("doubt") ? "✓ commit, not yet known to all" : "✓ commit" };
+  }
+  if (looks.has("abort")) {
+    return { look: "abort", text: looks.has("doubt") ? "✗ abort, not yet known to all" : "✗ abort" };
+  }
   return { look: "doubt", text: looks.size ? "? undecided" : "not started yet" };
 }
 
@@ -310,7 +314,9 @@ add({
         if (current !== before || end > fitted * 1.1) lanes.fit(trace.time[current.seq], fitted = end);
         setText(
           head,
-          `${title(current)} over time: ${current.seq < scene.count ? outcome(current, scene.count).text : "not started yet"}`,
+          `${title(current)} over time: ${
+            current.seq < scene.count ? outcome(current, scene.count).text : "not started yet"
+          }`,
         );
         lanes.draw(scene, scene.time < end);
       },

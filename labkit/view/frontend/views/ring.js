@@ -313,7 +313,9 @@ add({
       const unplaced = keys.filter(({ at }) => at === null).length;
       return [
         `${plural(share.length, "node")} with ${plural(tokens.length, "token")}`,
-        share.length ? `the largest share is ${(Math.max(...share) * share.length).toFixed(2)} times the fair share` : "",
+        share.length
+          ? `the largest share is ${(Math.max(...share) * share.length).toFixed(2)} times the fair share`
+          : "",
         plural(keys.length, "key"),
         wrong.length ? `${wrong.length} not at their owner: ${clip(wrong.map(({ key }) => key).join(", "), 40)}` : "",
         unplaced ? `${unplaced} without a position` : "",
