@@ -51,7 +51,7 @@ def _invalid(past: Past, step: Step) -> Finding | None:
         return None
     if not isinstance(shown, list) or not all(map(is_said, shown)):
         hint = "Call super().start() in start, and pass each Said to self.show"
-        return Finding(f"{node}'s shown is not a list of Said messages", [node], hint, "wrong-type")
+        return Finding(f"{node}.shown is not a list of Said messages", [node], hint, "wrong-type")
     if screen(step.after)[: len(before := screen(step.before))] != before:
         hint = "Change the screen only with self.show, which appends to it and saves it to disk"
         return Finding(f"{node} removed or moved a message on its screen", [node], hint, "rewritten")

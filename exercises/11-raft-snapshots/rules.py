@@ -168,7 +168,10 @@ def _cause(step: Step, log: list[Any]) -> tuple[str, str]:
             "and does `restore` get it?"
         )
     if _installs(step):
-        return "after-install", "It has just received a snapshot. What is in that, and does `restore` get all of it?"
+        return (
+            "after-install",
+            "It has just received a snapshot. What does it contain, and does `restore` get all of it?",
+        )
     new = [pair for pair in after["applied"] if pair not in step.before["applied"]]
     if any(0 < index <= after["discarded"] and log[index - 1]["command"] != command for index, command in new):
         return "discarded-too-early", "It applied an index that was discarded. Which index does the state cover?"

@@ -70,7 +70,7 @@ def no_reply(past: Past, call: Call) -> tuple[str, str]:
     if server not in asked:
         return (
             "owner-not-asked",
-            f"{server} owns shard {shard}, and {call.node} is not asking it. How would it find out?",
+            f"{server} owns shard {shard}, but {call.node} asks elsewhere. How would it find out?",
         )
     if _holders(past, shard) not in (None, [server]) and (stuck := unfinished_move(past)):
         return stuck

@@ -88,7 +88,7 @@ def unexplained(past: Past, step: Step, change: dict[str, int], applied: Mapping
         hint = "Is a commit on its disk before it is acknowledged or leaves in_doubt permanently?"
         return Finding(f"{bank}'s accounts change across a restart ({amounts})", [bank], hint, "commit-not-durable")
     text = f"{bank}'s accounts change ({amounts}), and no transaction explains it"
-    return Finding(text, [bank], "Do they start as a copy of OPENING, and change only by a commit?", "unexplained")
+    return Finding(text, [bank], "Do they start as a copy of OPENING, and change only on a commit?", "unexplained")
 
 
 def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> tuple[str, str]:

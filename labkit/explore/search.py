@@ -44,7 +44,7 @@ class Search:
         except KeyboardInterrupt:
             self.interrupted = True
         except BrokenExecutor as error:
-            raise LabkitError(f"a worker process died ({error}): explore(..., workers=1) shows where") from error
+            raise LabkitError(f"a worker process died ({error}): use explore(..., workers=1) to see where") from error
         stop = self._stop()
         if stop is not None and stop.error:
             raise LabkitError(stop.error)

@@ -68,4 +68,4 @@ def test_what_is_typed_is_drawn_and_nonsense_is_named(editor: Page):
     expect(editor.locator(".op")).to_have_count(3)
     expect(editor.get_by_text("Bob read 3, which was never written.").first).to_be_visible()
     editor.locator("textarea").fill("Ann: W(x)")
-    expect(editor.get_by_text("“W(x)” is no operation")).to_be_visible()
+    expect(editor.get_by_text("“W(x)” is not a valid operation")).to_be_visible()

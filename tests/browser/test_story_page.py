@@ -66,7 +66,7 @@ def test_a_sentence_says_what_happens_and_one_line_why(raft: Page):
     size = raft.locator(".lk-words").evaluate("one => parseFloat(getComputedStyle(one).fontSize)")
     assert 22 <= size <= 25
     place = raft.locator(".lk-words").bounding_box()
-    seek_to(raft, "n4 leads")
+    seek_to(raft, "n4 becomes leader")
     assert raft.locator(".lk-words").bounding_box()["y"] == place["y"], "the sentence stays in its place"
 
 
@@ -143,7 +143,7 @@ def test_a_chapter_is_a_click_away(raft: Page):
 
 
 def test_why_now_lights_up_the_causes_in_their_order(raft: Page):
-    seek_to(raft, "n4 leads")
+    seek_to(raft, "n4 becomes leader")
     raft.click("text=Why now?")
     causes = raft.locator(".lk-causes-list li")
     expect(causes.first).to_contain_text("n4's timer start_election fires")

@@ -45,7 +45,7 @@ def examine(tmp_path, text, name="program.py", options=()):
 def test_a_program_that_is_always_the_same(tmp_path):
     code, said = examine(tmp_path, PROGRAM.replace("SOURCE", "sorted(self.known)"))
     assert code == 0
-    assert "the same in 3 processes (1 cluster, " in said
+    assert "identical in 3 processes (1 cluster, " in said
 
 
 @pytest.mark.parametrize(
