@@ -50,7 +50,7 @@ def _reused_number(past: Past, call: Call) -> Explanation:
     for first in attempts(past, call)[:1]:
         for old in reversed(past.sent(call.node, "Request")):
             if old.seq < first.seq and old["number"] == first["number"] and old.time < call.time:
-                fact = f"{call.node} has already used the number {first['number']} for an earlier request"
+                fact = f"{call.node} has used the number {first['number']} for an earlier request too"
                 if _restarted(past, call.node, old.seq, first.seq):
                     return "number-not-durable", f"{fact}, before it restarted. Numbers must stay unique across a crash"
                 return "number-reused", f"{fact}. The server can tell requests apart only by client and number"

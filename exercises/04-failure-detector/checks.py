@@ -150,9 +150,7 @@ def adversary(s: Scenario) -> None:
 
 
 CRASHES = (shows_suspects, detected(SOON))
-ADAPTS = few_mistakes(
-    2, "The stalls all have the same length. After a false suspicion, how much longer do you wait?", STALLS
-)
+ADAPTS = few_mistakes(2, "The stalls all have the same length. After a mistake, how much longer do you wait?", STALLS)
 ASKS_OTHERS = few_mistakes(2, "Only one link is cut. Do you ask other members before you suspect one?")
 NEWEST_WINS = few_mistakes(3, "One link delivers late. How does a node tell which of two reports is newer?")
 SLOW_RULES = (shows_suspects, detected(QUICK, until=SLOW), ADAPTS, withdrawn(12.0), detected(PATIENT))

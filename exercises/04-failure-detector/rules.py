@@ -54,7 +54,7 @@ def unnoticed(past: Past, node: str, down: str) -> tuple[str, str]:
             hint += f", when a {last.message.kind} arrived that {last.message.sender} sent at {last.message.time:.2f} s"
         return "trusts-again", f"{hint}. Which messages show that a node is alive, and how old may they be?"
     if knowing := [id for id in past.up if down in suspects(past.state[id])]:
-        return "not-spread", f"It is suspected by {', '.join(knowing)}. How does that information reach {node}?"
+        return "not-spread", f"It is suspected by {', '.join(knowing)}. How does that news reach {node}?"
     return "unnoticed", (
         f"No node suspects it. Silence is the only sign of a crash: who waits for a message from {down}, and how long?"
     )
@@ -99,7 +99,7 @@ def _mistaken(past: Past, step: Step) -> Finding | None:
     text = f"{node} suspects {wrong[0]}, which is up, although no message has been lost or late"
     if past.now < LONGEST:
         return Finding(text, [node, wrong[0]], "Its first message may still be in flight. Trust it at first", "at-boot")
-    hint = f"A message may take {LONGEST:g} s. How long can the gap between two heartbeats be?"
+    hint = f"A message may take {LONGEST:g} s. How long can it be from one sign of life to the next?"
     return Finding(text, [node, wrong[0]], hint, "impatient")
 
 

@@ -102,7 +102,7 @@ def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Finding | None:
             "own-too-high",
             "A member's own entry counts only the messages that it sends. What else increments it?",
         )
-    return Finding(f"{author}'s message {text!r} carries {stamp}, but should carry {right}", [author], hint, diagnosis)
+    return Finding(f"{author}'s message {text!r} carries {stamp}, and should carry {right}", [author], hint, diagnosis)
 
 
 @exact_stamps.on_send("Said")

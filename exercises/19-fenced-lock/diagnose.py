@@ -82,7 +82,7 @@ def stalled(past: Past, job: Call, since: float) -> tuple[str, str]:
     if not past.sent(worker, since=recent):
         return "no-retry", (
             f"{worker} has sent nothing since {past.sent(worker)[-1].time:.3f} s. A message may be lost or refused, "
-            "and a lease may expire: what makes it retry?"
+            "and a lease may expire: what makes it try again?"
         )
     if not (grants := past.sent(SERVER, "Granted", since=recent)):
         if not past.received(SERVER, "Acquire", since=recent):

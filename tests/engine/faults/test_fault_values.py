@@ -66,7 +66,7 @@ def test_wrong_faults_are_refused_when_they_are_made():
         (lambda: Fault(1.0, "crash", "n1", when=("sing", "n1", 1)), "unknown event kind 'sing'"),
         (lambda: Fault(1.0, "crash", "n1", when=("send", "n1")), "count"),
         (lambda: Faults(["crash"]), "is not a fault"),
-        (lambda: CRASHES.only("explode"), "no fault 'explode'"),
+        (lambda: CRASHES.only("explode"), "unknown fault 'explode'"),
     ):
         with pytest.raises(LabkitError, match=text):
             make()
