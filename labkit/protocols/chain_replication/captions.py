@@ -107,6 +107,8 @@ class ChainServerNarrator(Narrator):
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
+    "{} transfers its state to {}.": "{} 把自己的状态传输给 {}。",
+    "{} forwards the update to {}.": "{} 把更新转发给 {}。",
     "{} removes {} from the chain.": "{} 把 {} 移出链。",
     "{} leaves the chain": "{} 离开链",
     "{} joins the end of the chain.": "{} 加入链的末尾。",
