@@ -28,7 +28,7 @@ def milliseconds(view, what: str) -> list[float]:
 def test_before_a_message_is_sent_the_view_waits_for_one(page: Page, tmp_path):
     document = eventful_run()
     empty = document | {"events": {name: [] for name in document["events"]}, "now": 0.0, "marks": []}
-    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text("No message was sent yet")
+    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text("No message has been sent yet")
 
 
 @pytest.mark.parametrize("at", [0.65, 1.683])
@@ -47,7 +47,7 @@ def test_counts_and_rates_by_type_are_those_of_the_trace(page: Page, tmp_path, a
     expect(lost).to_have_text(
         " · ".join([str(kinds["drop"]), *[", ".join(f"{k} {n}" for k, n in why.most_common())] * bool(why)])
     )
-    expect(view.locator("[data-line$=doubled] .lk-line-words")).to_have_text(str(kinds["duplicate"]))
+    expect(view.locator("[data-line$=duplicated] .lk-line-words")).to_have_text(str(kinds["duplicate"]))
     assert sum(sent.values()) > 50
 
 
