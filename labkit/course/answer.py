@@ -33,13 +33,15 @@ def executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]
     unknown = {name for one in selected for name in one.reads if name not in notebook and not definitions.of(name)}
     needed = [*names, *sorted(unknown.union(*(one.binds for one in selected)) - {*names, "*"})]
     failed = failed_cell(needed, executed, notebook, exempt=unknown.union(program.missing))
-    absent = _not_defined(lab, program.missing[0]) if program.missing else ""
+    absent = _not_defined(lab, program.missing[0], notebook) if program.missing else ""
     if problem := failed or absent or changed_since(selected, definitions) or "".join(program.objections[:1]):
         raise CourseError(problem)
     return program
 
 
-def _not_defined(lab: Lab, name: str) -> str:
+def _not_defined(lab: Lab, name: str, notebook: Mapping[str, Any]) -> str:
+    if name in notebook:
+        return f"{name} comes from another file or from a trial run, which are not graded. Define it in a cell."
     earlier = cells.continued_lab(cells.read(lab.notebook)) if lab.builds_on and lab.notebook.is_file() else None
     advice = not_passed(current_course().lab(earlier)) if earlier else ""
     what = name if name[0].islower() else f"class {name}"

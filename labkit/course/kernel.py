@@ -34,7 +34,11 @@ def failed_cell(
         if cell.error:
             return f"The cell that defines {name} does not compile: {cell.error}. Correct it and run it again."
         one = next(one for one in reversed(cell.statements) if name in one.binds)
-        if one.replaces and name not in exempt and (name not in notebook or _is_older(notebook[name], one)):
+        if (
+            isinstance(one.code, Defining)
+            and name not in exempt
+            and (name not in notebook or _is_older(notebook[name], one))
+        ):
             return (
                 f"The cell that defines {name} stopped with an error before it had finished that definition (line "
                 f"{one.code.lineno}). Read the error below that cell, correct it and run it again."

@@ -54,7 +54,7 @@ def assemble(lab: Lab, names: Sequence[str], notebook: Sequence[Cell], *, saved:
     """
     source = given_source(lab)
     program, given = Program([(GIVEN, source)], [GIVEN]), statements(source)
-    ignored, extended = _versions_of_given_code(program, given, names, notebook)
+    ignored, extended = _versions_of_given_code(program, given, names, notebook, saved)
     ignored |= set(_leftover_stubs(notebook)) if saved else set()
     definitions = Definitions(notebook, ignored, known=set().union(*(one.binds for one in given)))
     selected = definitions.select([*names, *extended])
@@ -71,7 +71,7 @@ def assemble(lab: Lab, names: Sequence[str], notebook: Sequence[Cell], *, saved:
 
 
 def _versions_of_given_code(
-    program: Program, given: Sequence[Statement], names: Sequence[str], notebook: Sequence[Cell]
+    program: Program, given: Sequence[Statement], names: Sequence[str], notebook: Sequence[Cell], saved: bool
 ) -> tuple[set[Statement], list[str]]:
     """The learner's statements that the given code takes the place of, and the given messages if any is extended."""
     theirs = [one for cell in notebook for one in cell.statements]
@@ -81,6 +81,9 @@ def _versions_of_given_code(
     protected = set().union(*(one.binds for one in written)) - {*names, *messages}
     ignored = {one for one in theirs if ast.dump(one.code) in ours}
     last = {name: one for one in theirs if one.replaces for name in one.binds}
+    if not saved:  # a kernel remembers edits of the given cell that have been undone
+        restored = {name for name in last if last[name] in ignored} - {*names}
+        ignored |= {one for one in theirs if isinstance(one.code, Defining) and one.binds <= restored}
     changed = sorted(name for name in protected if name in last and last[name] not in ignored)
     ignored |= {one for one in theirs if one.replaces and one.binds & protected and not one.binds & one.eager}
     if unused := [name for name in changed if last[name] in ignored]:

@@ -7,7 +7,8 @@ import pytest
 
 from labkit.catalog import CourseError, current_course
 from labkit.course.answer import run_program
-from labkit.course.program import Program, lab_of, read_notebook, saved_program
+from labkit.course.definitions import Cell
+from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 
 GOOD = "class Bully(Elector):\n    value = 1\n"
 STUB = "class Bully(Elector):\n    def start(self):\n        # YOUR CODE HERE\n        raise NotImplementedError\n"
@@ -96,6 +97,12 @@ def test_changes_to_given_code_are_noted_and_not_used() -> None:
     made = program("T = 5.0", uses("T"))
     assert run_program(made)("Bully").value() < 1 and "the lab gives T" in made.notes[0]
     assert program("T = 0.06  # another comment", GOOD).notes == []
+
+
+def test_an_edit_of_a_given_message_that_was_undone_is_forgotten() -> None:
+    texts = ["class Ping(Message):\n    n: int", "class Ping(Message):\n    pass", uses("Ping")]
+    executed = [Cell.parse(f"In [{number}]", text) for number, text in enumerate(texts)]
+    assert assemble(current_course().lab("bully"), ["Bully"], executed, saved=False)[0].own == [texts[2].rstrip()]
 
 
 @pytest.mark.parametrize(
