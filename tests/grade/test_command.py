@@ -110,7 +110,7 @@ def test_a_term(here: Path) -> None:
     # The lab is corrected.
     replace_in(here / "exercises/01-echo/checks.py", "return 1 / 0", "return None")
     assert "S3 (3): lab error -> 4 (regraded)" in grade()
-    assert "0 graded, 3 unchanged" in grade("in.zip", "--seeds", "1")
+    assert "0 graded, 4 unchanged" in grade("in.zip", "--seeds", "1")
     grade("in.zip", "--out", "again", "--replay", "grades/grades.json")
     seeds = [json.loads(Path(out, "grades.json").read_text())["grades"][0]["seeds"] for out in ("grades", "again")]
     assert seeds[0] == seeds[1] != []
