@@ -14,7 +14,6 @@ from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.parts import COLLECT, Build
 from labkit.catalog import current_course
 from labkit.catalog.plugins import PROTOCOLS
-from labkit.course.defence.session import mark_answers
 from labkit.engine.loop import VirtualLoop
 from labkit.errors import LabkitError
 from labkit.grade import wire
@@ -36,7 +35,7 @@ def prepare() -> None:
 
 
 def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None:
-    """Load the program, then answer the referee's `Search` and `Defence` requests."""
+    """Load the program, then answer the referee's `Search` requests."""
     sys.stdout = sys.stderr = Printed()
     load(program, program.nodes, code or compiled(program))
     build = builder(vars(sys.modules["__main__"]).__getitem__, program.nodes[0])
@@ -44,8 +43,7 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     gc.disable()  # as in `Part.all_runs`
     with link.makefile("rb") as lines:
         for number, line in enumerate(lines, 1):
-            asked = wire.decode_search(line)
-            answer = _search(asked, build) if isinstance(asked, wire.Search) else _mark(asked, build)
+            answer = _search(wire.decode_search(line), build)
             link.sendall(wire.encode(answer) + b"\n")
             if number % COLLECT == 0:
                 gc.collect()
@@ -58,15 +56,6 @@ def _search(asked: wire.Search, build: Build) -> wire.Searched:
     except Exception:  # the strict run shows whose fault it is
         return wire.Searched(failed=True, events=0)
     return wire.Searched(run.violation is not None, len(run.trace))
-
-
-def _mark(asked: wire.Defence, build: Build) -> wire.Marked:
-    gc.enable()
-    try:
-        right, _ = mark_answers(labkit.course.load(asked.exercise), build, asked.word, asked.code)
-    except LabkitError as error:
-        return wire.Marked(0, str(error))
-    return wire.Marked(right)
 
 
 def _step() -> object:

@@ -88,19 +88,11 @@ class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     machines: list[tuple[str, bool]] | None = None  # new nodes and clients: the id, and whether it is a client
 
 
-class Search(msgspec.Struct, forbid_unknown_fields=True, tag=True):
+class Search(msgspec.Struct, forbid_unknown_fields=True):
     """To the process that holds the whole cluster: make the adversary's run with this seed."""
 
     exercise: str
     seed: int
-
-
-class Defence(msgspec.Struct, forbid_unknown_fields=True, tag=True):
-    """To the same process: how many of the answers in this code are right?"""
-
-    exercise: str
-    word: str
-    code: str
 
 
 # -- from the node
@@ -203,22 +195,14 @@ class Searched(msgspec.Struct, forbid_unknown_fields=True):
     events: Annotated[int, msgspec.Meta(ge=0, le=1 << 53)]
 
 
-class Marked(msgspec.Struct, forbid_unknown_fields=True):
-    """The reply to a `Defence`. The student's code could forge it, but that code would be visible in the notebook."""
-
-    right: int
-    error: str = ""
-
-
 encode: Callable[[Any], bytes] = msgspec.json.Encoder().encode
 decode_program = msgspec.json.Decoder(Program).decode
 decode_command = msgspec.json.Decoder(Command).decode
 decode_exit_status = msgspec.json.Decoder(ExitStatus).decode
 decode_boot = msgspec.json.Decoder(Boot).decode
 decode_event = msgspec.json.Decoder(Event).decode
-decode_search = msgspec.json.Decoder(Search | Defence).decode
+decode_search = msgspec.json.Decoder(Search).decode
 decode_searched = msgspec.json.Decoder(Searched).decode
-decode_marked = msgspec.json.Decoder(Marked).decode
 decode_answer = msgspec.json.Decoder(Answer).decode
 decode_loaded = msgspec.json.Decoder(Loaded).decode
 

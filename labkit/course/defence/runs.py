@@ -1,79 +1,119 @@
-"""Runs that a learner has never seen, from which the questions of a defence are made."""
+"""New runs of a learner's program, and the steps in them that a defence can ask about.
+
+This module and `questions` read nothing but traces, so the referee, whose nodes run in other processes, finds the same
+questions as the notebook. Only `visible_state` and `explanation`, which marking does not need, inspect the program.
+"""
 
 from __future__ import annotations
 
+import io
 import random
-from collections.abc import Sequence
-from contextlib import suppress
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from contextlib import redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass
-from functools import cached_property
-from operator import attrgetter
-from typing import Any
+from typing import Literal, NamedTuple
 
+from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import Build, Part
+from labkit.authoring.requests import RequestMismatch
+from labkit.check.steps import Step, read_steps
 from labkit.cluster import Cluster
-from labkit.course.defence.conditions import Conditions
-from labkit.course.defence.steps import Effects, Step, data_in, steps
 from labkit.engine.faults import Faults
+from labkit.errors import BudgetExceeded
 
-RUNS, EVENTS = 6, 30_000  # of a part, in which a question's options are found: fewer runs if they are long
-FEWEST, MOST = 3, 4  # options of a question
-SOONEST = 10  # of the moments at which a node does the same
-READABLE = 300  # characters of a message that is asked about
-LATER = 0.5  # seconds that a run goes on after the moment of a question
+RUNS, EVENTS = 12, 40_000  # no further run is started after this many runs, or events in all
+
+
+class Handler(NamedTuple):
+    """What a class reacts to. cause: "message", "timer" or "boot". name: of the message class or the timer."""
+
+    program: str
+    cause: str
+    name: str
+
+    def __str__(self) -> str:
+        event = "a restart" if self.cause == "boot" else f"the {self.cause} `{self.name}`"
+        return f"how `{self.program}` handles {event}"
+
+
+class Case(NamedTuple):
+    """A step in a run. begins: the event before which the node's state is shown; for a restart, the crash."""
+
+    run: Cluster
+    step: Step
+    begins: int
 
 
 @dataclass(frozen=True)
 class DefenceQuestion:
-    """A question about a moment of a run. `now` is the cluster at that moment, `then` the same a little later."""
+    """A multiple-choice question about one step of a node.
 
-    text: str  # Markdown
+    text, note: the question and how to read its options, in Markdown. about: the handler, in Markdown. sent, changed:
+    the message classes and the attributes that the answer concerns.
+    """
+
+    kind: Literal["effects", "value", "restart"]
+    text: str
     options: tuple[str, ...]
     answer: str
-    now: Cluster
-    then: Cluster
-    nodes: tuple[str, ...]  # those whose state the learner needs
-    about: str  # what to look at again after a wrong answer
-    disk: bool = True  # whether what is on the disk may be shown
-    note: str = ""  # how to read the options
+    about: str
+    case: Case
+    sent: tuple[str, ...] = ()
+    changed: tuple[str, ...] = ()
+    note: str = ""
 
 
-class UnseenRuns:
-    """Fresh runs of one part, seeded by `word`, and the steps that the classes `names` took in them."""
-
-    def __init__(self, part: Part, build: Build, names: Sequence[str], word: float):
-        self.part, self.names = part, names
-        self._build, self._word = build, word
-
-    @cached_property
-    def runs(self) -> list[Cluster]:
-        """The clusters after their runs. An exception ends a run early."""
-        rng = random.Random(f"{self.part.name}/{self._word}")
-        made: list[Cluster] = []
-        for seed in [rng.randrange(1 << 30) for _ in range(RUNS)]:
-            if sum(len(run.trace) for run in made) > EVENTS:
-                break
-            cluster = self.part.maker(self._build)(seed, Faults())
-            with suppress(Exception):  # a program that isn't right yet may answer nonsense, or never end
-                self.part.drive(cluster)
-            made.append(cluster)
-        return made
-
-    @cached_property
-    def steps(self) -> dict[str, dict[Effects, list[Step]]]:
-        """The learner's steps by cause and effects. Only the earliest are kept, because a fork replays the run."""
-        data = data_in(self.runs)
-        found: dict[str, dict[Effects, list[Step]]] = {}
-        seen = [one for run in self.runs for one in steps(run, self.names, data)]
-        for one in sorted(seen, key=attrgetter("seq")):
-            if len(one.happens) <= READABLE:
-                found.setdefault(one.cause, {}).setdefault(one.effects, []).append(one)
-        return {cause: {effects: those[:SOONEST] for effects, those in group.items()} for cause, group in found.items()}
-
-    @cached_property
-    def conditions(self) -> Conditions:
-        return Conditions({kind for kind in self.runs[0].programs.values() if kind.__name__ in self.names})
+def cases(exercise: Exercise, build: Build, rng: random.Random) -> dict[Handler, list[Case]]:
+    """Run the lab's parts with new seeds, and return the steps of the learner's nodes by handler, in order."""
+    parts = [part for part in exercise.parts if isinstance(part, Part) and part.defended]
+    found: dict[Handler, list[Case]] = defaultdict(list)
+    events = 0
+    for part in (rng.sample(parts, len(parts)) * RUNS)[:RUNS]:
+        run = _run(part, build, rng.randrange(1 << 30))
+        roles = part.roles or dict.fromkeys(run.trace.nodes, exercise.nodes[0])
+        for handler, case in _steps(run, {id: name for id, name in roles.items() if name in exercise.nodes}):
+            found[handler].append(case)
+        if (events := events + len(run.trace)) > EVENTS:
+            break
+    return found
 
 
-def shuffled(found: Sequence[Any], rng: random.Random) -> list[Any]:
-    return rng.sample(found, len(found))
+def _run(part: Part, build: Build, seed: int) -> Cluster:
+    """A run of the part. It ends early if an unfinished program never stops, or gives the scenario unusable replies."""
+    cluster = part.maker(build)(seed, Faults())
+    unfinished = suppress(BudgetExceeded, RequestMismatch, LookupError, TypeError, ValueError, AttributeError)
+    with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()), unfinished:
+        part.drive(cluster)
+    return cluster
+
+
+def _steps(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler, Case]]:
+    """The complete steps of these nodes, up to the first exception. A faulty disk can delay or undo a step's effects,
+    so a node that has one is omitted from then on."""
+    end = next((event.seq for event in run.trace.select("error")), len(run.trace))
+    roles, interrupted, crashes = dict(roles), set[str](), dict[str, int]()
+    for step in read_steps(run.trace):
+        if step.seq >= end:
+            return
+        node = str(step.node)
+        if not isinstance(step, Step):
+            if step.kind in ("faulty", "damage"):
+                roles.pop(node, None)
+            elif step.kind == "crash" and node not in interrupted:
+                crashes[node] = step.seq
+            interrupted.discard(node)
+        elif step.interrupted:
+            interrupted.add(node)
+        elif node in roles and step.cause == "boot":
+            if node in crashes or not step.before:
+                yield Handler(roles[node], "boot", ""), Case(run, step, crashes.pop(node, step.first))
+        elif node in roles and step.cause != "wakeup" and "<" not in step.timer and not _is_unused_reply(step):
+            name = step.timer if step.message is None else step.message.kind
+            yield Handler(roles[node], step.cause, name), Case(run, step, step.first)
+
+
+def _is_unused_reply(step: Step) -> bool:
+    """Whether a reply had no effect. It may have answered a `call` that was over, and then none of the code ran."""
+    request = step.message and step.message.cause
+    return request is not None and request.sender == step.node and not (step.sent or step.changed)

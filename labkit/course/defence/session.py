@@ -1,7 +1,7 @@
 """`defend`: five questions about the learner's own program, in runs that the learner has not seen.
 
 Without a word it is practice: the questions are new each time, and each answer is revealed. With the instructor's word
-the questions are reproducible, and the answers are encoded in a code that `labkit defence` marks (`mark_answers`).
+the questions are reproducible, and the answers are encoded in a code that `labkit.grade.defence` marks.
 """
 
 from __future__ import annotations
@@ -20,9 +20,11 @@ from labkit.authoring.parts import Build
 from labkit.catalog import current_course
 from labkit.course import sealed
 from labkit.course.checking import classes
+from labkit.course.defence.explanation import Execution, explanation
+from labkit.course.defence.program import as_marked
 from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion
-from labkit.course.defence.visible_state import state_shown
+from labkit.course.defence.visible_state import recorded_state, state_shown
 from labkit.display import STYLE, Card
 from labkit.errors import LabkitError
 from labkit.view import Replay
@@ -33,8 +35,13 @@ NUMBER = 5  # questions
 LETTERS = "ABCD"
 LOOKING = "Running your program to find a question …"
 NOTHING = (
-    "There is nothing to defend yet: {nodes} did too little in these runs. Get a part of check({name!r}) to pass first."
+    "There are no questions yet, because {nodes} did too little in these runs. Pass a part of check({name!r}) first."
 )
+NONDETERMINISTIC = (
+    "**Your program is not deterministic**, so this step cannot be replayed, and a defence in class cannot be marked. "
+    "Use `self.random` and `self.now`, and keep all state in attributes of the node."
+)
+LATER = 0.5  # virtual seconds for which the replay continues after the step
 
 
 def defend(name: str, word: str | None = None) -> None:
@@ -46,6 +53,8 @@ def defend(name: str, word: str | None = None) -> None:
     exercise, find = load(name), classes(sys._getframe(1).f_globals, current_course().lab(name))
     for node in exercise.nodes:
         find(node)
+    if word is not None:
+        find = as_marked(exercise, sys._getframe(1).f_globals, find)
     build = builder(find, exercise.nodes[0])
     if sealed.solved():
         from IPython.display import display
@@ -122,37 +131,42 @@ def answer_code(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str
     return f"{letters}-{hashlib.sha256(texts.encode()).hexdigest()[:4]}"
 
 
-def mark_answers(exercise: Exercise, build: Build, word: str, code: str) -> tuple[int, int]:
-    """Return (correct answers, questions) for a code. Raises `LabkitError` if it is for another program or word."""
-    asked = list(islice(questions(exercise, build, word), NUMBER))
-    letters = code.partition("-")[0]
-    answers = [one.options[LETTERS.index(letter)] for one, letter in zip(asked, letters, strict=False)
-               if LETTERS.index(letter) < len(one.options)]  # fmt: skip
-    if len(answers) != len(asked) or answer_code(asked, answers) != code:
-        raise LabkitError(f"{code} does not fit: it was given to another program, or for another word")
-    return sum(one.answer == said for one, said in zip(asked, answers, strict=True)), len(asked)
-
-
 # --- as HTML
 
 
 def _asked(question: DefenceQuestion, number: int) -> str:
-    """A question with the frozen moment: a picture, and what the nodes know."""
-    picture = Replay(question.now, at=float(question.now.now)).poster()
+    """A question with a picture of the cluster and the state of the node, just before the step."""
+    case, note = question.case, question.note
+    try:
+        state = state_shown(case)
+        if draws := Execution(case).draws:
+            note = f"In this step, the random number generator behaves as follows: {', then '.join(draws)}. {note}"
+    except LabkitError:
+        state = recorded_state(case)
+        note = f"{NONDETERMINISTIC} {note}"
+    picture = Replay(case.run, at=case.begins - 1).poster()
     text = sealed.rendered(f"{number} of {NUMBER}. {question.text}")
-    state = state_shown(question.now, question.nodes, question.disk)
-    return f'{text}<div class="picture">{picture}</div>{state}<div class="note">{sealed.rendered(question.note)}</div>'
+    return f'{text}<div class="picture">{picture}</div>{state}<div class="note">{sealed.rendered(note)}</div>'
 
 
 def revealed(question: DefenceQuestion, given: str | None) -> Card:
-    """A card with the correct answer and a replay of what follows. `given` is None in a solved notebook."""
-    right = given == question.answer
-    said = f"Right: {given}." if right else f"You said: {given}. In fact: {question.answer}."
+    """A card with the correct answer, the lines that decide it, and a replay. `given` is None in a solved notebook."""
+    said = (
+        f"Correct: {given}."
+        if given == question.answer
+        else f"You answered: {given}. Correct answer: {question.answer}."
+    )
     if given is None:
         others = " / ".join(option for option in question.options if option != question.answer)
-        said = f"The answer: {question.answer}. (The other options: {others}.)"
-    played = Replay(question.then, at=len(question.now.trace)).fragment()
-    return _card(f"{sealed.rendered(question.text)}<p><strong>{escape(said)}</strong></p>{played}", said)
+        said = f"Correct answer: {question.answer}. (Other options: {others}.)"
+    run, step = question.case.run, question.case.step
+    try:
+        lines = explanation(question, Execution(question.case))
+        played = Replay(run.fork(at=min(run.now, step.time + LATER)), at=step.first).fragment()
+        lines += f"<details><summary>Watch this step</summary>{played}</details>"
+    except LabkitError:
+        lines = sealed.rendered(NONDETERMINISTIC)
+    return _card(f"{sealed.rendered(question.text)}<p><strong>{escape(said)}</strong></p>{lines}", said)
 
 
 def _nothing(exercise: Exercise) -> Card:

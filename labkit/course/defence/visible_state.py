@@ -1,163 +1,149 @@
-"""Renders the state that a learner needs to predict a step: attributes, timers and messages in flight."""
+"""Renders what a learner needs to predict a step: the node's attributes, disk, timers and suspended coroutines."""
 
 from __future__ import annotations
 
-import re
-from collections import deque
-from collections.abc import Iterator, Sequence
+import asyncio
+import linecache
+import sys
+from collections.abc import Iterable, Iterator
+from functools import partial
 from html import escape
-from itertools import accumulate
+from math import inf, nextafter
+from random import Random
+from types import FrameType
 from typing import Any
 
 from labkit.cluster import Cluster
-from labkit.engine.descriptions import brief, describe
+from labkit.course.defence.runs import Case
+from labkit.engine.descriptions import brief
 from labkit.engine.message_faults import in_flight
 from labkit.engine.process import Process
 from labkit.engine.timers import Timer
-from labkit.engine.values import ObjectState, object_state, plain
+from labkit.engine.values import ObjectState, in_order, object_state, without_addresses
 from labkit.node import Node
 
-LONG, SHORT = 700, 200  # characters of a value: of one node, and of several nodes
-DISK = 40  # the same, of what is on the disks of several nodes
-LATELY = 40  # messages
-TIMERS = "timers"
-OVER = " The `call` that it answers is over."
-OPAQUE = re.compile(" at 0x|<Task ")  # what says nothing to a reader
-STYLE = "overflow:auto;max-height:32em;font-size:12.5px;margin:.4em 0"
-CELL = "padding:1px 10px 1px 0;text-align:left;vertical-align:top"
+LONG, DEPTH = 3_000, 6  # characters and levels of nesting of a value
+REPEATED = 40  # characters of a value on the disk that is shown even if an attribute holds it too
+BRACKETS = {list: "[{}]", tuple: "({})", set: "{{{}}}"}
+CELL = "padding:1px 10px 1px 0;text-align:left;vertical-align:top;overflow-wrap:break-word"
 
 
-def state_shown(cluster: Cluster, nodes: Sequence[str], disk: bool) -> str:
-    """The state of these nodes as an HTML table. disk: also show disk entries that no attribute holds."""
-    columns = {id: _known(cluster, id, disk) for id in nodes}
-    names = dict.fromkeys(name for known in columns.values() for name in known)
-    head = "".join(f'<th style="{CELL}">{escape(id)}</th>' for id in nodes)
-    rows = [f'<tr><td style="{CELL}">at {cluster.now:.3f} s</td>{head}</tr>']
-    for name in names:
-        length = LONG
-        if len(nodes) > 1 and name != TIMERS:
-            length = DISK if name.startswith("disk[") else SHORT
-        cells = [_brief(known[name], length) if name in known else "" for known in columns.values()]
-        row = "".join(f'<td style="{CELL};{_room(cell)}">{escape(cell)}</td>' for cell in cells)
-        rows.append(f'<tr><th style="{CELL}">{escape(name)}</th>{row}</tr>')
-    more = _under_way(cluster) if len(nodes) > 1 else "".join(_lately(cluster, id, disk) for id in nodes)
-    return f'<div style="{STYLE}" tabindex="0"><table>{"".join(rows)}</table></div>{_waiting(cluster, nodes)}{more}'
+def state_shown(case: Case) -> str:
+    """The state of the node before the step, as HTML. Raises `LabkitError` if the run cannot be replayed."""
+    cluster = case.run.fork(at=case.begins - 1)
+    cluster.advance(nextafter(case.run.trace[case.begins].time, -inf))  # a coroutine may wake up without an event
+    process, nodes = cluster.network.machines[case.step.node].process, programs(cluster, case.step.node)
+    if not isinstance(process, Process):  # the crash was triggered by the event before it
+        return recorded_state(case)
+    rows = [(prefix + name, readable(value)) for prefix, node in nodes.items() for name, value in _attributes(node)]
+    if case.step.cause == "boot":
+        return _table(case, rows)
+    held = {text for _, text in rows} | {readable(vars(one)) for one in vars(process.node).values() if _is_object(one)}
+    stored = [(f"disk[{key!r}]", readable(value)) for key, value in process.disk.items()]
+    rows += [(name, text) for name, text in stored if len(text) <= REPEATED or text not in held]
+    rows += [("peers", readable(process.peers)), ("now (local clock)", readable(process.clock()))]
+    return _table(case, [*rows, *_event(case, cluster, process), *_coroutines(process)])
 
 
-def _room(text: str) -> str:
-    """A long text gets a column in which it can be read, even if the table has to scroll then."""
-    return f"overflow-wrap:anywhere;min-width:{min(len(text), 28)}ch"
+def recorded_state(case: Case) -> str:
+    """The public attributes before the step, as HTML. They come from the trace, so no replay is needed."""
+    return _table(case, [(name, brief(value, LONG)) for name, value in case.step.before.items()])
 
 
-def _known(cluster: Cluster, id: str, disk: bool) -> dict[str, Any]:
-    node = cluster.nodes[id]
-    known = {
-        name: shown
-        for name, value in _attributes(cluster, id)
-        if name != "_process"
-        and not isinstance(value, Timer | Node)
-        and not OPAQUE.search(repr(shown := _opened(value)))
-    }
-    if disk:
-        held = [*known.values(), *map(object_state, vars(node).values())]
-        known |= {f"disk[{key!r}]": value for key, value in node.disk.items() if value not in held}
-    timers = ", ".join(f"{name} in {1000 * (due - cluster.now):.0f} ms" for due, name in pending_timers(cluster, id))
-    return known | ({TIMERS: timers} if timers else {})
-
-
-def _brief(value: Any, length: int) -> str:
-    """A value in one line. Of a long list, such as a log, the end: that is where it grows."""
-    text = brief(value, length)
-    if length in (SHORT, DISK) or not isinstance(value, list) or not text.endswith("…"):
-        return text
-    fits = sum(size <= length for size in accumulate(len(repr(item)) + 2 for item in reversed(value)))
-    return f"{len(value)} items, the last of them: {brief(value[-max(fits, 1) :], length)}"
-
-
-def _attributes(cluster: Cluster, id: str) -> Iterator[tuple[str, Any]]:
-    """The attributes of a node, of its parts, and of objects that they keep: "raft.log", "store.data"."""
-    process = cluster.network.machines[id].process
-    parts = process.parts if isinstance(process, Process) and process.parts else {}
-    for before, node in {"": cluster.nodes[id], **{f"{path}.": part.node for path, part in parts.items()}}.items():
-        for name, value in vars(node).items():
-            if type(object_state(value)) is ObjectState and not isinstance(value, Node):
-                yield from ((f"{before}{name}.{inner}", item) for inner, item in vars(value).items())
-            else:
-                yield before + name, value
-
-
-def _opened(value: Any, depth: int = 3) -> Any:
-    """A value in which plain objects, such as a store, show what they hold."""
-    if depth and isinstance(value, dict):
-        return {key: _opened(one, depth - 1) for key, one in value.items()}
-    if depth and type(value).__repr__ is object.__repr__ and hasattr(value, "__dict__"):
-        return {"$": type(value).__name__} | _opened(vars(value), depth - 1)
-    return value
-
-
-def pending_timers(cluster: Cluster, id: str) -> list[tuple[float, str]]:
-    """A node's pending timers as (due time, name), the earliest first."""
-    pending: dict[int | None, tuple[float, str]] = {}
-    for event in cluster.trace.select("set", "cancel", "timer", "start", node=id):
-        if event.kind == "set" and event.due is not None:
-            pending[event.id] = (event.due, event.data)
-        elif event.kind == "start":
-            pending.clear()
-        else:
-            pending.pop(event.id, None)
-    return sorted(pending.values())
-
-
-def timer_arguments(cluster: Cluster, id: str, timer: int | None) -> str:
-    """A sentence that gives the arguments of a pending timer; "" if it has none."""
-    process = cluster.network.machines[id].process
-    for _, _, fire, one in cluster.loop.heap:
-        if isinstance(one, Timer) and one.id == timer and one.args and getattr(fire, "__self__", None) is process:
-            said = ", ".join("…" if OPAQUE.search(repr(value)) else brief(plain(value), SHORT) for value in one.args)
-            return f" It calls `{one.name}({said})`."
-    return ""
-
-
-def call_answered(cluster: Cluster, id: str, message: int | None) -> str:
-    """A sentence on whether the call that this in-flight message answers still waits; "" if it is not a reply."""
-    process = cluster.network.machines[id].process
-    call = next((one.envelope.reply for one in in_flight(cluster.network) if one.id == message), None)
-    if call is None or not isinstance(process, Process):
-        return ""
-    since = process.called_at(call)
-    if since is None:
-        return OVER
-    return f" It answers the `call` of {1000 * (cluster.now - since):.0f} ms ago, which still waits."
-
-
-def _lately(cluster: Cluster, id: str, disk: bool) -> str:
-    """What a node has heard and said, if that matters: a coroutine that waits knows more than the attributes say, and
-    what is on a disk that isn't shown depends on what came last."""
-    process = cluster.network.machines[id].process
-    if not isinstance(process, Process) or (disk and process.idle):
-        return ""
-    last = deque(cluster.trace.select("deliver", "send", node=id), maxlen=LATELY)
-    said = "".join(
-        f"<li>{1000 * (one.time - cluster.now):.0f} ms: {escape(describe(one, cluster.trace))}</li>" for one in last
+def _table(case: Case, rows: Iterable[tuple[str, str]]) -> str:
+    """A table of names and values. Rows without a value are omitted."""
+    cells = (
+        f'<th style="{CELL}">{escape(name)}</th><td style="{CELL};white-space:pre-line">{escape(text)}</td>'
+        for name, text in rows
+        if text
     )
-    return f"<details><summary>What {id} has heard and said lately</summary><ul>{said}</ul></details>"
+    node, when = case.step.node, "the crash" if case.step.cause == "boot" else "this step"
+    return (
+        f'<div style="overflow:auto;max-height:32em;font-size:12.5px;margin:.4em 0" tabindex="0">The state of '
+        f"{escape(node)} (class {case.run.programs[node].__name__}) before {when}:"
+        f"<table>{''.join(f'<tr>{row}</tr>' for row in cells)}</table></div>"
+    )
 
 
-def _waiting(cluster: Cluster, nodes: Sequence[str]) -> str:
-    """The clients that wait for an answer; of one node, if only that is shown."""
-    waits = [
-        f"<li>{one.client} waits for {one.to}'s answer to {escape(brief(one.request, LONG))}</li>"
-        for one in cluster.history
-        if one.outcome == "pending" and (len(nodes) > 1 or one.to in nodes)
-    ]
-    return f"<ul>{''.join(waits)}</ul>" if waits else ""
+def programs(cluster: Cluster, id: str) -> dict[str, Any]:
+    """A node and its parts, by the prefix of their attributes; empty while it is down."""
+    process = cluster.network.machines[id].process
+    if not isinstance(process, Process):
+        return {}
+    return {"": process.node} | {f"{path}.": part.node for path, part in process.parts.items()}
 
 
-def _under_way(cluster: Cluster) -> str:
-    """The messages on their way, folded."""
-    flying = [
-        f"<li>{one.sender} → {one.receiver}: {escape(brief(one.envelope.message, LONG))}</li>"
-        for one in in_flight(cluster.network)
-    ]
-    head = f"{len(flying)} message{'s' * (len(flying) != 1)} on the way"
-    return f"<details><summary>{head}</summary><ul>{''.join(flying)}</ul></details>" if flying else ""
+def is_learners(frame: FrameType) -> bool:
+    """Whether a frame runs code of a notebook or a lab, as opposed to labkit or another library."""
+    module = str(frame.f_globals.get("__name__"))
+    if module.startswith("labkit."):
+        return module.startswith("labkit.labs.")
+    return module.partition(".")[0] not in sys.stdlib_module_names and "site-packages" not in frame.f_code.co_filename
+
+
+def readable(value: Any) -> str:
+    """A value in one line; "" if it is a function, a node or a random number generator."""
+    if callable(value) or isinstance(value, Node | Random):
+        return ""
+    text = _written(value, DEPTH)
+    return text if len(text) <= LONG else f"{text[: LONG // 2]} … {text[-LONG // 2 :]}"
+
+
+def _written(value: Any, depth: int) -> str:
+    """Like `repr`, with short numbers, sorted sets, and the attributes of objects that have no `repr` of their own."""
+    kind, inner = type(value), partial(_written, depth=depth - 1)
+    if isinstance(value, Timer):
+        return "<pending timer>" if value.pending else "<timer, not pending>"
+    if isinstance(value, asyncio.Future):
+        return f"<{'finished' if value.done() else 'pending'} {kind.__name__.lower()}>"
+    if kind is float:
+        return repr(round(value, 4))
+    if depth and isinstance(value, dict):
+        return f"{{{', '.join(f'{inner(key)}: {inner(item)}' for key, item in value.items())}}}"
+    if depth and kind in BRACKETS and value:
+        items = ", ".join(map(inner, in_order(value) if kind is set else value))
+        return BRACKETS[kind].format(items + "," * (kind is tuple and len(value) == 1))
+    if kind.__repr__ is not object.__repr__ and not callable(value):
+        return without_addresses(repr(value))
+    if depth and _is_object(value):
+        return f"{kind.__name__}({', '.join(f'{name}={inner(item)}' for name, item in vars(value).items())})"
+    return f"<{kind.__name__}>"
+
+
+def _is_object(value: Any) -> bool:
+    return type(object_state(value)) is ObjectState and not isinstance(value, Node)
+
+
+def _attributes(node: Node) -> Iterator[tuple[str, Any]]:
+    """The attributes of a node, private ones included, and those of the objects that it holds: "store.data"."""
+    for name, value in vars(node).items():
+        if _is_object(value):
+            yield from ((f"{name}.{inner}", item) for inner, item in vars(value).items())
+        elif name != "_process":
+            yield name, value
+
+
+def _event(case: Case, cluster: Cluster, process: Process) -> Iterator[tuple[str, str]]:
+    """What the trace does not say about the event: a timer's arguments, or the `call` that a message answers."""
+    event = case.run.trace[case.step.first]
+    if event.kind == "timer":
+        timers = (one for _, _, fire, one in cluster.loop.heap if fire == process.fire and one.id == event.id)
+        if (timer := next(timers, None)) and timer.args:
+            yield "this timer", f"calls {timer.name}({', '.join(readable(one) or '…' for one in timer.args)})"
+        return
+    call = next((one.envelope.reply for one in in_flight(cluster.network) if one.id == event.id), None)
+    request = case.step.message and case.step.message.cause
+    if call is not None and process.called_at(call) is not None:
+        yield "this message", f"is the reply to a pending call{f' with {readable(request.message)}' if request else ''}"
+
+
+def _coroutines(process: Process) -> Iterator[tuple[str, str]]:
+    """Each suspended coroutine of the learner: where it waits, and its local variables."""
+    for task in process.tasks.waiting:
+        coroutine: Any = task.get_coro()
+        while frame := getattr(coroutine, "cr_frame", None):
+            if is_learners(frame):
+                line = linecache.getline(frame.f_code.co_filename, frame.f_lineno).strip() or "an await"
+                known = [f"{name} = {text}" for name, value in frame.f_locals.items() if (text := readable(value))]
+                yield f"{frame.f_code.co_name}()", f"is suspended at: {line}\n{', '.join(known)}".strip()
+            coroutine = coroutine.cr_await

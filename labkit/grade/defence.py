@@ -1,0 +1,75 @@
+"""Marks a defence. The referee generates the questions and their answers again, from the traces of strict runs, so a
+submission has no way to report its own mark."""
+
+import re
+from collections.abc import Iterator
+from itertools import islice
+from typing import Any
+
+from labkit.authoring.exercise import Exercise
+from labkit.course.defence.questions import questions
+from labkit.course.defence.runs import DefenceQuestion
+from labkit.course.defence.session import LETTERS, NUMBER, answer_code, normalize_word
+from labkit.errors import LabkitError
+from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
+from labkit.grade.processes import Child, LoadError, SubmissionError
+from labkit.grade.remote_cluster import builder
+from labkit.grade.sandbox import Sandbox
+from labkit.grade.submission import SubmittedProgram
+
+CODE = rf"[{LETTERS}]{{1,{NUMBER}}}-[0-9a-f]{{4}}"
+
+
+def find_code(notebook: dict[str, Any], lab: str, word: str) -> str | None:
+    """The last code that the notebook's outputs show for the defence of `lab` with `word`; None if there is none."""
+    pattern = re.compile(rf"Defence of {re.escape(lab)}, {re.escape(normalize_word(word))}: ({CODE})\b")
+    found = [code for text in _output_texts(notebook) for code in pattern.findall(text)]
+    return found[-1] if found else None
+
+
+def _output_texts(notebook: dict[str, Any]) -> Iterator[str]:
+    """The plain text of each displayed output. Malformed cells and outputs are skipped."""
+    for cell in notebook["cells"]:
+        match cell:
+            case {"outputs": [*outputs]}:
+                for output in outputs:
+                    match output:
+                        case {"data": {"text/plain": str() | list() as text}}:
+                            yield "".join(part for part in text if isinstance(part, str))
+
+
+def mark(exercise: Exercise, program: SubmittedProgram, where: Sandbox, word: str, code: str) -> tuple[int, int]:
+    """Return the number of right answers in `code`, and the number of questions, which is at most five.
+
+    word: the instructor's word. code: from `find_code`. The program runs in the sandbox `where`, within the exercise's
+    budget, which is enforced with a signal: call this in the main thread.
+    Raises `LabkitError` if the code is malformed or answers other questions, or if the program fails to load, crashes
+    its process or exceeds the budget. Its subclass `SandboxError` is a fault of the machine, not of the submission.
+    """
+    if not re.fullmatch(CODE, code):
+        raise LabkitError(f"{code!r:.40} is not the code of a defence, such as 'ABCDA-12ef'")
+    asked = _questions(exercise, program, where, normalize_word(word))
+    letters = code.partition("-")[0]
+    options = [dict(zip(LETTERS, one.options, strict=False)) for one in asked]
+    answers = [offered[letter] for offered, letter in zip(options, letters, strict=False) if letter in offered]
+    if len(answers) != len(asked) or answer_code(asked, answers) != code:
+        raise LabkitError(
+            f"the code {code} answers other questions than this program gets for this word: the program was changed "
+            "after the defence, it is not deterministic, or the code is from another notebook"
+        )
+    return sum(one.answer == answer for one, answer in zip(asked, answers, strict=True)), len(asked)
+
+
+def _questions(exercise: Exercise, program: SubmittedProgram, where: Sandbox, word: str) -> list[DefenceQuestion]:
+    budget = Budget(SubmissionLimits(cpu=exercise.budget))
+    try:
+        with budget.enforced(), Child(program.cells, exercise.nodes, where, budget, program.given) as child:
+            child.load()
+            asked = list(islice(questions(exercise, builder(child), word), NUMBER))
+            if child.error is not None:  # the run may have continued after a process failed
+                raise child.error
+            return asked
+    except LoadError as error:
+        raise LabkitError(f"the program does not load: {error}") from None
+    except (SubmissionError, BudgetSpent) as error:
+        raise LabkitError(f"the program could not be run: {error.detail}") from None
