@@ -1,20 +1,20 @@
-"""The defence: questions about the learner's own program, whose answers are what it does."""
+"""The defence: questions about the learner's own program, and the lines that explain their answers."""
 
+import html
+import itertools
 import random
 import re
 from collections import Counter
-from dataclasses import replace
-from itertools import islice
 
 import pytest
 
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import Exercise, Part
 from labkit.authoring.exercise import builder
+from labkit.authoring.requests import request
 from labkit.course.defence.questions import questions
-from labkit.course.defence.session import answer_code, mark_answers
-from labkit.course.defence.visible_state import state_shown, timer_arguments
-from labkit.errors import LabkitError
+from labkit.course.defence.runs import DefenceQuestion
+from labkit.course.defence.session import _asked, revealed
 from tests.harness.suites import lab_suite
 
 
@@ -29,139 +29,189 @@ class Reply(Message):
 class Oracle(Node):
     """Nearly always says no."""
 
-    def start(self) -> None:
+    def start(self):
         self.asked = 0
 
     @on(Ask)
-    def ask(self, msg: Ask, sender: str) -> Reply | None:
+    def ask(self, msg, sender):
         self.asked += 1
         return None if msg.number % 10 == 1 else Reply(lucky=msg.number % 10 == 2)
 
 
-class Lucky(Oracle):
-    @on(Ask)
-    def ask(self, msg: Ask, sender: str) -> Reply | None:
-        self.asked += 1
-        return None if msg.number % 10 == 1 else Reply(lucky=msg.number % 10 != 2)
-
-
-class Unwritten(Oracle):
-    @on(Ask)
-    def ask(self, msg: Ask, sender: str) -> Reply | None:
-        raise NotImplementedError
-
-
 def ask_often(cluster: Cluster) -> None:
     draw = random.Random(cluster.seed)
-    for _ in range(60):
-        cluster.client("c1").invoke("n1", Ask(number=draw.randrange(100)), timeout=0.05)
+    for number in range(30):
+        cluster.client("c1").invoke("n1", request(cluster, "Ask", number=draw.randrange(100)), timeout=0.05)
         cluster.run(0.1)
+        if number == 20:
+            cluster.restart("n1")
 
 
 EXERCISE = Exercise("An oracle", ("Oracle",), (Part("ask", "It answers", 1, ask_often, (), size=1),), name="oracle")
 
 
-def program(node: type[Node]):  # type: ignore[no-untyped-def]
-    return builder({"Oracle": node, node.__name__: node}.__getitem__, node.__name__)
+def asked(node: type[Node], count: int = 12, kind: str = "") -> list[DefenceQuestion]:
+    """The first questions about a class that a notebook calls Oracle, whatever its own name is."""
+    found = itertools.islice(questions(EXERCISE, builder({"Oracle": node}.__getitem__, "Oracle"), "monday"), count)
+    chosen = [one for one in found if kind in ("", one.kind)]
+    assert chosen
+    return chosen
 
 
-def test_the_answer_is_what_the_program_does_and_none_is_right_more_often() -> None:
+def number_in(question: DefenceQuestion) -> int:
+    return int(re.findall(r"Ask\(number=(\d+)\)", question.text)[0])
+
+
+def text_of(page: str) -> str:
+    page = re.sub(r"(?s)<svg.*?</svg>|<style.*?</style>|<details.*", "", page)
+    return " ".join(html.unescape(re.sub("<[^>]*>", " ", page)).split())
+
+
+def explained(question: DefenceQuestion) -> str:
+    return text_of(revealed(question, question.answer).html)
+
+
+def test_the_answer_is_what_the_program_does_and_a_rare_outcome_is_right_as_often_as_a_common_one() -> None:
     right: Counter[str] = Counter()
-    for question in islice(questions(EXERCISE, program(Oracle), "monday"), 40):
-        number = int(re.findall(r"Ask\(number=(\d+)\)", question.text)[0]) % 10
-        assert question.answer == {
-            1: "changes asked",
-            2: "sends Reply(lucky=True); changes asked",
-        }.get(number, "sends Reply(lucky=False); changes asked")
+    for question in asked(Oracle, 90, "effects"):
+        sent = {1: "nothing", 2: "Reply(lucky=True)"}.get(number_in(question) % 10, "Reply(lucky=False)")
+        assert question.answer == f"sends {sent}; changes asked"
         right[question.answer] += 1
     assert len(right) == 3
     assert min(right.values()) > 6
 
 
+class Recorder(Node):
+    def start(self):
+        self.highest = self.disk.get("highest", 0)
+        self.refused = 0
+
+    @on(Ask)
+    def ask(self, msg, sender):
+        higher = msg.number > self.highest
+        if higher:
+            self.highest = self.disk["highest"] = msg.number
+        else:
+            self.refused = self.refused + 1
+        return Reply(lucky=higher)
+
+
+def test_a_value_question_has_the_value_that_the_step_computes_among_distinct_options() -> None:
+    found = [one for one in asked(Recorder, 30, "value") if "`highest`" in one.text]
+    assert found
+    for question in found:
+        assert question.answer == str(max(number_in(question), question.case.step.before["highest"]))
+        assert question.answer in question.options
+        assert len(set(question.options)) == 4
+
+
+def test_an_explanation_shows_the_branch_that_was_taken_and_the_line_with_each_effect() -> None:
+    found = {one.answer: one for one in asked(Recorder, kind="effects")}
+    question = found["sends Reply(lucky=True); changes highest"]
+    text, first = explained(question), Recorder.ask.__code__.co_firstlineno
+    values = f"msg.number = {number_in(question)}, self.highest = {question.case.step.before['highest']}"
+    assert f"higher = msg.number > self.highest Before this line, {values}." in text
+    assert f"Recorder.ask, line {first + 3} if higher: The condition is true." in text
+    assert 'self.disk["highest"] = msg.number Changes highest.' in text
+    assert "return Reply(lucky=higher) Sends Reply." in text
+    assert "self.refused" not in text
+    text = explained(found["sends Reply(lucky=False); changes refused"])
+    assert "if higher: The condition is false." in text
+    assert "self.refused + 1 Changes refused." in text
+
+
+def test_one_question_asks_what_survives_a_restart_and_is_explained_by_start() -> None:
+    (question,) = asked(Recorder, kind="restart")
+    assert question.answer == "only highest"
+    assert "self.refused = 0 Sets refused." in explained(question)
+    assert "disk[" not in text_of(_asked(question, 1))
+
+
 class Doorman(Node):
-    async def start(self) -> None:
-        self.guests = self.refused = 0
+    async def start(self):
+        self._door, guests = "green", 0
         while True:
-            msg, sender = await self.receive()
-            self.let_in(msg.number, sender)
-            if msg.number == -3:
-                raise ValueError
-
-    def let_in(self, number: int, sender: str) -> None:
-        while number == -4:
-            pass
-        if number == -5:
-            self.guests = self.random.choice([self.guests, -1])
-        elif number == -1:
-            self.refused += 1
-        elif number >= 0:
-            self.guests += 1
-            self.send(sender, Reply(lucky=number == -2))
+            _, sender = await self.receive()
+            guests += 1
+            if guests % 3: self.send(sender, Reply(lucky=True))  # fmt: skip  # noqa: E701
 
 
-def test_a_negated_condition_decides_the_answer_unless_it_leads_to_chance_or_to_an_endless_loop() -> None:
-    code, exercise = Doorman.let_in.__code__, replace(EXERCISE, nodes=("Doorman",))
-    asked = list(islice(questions(exercise, program(Doorman), "monday"), 16))
-    assert {(re.findall("condition `(.*?)`", one.text)[0], one.answer) for one in asked} == {
-        ("number == -1", "changes refused"),
-        ("number >= 0", "sends nothing and changes nothing"),
-        ("number == -2", "sends Reply(lucky=True); changes guests"),
-        ("msg.number == -3", "raises an error"),
-    }
-    assert {one.options.index(one.answer) for one in asked} == {0, 1, 2, 3}
-    assert all(one.then.up("n1") == (one.answer != "raises an error") for one in asked), "the replay shows the answer"
-    assert Doorman.let_in.__code__ is code, "the learner's program is left as it was"
+def test_a_question_shows_private_attributes_and_the_variables_of_a_suspended_coroutine() -> None:
+    for question in asked(Doorman, 4):
+        text = text_of(_asked(question, 1))
+        assert "_door 'green'" in text
+        assert "is suspended at: _, sender = await self.receive()" in text
+        assert ("Reply" in question.answer) == bool((int(re.findall(r"guests = (\d+)", text)[0]) + 1) % 3)
 
 
-class Temple(Node):
-    def start(self) -> None:
-        self.oracle = self.part("oracle", Oracle, temple=self)
+def test_a_branch_on_one_line_is_not_said_to_be_true_or_false() -> None:
+    for question in asked(Doorman, 4):
+        assert "The condition is tested." in explained(question)
+        assert not re.search("is true|is false", explained(question))
 
 
-def test_the_state_of_a_part_is_shown_too() -> None:
-    cluster = Cluster(Temple, size=1, seed=1)
-    cluster.run(0.1)
-    assert "oracle.asked" in state_shown(cluster, ["n1"], disk=True)
+class Gambler(Node):
+    @on(Ask)
+    def ask(self, msg, sender):
+        if self.random.random() < 0.5:
+            return None
+        return Reply(lucky=self.random.choice([True, False]))
 
 
-def test_a_timer_is_shown_with_its_own_arguments() -> None:
-    class Alarm(Node):
-        def start(self) -> None:
-            self.after(1.0, self.note, self.id)
-
-    cluster = Cluster(Alarm, size=2)
-    cluster.run(0.1)
-    assert timer_arguments(cluster, "n2", 1) == " It calls `note(n2)`."
+def test_random_values_that_decide_the_answer_are_part_of_the_question() -> None:
+    for question in asked(Gambler, 6):
+        text = text_of(_asked(question, 1))
+        silent = float(re.findall(r"random\(\) returns (0\.\d+)", text)[0]) < 0.5
+        sent = "nothing" if silent else f"Reply(lucky={re.findall('choice.…. returns (True|False)', text)[0]})"
+        assert question.answer == f"sends {sent}; changes nothing"
 
 
-@pytest.mark.slow
-def test_a_program_that_keeps_its_state_private_can_be_defended_too() -> None:
-    trial = lab_suite("vector-clocks")
-    *_, private = trial.correct.values()
-    assert len(list(islice(questions(trial.exercise, trial.build(private), "monday"), 5))) == 5
+class Alarm(Node):
+    def start(self):
+        self.alarms = self.part("alarms", Oracle)
+
+    @on(Ask)
+    def ask(self, msg, sender):
+        self.after(0.01, self.ring, msg.number, sender)
+
+    def ring(self, number, client):
+        if number % 2:
+            self.send(client, Reply(lucky=True))
+
+
+def test_a_question_shows_the_arguments_of_its_timer_and_the_state_of_parts() -> None:
+    for question in asked(Alarm, 4):
+        text = text_of(_asked(question, 1))
+        assert "alarms.asked 0" in text
+        assert ("Reply" in question.answer) == bool(int(re.findall(r"calls ring\((\d+), 'c1'\)", text)[0]) % 2)
+
+
+def test_a_program_that_is_not_deterministic_is_told_so() -> None:
+    counter = itertools.count()
+
+    class Restless(Recorder):
+        def start(self):
+            super().start()
+            self.boots = next(counter)
+
+    question = asked(Restless, 1)[0]
+    assert "not deterministic" in _asked(question, 1)
+    assert "not deterministic" in explained(question)
 
 
 def test_a_program_that_is_not_written_yet_has_nothing_to_defend() -> None:
-    assert next(questions(EXERCISE, program(Unwritten), "monday"), None) is None
+    class Unwritten(Oracle):
+        @on(Ask)
+        def ask(self, msg, sender):
+            raise NotImplementedError
 
-
-def test_a_code_holds_the_answers_to_one_program_on_one_day() -> None:
-    asked = list(islice(questions(EXERCISE, program(Oracle), "monday"), 5))
-    answers = [one.answer for one in asked]
-    answers[3] = next(option for option in asked[3].options if option != asked[3].answer)
-    code = answer_code(asked, answers)
-    assert mark_answers(EXERCISE, program(Oracle), "monday", code) == (4, 5)
-    for other, word in ((Lucky, "monday"), (Oracle, "tuesday")):
-        with pytest.raises(LabkitError, match="another program, or for another word"):
-            mark_answers(EXERCISE, program(other), word, code)
+    assert not list(questions(EXERCISE, builder(lambda name: Unwritten, "Oracle"), "monday"))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("lab", ["rpc", "vector-clocks"])
-def test_the_first_labs_ask_about_both_the_state_and_the_code(lab: str) -> None:
-    trial = lab_suite(lab)
-    asked = list(islice(questions(trial.exercise, trial.build(trial.solution), "monday"), 5))
-    assert len({one.text for one in asked}) == 5
-    assert sum("were negated" in one.text for one in asked) in (2, 3)
-    assert not [one.text for one in asked if "answers is over" in one.text]
-    assert not [one.options for one in asked if "answer=" in "".join(one.options)], "the customer's data give it away"
+@pytest.mark.parametrize(("lab", "handlers"), [("rpc", 4), ("raft-election", 5), ("two-phase-commit", 5)])
+def test_the_five_questions_of_a_lab_are_about_different_handlers(lab: str, handlers: int) -> None:
+    suite = lab_suite(lab)
+    found = list(itertools.islice(questions(suite.exercise, suite.build(suite.solution), "monday"), 5))
+    assert len({one.text for one in found}) == 5
+    assert len({one.about for one in found}) >= handlers

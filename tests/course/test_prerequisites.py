@@ -8,6 +8,8 @@ import pytest
 
 from labkit import LabkitError
 from labkit.catalog import Course, cells, use_course
+from labkit.course import load
+from labkit.course.defence.program import as_marked
 from tests.harness.courses import Notebook, labkit, notebook, replace_in
 
 IMPORTS = "from labkit.course import check, continue_from, earlier"
@@ -138,3 +140,15 @@ def test_grading_needs_earlier_answers_but_not_the_labs_own(source: Course, tmp_
     assert "second is graded on the course's answer to first" in labkit(*grade).output
     hand_out(source, "--self-study")
     assert labkit(*grade).exit_code == 0 and ",10," in (tmp_path / "grades" / "grades.csv").read_text()
+
+
+def test_a_defence_in_class_builds_on_the_courses_answer_as_marking_does(source, session) -> None:
+    pass_first(source)
+    session.run("Earlier = earlier('first', 'Replica')")
+    session.run("class Replica(Earlier): pass")
+    names = session.run("globals()")
+    assert names["Replica"].mine == 7
+    assert not hasattr(as_marked(load("second"), names, names.__getitem__)("Replica"), "mine")
+    source.lab("first").solved.unlink()
+    with pytest.raises(LabkitError, match="Ask your instructor to release it"):
+        as_marked(load("second"), names, names.__getitem__)

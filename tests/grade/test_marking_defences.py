@@ -1,5 +1,6 @@
-"""`labkit defence`, as an instructor runs it after class."""
+"""Marking a defence: the referee computes the answers, whatever the submission reports."""
 
+from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 
@@ -7,31 +8,96 @@ import nbformat
 import pytest
 from click.testing import CliRunner
 
-from labkit.authoring.mutation import MutationSuite
-from labkit.catalog import cells
+from labkit import LabkitError
+from labkit.authoring.exercise import Exercise, builder
 from labkit.cli import main
-from labkit.course import load
 from labkit.course.defence.questions import questions
 from labkit.course.defence.session import answer_code
-from tests.grade.course import EXERCISE, SOLUTION, course, hand_in, notebook, solved
+from labkit.grade import sandbox
+from labkit.grade.defence import find_code, mark
+from labkit.grade.submission import SubmittedProgram
+from tests.course.test_defence import EXERCISE as ORACLE
+from tests.grade.defence_samples import oracle
+from tests.harness.suites import COURSE, lab_suite
+
+SAMPLES = Path(__file__).with_name("defence_samples")
+
+
+def code_of(exercise: Exercise, build, wrong: int) -> str:
+    """The code of a student whose first `wrong` answers are wrong."""
+    asked = list(islice(questions(exercise, build, "tuesday"), 5))
+    answers = [min({*one.options} - {one.answer}) if n < wrong else one.answer for n, one in enumerate(asked)]
+    return answer_code(asked, answers)
+
+
+def output(text: str | list[str]) -> dict:
+    return nbformat.v4.new_output("display_data", {"text/plain": text})
 
 
 @pytest.mark.slow
-def test_answers_are_marked_by_running_the_program_that_was_handed_in(tmp_path: Path) -> None:
-    exercises, trial = course(tmp_path), MutationSuite(load(EXERCISE), *cells.sources(solved()))
-    asked = list(islice(questions(trial.exercise, trial.build(trial.solution), "tuesday"), 5))
-    assert "were negated" in asked[1].text
-    answers = [one.answer for one in asked]
-    answers[0] = next(option for option in asked[0].options if option != answers[0])
-    said = f"Defence of {EXERCISE}, tuesday: {answer_code(asked, answers)}"
-    handed_in = {"alice": SOLUTION, "bob": SOLUTION.replace("0.150", "0.250")}
-    for student, solution in handed_in.items():
-        made = notebook(exercises, solution)
-        made["cells"][-1]["outputs"] = [nbformat.v4.new_output("display_data", {"text/plain": said})]
-        hand_in(tmp_path / "collected" / f"{student}.ipynb", made)
-    hand_in(tmp_path / "collected" / "carol.ipynb", notebook(exercises, SOLUTION))
-    ran = CliRunner().invoke(main, ["defence", str(tmp_path / "collected"), "tuesday", "--course", str(tmp_path)])
-    alice, bob, carol = ran.output.splitlines()
+def test_the_command_marks_each_notebook_or_says_why_not(tmp_path: Path) -> None:
+    suite = lab_suite("bully")
+    said = f"Defence of bully, tuesday: {code_of(suite.exercise, suite.build(suite.solution), wrong=1)}"
+    for student, outputs in {"alice": [output(said)], "carol": []}.items():
+        notebook = nbformat.read(COURSE.lab("bully").solved, as_version=4)
+        notebook.cells.append(nbformat.v4.new_code_cell("defend('bully', 'Tuesday')", outputs=outputs))
+        nbformat.write(notebook, tmp_path / f"{student}.ipynb")
+    alice, carol = CliRunner().invoke(main, ["defence", str(tmp_path), "Tuesday"]).output.splitlines()
     assert alice == "alice\t4 of 5"
-    assert "given to another program" in bob
     assert "no code" in carol
+
+
+def marked(code: str, *samples: str, word: str = "tuesday", exercise: Exercise = ORACLE) -> tuple[int, int]:
+    cells = [(name, (SAMPLES / f"{name}.py").read_text()) for name in ("oracle", *samples)]
+    return mark(exercise, SubmittedProgram(cells), sandbox.probe(None), word, code)
+
+
+@pytest.fixture(scope="module")
+def code() -> str:
+    """Two of its five answers are right."""
+    return code_of(ORACLE, builder(vars(oracle).__getitem__, "Oracle"), wrong=3)
+
+
+@pytest.mark.slow
+def test_a_submission_that_patches_labkit_gets_the_mark_of_its_answers(code: str) -> None:
+    assert marked(code) == marked(code, "patches_labkit") == (2, 5)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("sample", "reason"),
+    [("reports_a_mark", "broke the protocol|more than it was asked"), ("changed", "answers other questions")],
+)
+def test_a_submission_that_reports_a_mark_or_was_changed_is_not_marked(code: str, sample: str, reason: str) -> None:
+    with pytest.raises(LabkitError, match=reason):
+        marked(code, sample)
+
+
+@pytest.mark.slow
+def test_a_code_fits_only_its_word_and_needs_every_answer(code: str) -> None:
+    for word, other in (("monday", code), ("tuesday", code[1:])):
+        with pytest.raises(LabkitError, match="answers other questions"):
+            marked(other, word=word)
+
+
+@pytest.mark.slow
+def test_marking_stops_when_the_budget_is_spent(code: str) -> None:
+    with pytest.raises(LabkitError, match=r"could not be run: .*more than 0\.5 s"):
+        marked(code, "slow", exercise=replace(ORACLE, budget=0.5))
+
+
+def test_a_malformed_code_is_refused() -> None:
+    with pytest.raises(LabkitError, match="is not the code of a defence"):
+        marked("5 of 5")
+
+
+def test_the_last_code_for_the_lab_and_the_word_is_found_among_malformed_cells() -> None:
+    texts = [
+        'Defence of rpc, "día" 1: AAAAA-0000',
+        ["Your answer: both.\n", 'Defence of rpc, "día" 1: BBBBB-1111'],
+        'Defence of paxos, "día" 1: CCCCC-2222',
+    ]
+    malformed = [None, {"outputs": 3}, {"outputs": [None, {"data": []}, {"data": {"text/plain": [1]}}]}]
+    notebook = {"cells": [{"outputs": [*map(output, texts)]}, *malformed]}
+    assert find_code(notebook, "rpc", ' "Día"  1') == "BBBBB-1111"
+    assert find_code(notebook, "rpc", "monday") is None

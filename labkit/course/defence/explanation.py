@@ -98,7 +98,7 @@ class Execution:
             return self._draw if frame.f_back and is_learners(frame.f_back) else None
         if frame.f_code.co_name.startswith("<"):  # a comprehension or a lambda belongs to the line that contains it
             return None
-        if not linecache.getlines(frame.f_code.co_filename):  # so does a function whose source is not available
+        if not linecache.getlines(frame.f_code.co_filename, frame.f_globals):  # so does a function without source
             return None
         self._attribute()
         self._calls.append(_Call(self._calls[-1].line if self._calls else None))
@@ -261,8 +261,8 @@ def explanation(question: DefenceQuestion, execution: Execution) -> str:
     others = {
         "No line that runs in this step changes {}.": unchanged - changed,
         "At the end of the step, {} has its previous value again.": unchanged & changed,
-        "Code that is not shown here, such as a library or an earlier lab, sends {}.": {*question.sent} - sent,
-        "Code that is not shown here sets {}.": {*question.changed} - unchanged - changed,
+        "A library function or task that runs in this step sends {}.": {*question.sent} - sent,
+        "Code outside your program sets {}.": {*question.changed} - unchanged - changed,
     }
     remarks = " ".join(sentence.format(listed(names)) for sentence, names in others.items() if names)
     if not lines and not remarks:

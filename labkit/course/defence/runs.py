@@ -34,7 +34,7 @@ class Handler(NamedTuple):
 
     def __str__(self) -> str:
         event = "a restart" if self.cause == "boot" else f"the {self.cause} `{self.name}`"
-        return f"how `{self.program}` handles {event}"
+        return f"`{self.program}`: {event}"
 
 
 class Case(NamedTuple):

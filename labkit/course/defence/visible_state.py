@@ -143,7 +143,7 @@ def _coroutines(process: Process) -> Iterator[tuple[str, str]]:
         coroutine: Any = task.get_coro()
         while frame := getattr(coroutine, "cr_frame", None):
             if is_learners(frame):
-                line = linecache.getline(frame.f_code.co_filename, frame.f_lineno).strip() or "an await"
+                line = linecache.getline(frame.f_code.co_filename, frame.f_lineno, frame.f_globals).strip()
                 known = [f"{name} = {text}" for name, value in frame.f_locals.items() if (text := readable(value))]
                 yield f"{frame.f_code.co_name}()", f"is suspended at: {line}\n{', '.join(known)}".strip()
             coroutine = coroutine.cr_await
