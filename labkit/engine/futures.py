@@ -20,12 +20,11 @@ class Waiter:
     """Await it once, in the step that made it; `wake` or `fail` it from outside any task. The attributes that begin
     with an underscore are those that a Task looks for in a future."""
 
-    __slots__ = ("_asyncio_future_blocking", "_context", "_loop", "_wakeup", "answer", "over", "result", "since")
+    __slots__ = ("_asyncio_future_blocking", "_context", "_loop", "_wakeup", "answer", "over", "result")
 
     _wakeup: Callable[[Waiter], None]
     _context: Context
     answer: Any  # what a call was told, once it is over
-    since: float  # when a call was made
 
     def __init__(self, loop: VirtualLoop):
         self._loop = loop

@@ -120,6 +120,18 @@ def test_an_explanation_shows_the_branch_that_was_taken_and_the_line_with_each_e
     assert "self.refused + 1 Changes refused." in text
 
 
+def test_an_assignment_that_leaves_the_value_unchanged_is_shown_too() -> None:
+    class Maximum(Recorder):
+        @on(Ask)
+        def ask(self, msg, sender):
+            if sender:
+                self.highest = max(self.highest, msg.number)
+
+    question = next(one for one in asked(Maximum, 30, "value") if not one.case.step.changed)
+    assert "self.highest = max(self.highest, msg.number)" in explained(question)
+    assert "No line that runs in this step changes highest." in explained(question)
+
+
 def test_one_question_asks_what_survives_a_restart_and_is_explained_by_start() -> None:
     (question,) = asked(Recorder, kind="restart")
     assert question.answer == "only highest"

@@ -214,6 +214,11 @@ def _controls(branch: Any, number: int) -> bool:
     )
 
 
+def _assigned(statement: Any) -> set[str]:
+    stored = (node for node in _header(statement) if isinstance(node, ast.Attribute))
+    return {ast.unparse(node).removeprefix("self.") for node in stored if isinstance(node.ctx, ast.Store)}
+
+
 def _span(statement: Any) -> range:
     """The line numbers of a statement, without its blocks."""
     first = getattr(statement, "pattern", statement).lineno
@@ -274,6 +279,8 @@ def _deciding(lines: list[Line], question: DefenceQuestion) -> list[Line]:
     """The lines with the effects, their guards, and the last branch, which may have skipped other effects. Then, while
     there is room, the lines that computed their inputs, and the other branches. A loop's repetitions are omitted."""
     effects = [line for line in lines if {*line.sent} & {*question.sent} or {*line.changed} & {*question.changed}]
+    if not effects and question.kind == "value":  # an assignment may leave the value as it was
+        effects = [line for line in lines if _assigned(line.statement) & {*question.changed}]
     looped = {line.statement for line in lines if isinstance(line.statement, ast.For) and not line.outcome}
     branches = [one for one in reversed(lines) if one.outcome and type(one.statement) in OUTCOMES]
     branches = [one for one in branches if one.statement not in looped]

@@ -140,10 +140,10 @@ def _ask_value(handler: Handler, found: Sequence[Case], rng: random.Random) -> D
             ask = f"What is the value of `{name}` after this step?"
             if kind:
                 ask = f"The node then sends `{kind}`. What is the value of `{name}` in that message?"
-            concerns = ((kind,), ()) if kind else ((), (name,))
+            sent, changed = ((kind,), ()) if kind else ((), (name,))
             text, note = f"{_event(case.step)} {ask}", NOTATION * any(option[0] in "[{" for option in options)
             offered = _shuffled(options, rng)
-            return DefenceQuestion("value", text, offered, options[0], str(handler), case, *concerns, note)
+            return DefenceQuestion("value", text, offered, options[0], str(handler), case, sent, changed, note)
     return None
 
 

@@ -135,7 +135,7 @@ def answer_code(asked: Sequence[DefenceQuestion], answers: Sequence[str]) -> str
 
 
 def _asked(question: DefenceQuestion, number: int) -> str:
-    """A question with a picture of the cluster and the state of the node, just before the step."""
+    """A question with the state of the node just before the step."""
     case, note = question.case, question.note
     try:
         state = state_shown(case)
@@ -144,9 +144,8 @@ def _asked(question: DefenceQuestion, number: int) -> str:
     except LabkitError:
         state = recorded_state(case)
         note = f"{NONDETERMINISTIC} {note}"
-    picture = Replay(case.run, at=case.begins - 1).poster()
     text = sealed.rendered(f"{number} of {NUMBER}. {question.text}")
-    return f'{text}<div class="picture">{picture}</div>{state}<div class="note">{sealed.rendered(note)}</div>'
+    return f'{text}{state}<div class="note">{sealed.rendered(note)}</div>'
 
 
 def revealed(question: DefenceQuestion, given: str | None) -> Card:

@@ -24,7 +24,7 @@ from labkit.node import Node
 
 LONG, DEPTH = 3_000, 6  # characters and levels of nesting of a value
 REPEATED = 40  # characters of a value on the disk that is shown even if an attribute holds it too
-BRACKETS = {list: "[{}]", tuple: "({})", set: "{{{}}}"}
+BRACKETS: dict[type, str] = {list: "[{}]", tuple: "({})", set: "{{{}}}"}
 CELL = "padding:1px 10px 1px 0;text-align:left;vertical-align:top;overflow-wrap:break-word"
 
 
@@ -133,7 +133,7 @@ def _event(case: Case, cluster: Cluster, process: Process) -> Iterator[tuple[str
         return
     call = next((one.envelope.reply for one in in_flight(cluster.network) if one.id == event.id), None)
     request = case.step.message and case.step.message.cause
-    if call is not None and process.called_at(call) is not None:
+    if call is not None and process.awaits_reply(call):
         yield "this message", f"is the reply to a pending call{f' with {readable(request.message)}' if request else ''}"
 
 
