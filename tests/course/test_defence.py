@@ -5,6 +5,7 @@ import itertools
 import random
 import re
 from collections import Counter
+from contextlib import suppress
 
 import pytest
 
@@ -196,6 +197,22 @@ def test_a_question_shows_the_arguments_of_its_timer_and_the_state_of_parts() ->
         text = text_of(_asked(question, 1))
         assert "alarms.asked 0" in text
         assert ("Reply" in question.answer) == bool(int(re.findall(r"calls ring\((\d+), 'c1'\)", text)[0]) % 2)
+
+
+class Impatient(Node):
+    @on(Ask)
+    async def ask(self, msg, sender):
+        if sender == self.id:
+            await self.sleep(0.06 * (msg.number % 2))
+            return Reply(lucky=msg.number % 4 == 0)
+        with suppress(TimeoutError):
+            return await self.call(self.id, msg, timeout=0.045)
+
+
+def test_no_question_is_about_a_reply_to_a_call_that_is_over() -> None:
+    replies = [one for one in asked(Impatient, 20) if "receives `Reply" in one.text]
+    assert replies
+    assert all(one.case.step.sent for one in replies)
 
 
 def test_a_program_that_is_not_deterministic_is_told_so() -> None:

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, TypeVar
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import Build
 from labkit.check.steps import Envelope, Fields, Step
-from labkit.course.defence.runs import Case, DefenceQuestion, Handler, cases
+from labkit.course.defence.runs import Case, DefenceQuestion, Handler, cases, is_unused_reply
 
 OPTIONS = 4  # of a question, at most
 SAMPLE = 150  # steps of a handler in which values are compared
@@ -239,7 +239,8 @@ def _is_current(name: str, state: Fields) -> bool:
 def _pick(found: Sequence[Case], rng: random.Random) -> Case | None:
     """A random step with a readable message, preferably of a node with little state."""
     sample = [case for case in _shuffled(found, rng)[:20] if len(_event(case.step)) <= MESSAGE]
-    return min(sample, key=lambda case: max(STATE, len(_written(case.step.before))), default=None)
+    case = min(sample, key=lambda case: max(STATE, len(_written(case.step.before))), default=None)
+    return None if case is None or is_unused_reply(case) else case
 
 
 def _written(value: Any) -> str:

@@ -1,7 +1,7 @@
 """New runs of a learner's program, and the steps in them that a defence can ask about.
 
-This module and `questions` read nothing but traces, so the referee, whose nodes run in other processes, finds the same
-questions as the notebook. Only `visible_state` and `explanation`, which marking does not need, inspect the program.
+This module and `questions` read only traces and the network, so the referee, whose nodes run in other processes, finds
+the same questions as the notebook. `visible_state` and `explanation` inspect the program, but marking needs neither.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ from labkit.authoring.requests import RequestMismatch
 from labkit.check.steps import Step, read_steps
 from labkit.cluster import Cluster
 from labkit.engine.faults import Faults
-from labkit.errors import BudgetExceeded
+from labkit.engine.message_faults import in_flight
+from labkit.errors import BudgetExceeded, LabkitError
 
 RUNS, EVENTS = 12, 40_000  # no further run is started after this many runs, or events in all
 
@@ -108,12 +109,21 @@ def _steps(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler, Ca
         elif node in roles and step.cause == "boot":
             if node in crashes or not step.before:
                 yield Handler(roles[node], "boot", ""), Case(run, step, crashes.pop(node, step.first))
-        elif node in roles and step.cause != "wakeup" and "<" not in step.timer and not _is_unused_reply(step):
+        elif node in roles and step.cause != "wakeup" and "<" not in step.timer:
             name = step.timer if step.message is None else step.message.kind
             yield Handler(roles[node], step.cause, name), Case(run, step, step.first)
 
 
-def _is_unused_reply(step: Step) -> bool:
-    """Whether a reply had no effect. It may have answered a `call` that was over, and then none of the code ran."""
-    request = step.message and step.message.cause
-    return request is not None and request.sender == step.node and not (step.sent or step.changed)
+def is_unused_reply(case: Case) -> bool:
+    """Whether a message without effect answers a `call`. If that call was over, none of the learner's code ran.
+
+    Only the network knows which messages are replies, so the run is replayed up to the delivery.
+    """
+    step = case.step
+    if step.message is None or step.sent or step.changed:
+        return False
+    try:
+        flying = in_flight(case.run.fork(at=step.first - 1).network)
+    except LabkitError:  # the program is not deterministic
+        return True
+    return all(one.envelope.reply is not None for one in flying if one.id == case.run.trace[step.first].id)
