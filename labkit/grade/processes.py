@@ -23,6 +23,7 @@ from labkit.grade.budget import Budget, SubmissionLimits
 from labkit.grade.program import EARLIER
 
 LOOK_EVERY = 0.1  # seconds between two looks at a silent process; an alarm of the budget's restarts the wait
+LEAST_MEMORY = 64 << 20  # bytes of address space for a process: the interpreter that all share takes about half
 ASK_EVERY = 2_000  # exchanges between two questions about the processor time used
 
 
@@ -172,7 +173,7 @@ class Child:
         """Fork a process that may use 1/`share` of the memory limit, and return the channel to it."""
         if self.error:
             raise self.error
-        number, memory = next(self._numbers), self.limits.memory // share
+        number, memory = next(self._numbers), max(self.limits.memory // share, LEAST_MEMORY)
         mine, its = socket.socketpair()
         with its:
             self.command(wire.Command("start", number, memory), its.fileno())
