@@ -23,9 +23,9 @@ from labkit.authoring.result_view import sentence
 from labkit.catalog import CourseError, Lab, current_course
 from labkit.check import Violation
 from labkit.course import sealed
-from labkit.course.answer import Find, answer, run_program
+from labkit.course.answer import Find, answer, run_program, unreleased
 from labkit.course.kernel import executed_cells
-from labkit.course.prerequisites import is_available, keep
+from labkit.course.prerequisites import keep
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 from labkit.errors import LabkitError
 
@@ -70,8 +70,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     executed, _ = assemble(lab, exercise.nodes, executed_cells(notebook), saved=False)
     if file is None and executed.own and _code(executed) != _code(program):
         notes.append("the saved file differs from the cells as you last ran them: save it, and run this cell again")
-    lacking = [earlier.name for earlier in course.prerequisites(lab) if not is_available(earlier)]
-    if lacking:
+    if lacking := unreleased(lab):
         notes.append(f"this used your own {' and '.join(lacking)}, where the grader uses the course's answer")
     result = _judged(exercise, run_program(program, own_earlier_labs=bool(lacking)), program, None)
     shown = path.relative_to(course.root).as_posix() if path.is_relative_to(course.root) else path

@@ -29,5 +29,5 @@ def test_the_sandbox_marks_the_questions_that_the_notebook_asked(lab: Lab, tmp_p
     page.get_by_text("Save the notebook, and hand it in.").wait_for()
     lab.save(page)
     shutil.copy(lab.root / "alice.ipynb", tmp_path)
-    ran = CliRunner().invoke(main, ["defence", str(tmp_path), "tuesday"])
+    ran = CliRunner().invoke(main, ["defence", str(tmp_path), "tuesday", "--out", str(tmp_path / ".grades")])
     assert ran.output == "alice\t5 of 5\n"
