@@ -22,7 +22,7 @@ from labkit.grade.batch import Task, grade_all, stale
 from labkit.grade.collect import collect
 from labkit.grade.gradebook import FILE, Attempt, Gradebook
 from labkit.grade.grader import earlier_answers, lowered_runs
-from labkit.grade.grades import INFRASTRUCTURE, STATUSES, Submission, Verdict
+from labkit.grade.grades import INFRASTRUCTURE, STATUSES, Verdict
 from labkit.grade.marks import ADJUSTMENTS, Mark
 from labkit.grade.reports import write_reports
 from labkit.grade.roster import Roster
@@ -137,8 +137,9 @@ def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
         earlier_answers(course.lab(lab))
         if options.due is not None:
             book.set_due(lab, _deadline(options.due))
+        if sheet := roster or (book.roster(lab) or [None])[0]:
+            sheet.check(one for one in submissions if one.lab == lab)
         if roster:
-            _match(roster, submissions)
             book.set_roster(lab, roster, roster.column(lab, options.column))
     book.identify(submissions)
     book.add(collected)
@@ -147,16 +148,6 @@ def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
     is_trial = imported and (options.seeds or options.replay)  # which must not replace the grades of the others
     attempts = [one for one in book.current() if one.submission.lab in labs]
     return [one for one in attempts if not is_trial or (one.submission.student, one.submission.lab) in imported]
-
-
-def _match(roster: Roster, submissions: Sequence[Submission]) -> None:
-    """Raise `LabkitError` if the sheet is evidently that of another assignment or class."""
-    numbers = {one.lms_id for one in submissions if one.layout == roster.kind != "plain"}
-    if len(numbers) > 1 and numbers.isdisjoint(student.lms_id for student in roster.students):
-        raise LabkitError(
-            f"none of the submissions is by a student in {roster.name}. Download the sheet of the same assignment; if "
-            "grading is anonymous, reveal the students first."
-        )
 
 
 def _deadline(text: str) -> float:
@@ -207,6 +198,10 @@ def _who(mark: Mark) -> str:
     return f"{mark.name} ({mark.student})" if mark.name not in ("", mark.student) else mark.student
 
 
+def _points(score: float | None) -> str:
+    return "no score" if score is None else f"{score:g}"
+
+
 def _outcome(verdict: Verdict) -> str:
     return verdict.status if verdict.score is None else f"{verdict.score:g}"
 
@@ -226,6 +221,8 @@ def _summarize(marks: Sequence[Mark], before: Sequence[Attempt], out: Path, task
                 cause = "regraded" if old.id == mark.attempt.id else "new submission"
                 _say(f"  changed: {_who(mark)}: {was} -> {_outcome(mark.verdict)} ({cause})")
         _list("to review", [f"{_who(mark)}: {'; '.join(mark.review)}" for mark in those if mark.review])
+        adjusted = (mark for mark in those if mark.adjustments)
+        _list("adjusted", [f"{_who(one)}: {_outcome(one.verdict)} -> {_points(one.score)}" for one in adjusted])
         _list("late", [_who(mark) for mark in those if mark.late])
         _list("missing", [_who(mark) for mark in those if mark.attempt is None])
         for upload in (out / "upload" / f"{lab}-{name}" for name in ("marks.csv", "feedback.zip")):

@@ -14,6 +14,7 @@ import warnings
 from bisect import bisect_left
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from labkit.authoring.python_mistakes import mutated_objects
 from labkit.catalog.cells import python_only
@@ -42,6 +43,11 @@ class Statement:
     binds: set[str]
     reads: set[str]
     eager: set[str]
+
+    @cached_property
+    def changes(self) -> set[str]:
+        """The global names whose objects it changes in place, at any depth."""
+        return _updated(ast.walk(self.code)) & self.reads
 
     @property
     def replaces(self) -> bool:
@@ -102,7 +108,7 @@ def appears_to_define(source: str, name: str) -> bool:
 def statements(text: str) -> list[Statement]:
     """The statements of a text in plain Python, in order. Raises SyntaxError if a notebook could not compile it."""
     with warnings.catch_warnings(action="ignore"):
-        code, lines = ast.parse(text).body, text.split("\n")
+        code, lines = [one for each in ast.parse(text).body for one in _separate(each)], text.split("\n")
         for each in code:
             compile(ast.Module([each], []), "cell", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
     first = [min(one.lineno for one in (each, *getattr(each, "decorator_list", ()))) - 1 for each in code]
@@ -117,6 +123,13 @@ def statements(text: str) -> list[Statement]:
         eager = reads & {node.id for node in _executed(each) if isinstance(node, ast.Name)}
         found.append(Statement(each, source, range(start, end), _binds(each), reads, eager))
     return found
+
+
+def _separate(code: ast.stmt) -> list[ast.stmt]:
+    """`import a, b` as two statements, so that one can be selected without the other."""
+    if isinstance(code, ast.Import):
+        return [ast.copy_location(ast.Import([alias]), code) for alias in code.names]
+    return [code]
 
 
 def _executed(node: ast.AST, classes: bool = True) -> Iterator[ast.AST]:
@@ -188,7 +201,7 @@ class Definitions:
         tainted = set(TRIALS)
         for one in self.cell_of:
             if self._is_trial(one, tainted):
-                tainted |= one.binds
+                tainted |= one.binds | self._changed_by_runs()
             elif one not in ignored:
                 tainted -= set() if isinstance(one.code, Import) and one.binds & TRIALS else one.binds
                 self._add(one)
@@ -201,6 +214,12 @@ class Definitions:
             names.update(*(function.reads for function in new))
         return found
 
+    def _changed_by_runs(self) -> set[str]:
+        """The global variables that the classes so far change when they run, such as a log for debugging."""
+        classes = [one for one in self._order if isinstance(one.code, ast.ClassDef)]
+        users = [*classes, *(self._functions[name] for one in classes for name in one.reads & self._functions.keys())]
+        return set().union(*(one.changes for one in users)).difference(*(one.binds for one in classes))
+
     def _is_trial(self, one: Statement, tainted: set[str]) -> bool:
         if isinstance(one.code, Function | ast.ClassDef | Import):
             return False
@@ -209,13 +228,12 @@ class Definitions:
         return _awaits(one.code) or "Cluster" in attributes or bool(names & tainted)
 
     def _add(self, one: Statement) -> None:
-        updated = _updated(_executed(one.code)) & one.eager
+        updated, assigned = _updated(_executed(one.code)) & one.eager, set(one.binds)
         for function in self._called(one):
-            body = list(ast.walk(function.code))
-            updated |= _updated(body) & function.reads
-            updated.update(*(node.names for node in body if isinstance(node, ast.Global)))
+            updated |= function.changes
             updated |= one.eager if "setattr" in function.reads else set()  # a helper that adds methods to a class
-        for name in one.binds | (updated & self._writers.keys()):
+            assigned.update(*(node.names for node in ast.walk(function.code) if isinstance(node, ast.Global)))
+        for name in assigned | (updated & self._writers.keys()):
             self._writers.setdefault(name, []).append(len(self._order))
         for name in one.binds:
             self._functions.pop(name, None)

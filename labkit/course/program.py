@@ -87,6 +87,7 @@ def _versions_of_given_code(
     changed = sorted(name for name in protected if name in last and last[name] not in ignored)
     ignored |= {one for one in theirs if one.replaces and one.binds & protected and not one.binds & one.eager}
     if unused := [name for name in changed if last[name] in ignored]:
+        program.ambiguous = True
         program.notes.append(
             f"the lab gives {', '.join(unused)}, and the course's version was used. The notebook has another: it was "
             "edited, or is from an older release"
@@ -131,7 +132,7 @@ def _note_other_definitions(
             for name in one.binds & taken.keys():
                 if ast.dump(one.code) != ast.dump(taken[name].code):
                     program.notes.append(f"{name} is defined more than once; the one in {cell.label} was not used")
-    program.ambiguous = len(program.notes) > notes
+    program.ambiguous |= len(program.notes) > notes
 
 
 # -- saved notebooks

@@ -103,6 +103,7 @@ def grade(job: Job, where: Sandbox, limits: SubmissionLimits | None = None) -> R
         score=None if outcome.status in UNSCORED else 0.0 if result is None else result.score,
         notes=[*filter(None, [lowered_runs(job.runs)]), *missing, *program.objections, *program.notes, *outcome.notes],
         ambiguous=program.ambiguous or bool(program.objections),
+        ran=result is not None,
         parts=unreached if result is None else [_part_grade(part) for part in result.parts],
         events=outcome.events, seconds=round(time.monotonic() - began, 3), cpu=round(outcome.cpu, 3),
         sandbox=where.name, secret=job.secret, seeds=list(outcome.seeds), strict_runs=outcome.strict_runs,
@@ -120,7 +121,7 @@ def grade(job: Job, where: Sandbox, limits: SubmissionLimits | None = None) -> R
 def _without_running(exercise: Exercise, program: Program) -> Outcome | None:
     if len(program.missing) == len(exercise.nodes):
         absent = f"the notebook does not define {' or '.join(program.missing)}"
-        return Outcome("wrong" if program.ambiguous else "unreadable", "; ".join([absent, *program.notes[:1]]))
+        return Outcome("wrong" if program.ambiguous else "unreadable", absent)
     if sum(map(len, program.own)) > SOURCE_LIMIT:
         return Outcome("unreadable", f"the answer is longer than {SOURCE_LIMIT:,} characters")
     return None

@@ -49,6 +49,7 @@ class Verdict(msgspec.Struct, kw_only=True):
     max: float = 0.0
     notes: list[str] = []
     ambiguous: bool = False  # whether the notebook may hold a better answer than the one that was graded
+    ran: bool = False  # whether its cells ran, so that the parts could be judged
     parts: list[PartGrade] = []
     events: int = 0
     seconds: float = 0.0

@@ -60,7 +60,7 @@ class Mark:
                 verdict.score or 0
             )
             return reasons + [f"the override is below the autograder's {verdict.score or 0:g}"] * is_lower
-        if verdict.status not in ("ok", "wrong", "missing"):
+        if verdict.status not in ("ok", "wrong", "missing") or (verdict.status == "wrong" and not verdict.ran):
             reasons.append(f"{verdict.status}: {verdict.message}")
         if self.attempt is not None and verdict.status != "ok":
             reasons += verdict.notes[verdict.provisional :] if verdict.ambiguous else []
@@ -93,7 +93,11 @@ def read_marks(book: Gradebook, course: Course) -> tuple[list[Mark], list[str]]:
         listed = (roster := rosters.get(one.lab)) and roster.find(one.student)
         mark = marks.get((one.student, one.lab)) or marks.get((listed.id if listed else "", one.lab))
         if mark is None:
-            warnings.append(f"{ADJUSTMENTS}, line {one.line}, is not used: {one.lab} has no student {one.student!r}")
+            ids = [id for id, name in names.items() if name.lower() == one.student.lower() and (id, one.lab) in marks]
+            problem = (
+                f"write the student's id, {' or '.join(ids)}" if ids else f"{one.lab} has no student {one.student!r}"
+            )
+            warnings.append(f"{ADJUSTMENTS}, line {one.line}, is not used: {problem}")
         else:
             mark.adjustments.append(one)
     return sorted(marks.values(), key=lambda mark: (mark.student, mark.lab)), warnings

@@ -74,14 +74,11 @@ def _replay(found: Counterexample) -> Markup:
 def feedback_page(mark: Mark, evidence: Evidence) -> str:
     """The page that a student gets back."""
     verdict = mark.verdict
-    reached = any(part.message != "not reached" for part in verdict.parts)
     headline, explanation = EXPLANATIONS[verdict.status]
-    if verdict.status == "wrong" and not reached:
+    if verdict.status == "wrong" and not verdict.ran:
         headline, explanation = "Your code does not run", "No part could be checked."
     template = _environment().get_template("feedback.html.j2")
-    return template.render(
-        mark=mark, verdict=verdict, evidence=evidence, reached=reached, headline=headline, explanation=explanation
-    )
+    return template.render(mark=mark, verdict=verdict, evidence=evidence, headline=headline, explanation=explanation)
 
 
 def class_page(

@@ -4,10 +4,11 @@ The same sheet, with the marks filled in, is what the LMS imports.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from labkit.errors import LabkitError
+from labkit.grade.grades import Submission
 from labkit.grade.sheets import number, read_sheet, write_sheet
 
 ID_COLUMNS = ("student", "id", "student id", "student_id", "username", "login", "email", "email address")
@@ -66,7 +67,7 @@ class Roster:
         found = []
         for place, row in enumerate(self._rows):
             cell = dict(zip(self._header, row, strict=False))
-            if id := cell["ID"].strip():
+            if (id := cell["ID"].strip()) and row[0] not in ("Student, Test", "Test Student"):
                 name = cell.get("Student") or f"{cell.get('LastName')}, {cell.get('FirstName')}"
                 aliases = _aliases(name, cell.get("SIS User ID", ""), cell.get("SIS Login ID", ""))
                 found.append(Student(id, name, place, id, aliases))
@@ -116,6 +117,23 @@ class Roster:
         exact = [student for student in self.students if student.id == text]
         found = exact or [student for student in self.students if text.strip().lower() in student.aliases]
         return found[0] if len(found) == 1 else None
+
+    def check(self, submissions: Iterable[Submission]) -> None:
+        """Raise `LabkitError` if the sheet is evidently that of another assignment or class than these submissions."""
+        names = {student.lms_id: _words(student.name) for student in self.students}
+        own = [one for one in submissions if one.layout == self.kind != "plain" and one.lms_id]
+        named = [one for one in own if self.kind == "moodle" and one.lms_id in names]
+        differing = [one for one in named if _words(one.name) != names[one.lms_id]]
+        if 2 * len(differing) > len(named) or any(_words(one.name) in names.values() for one in differing):
+            problem = f"participant {differing[0].lms_id} is not {differing[0].name} in {self.name}"
+        elif len(own) > 1 and not any(one.lms_id in names for one in own):
+            problem = f"none of the submissions is by a student in {self.name}"
+        else:
+            return
+        raise LabkitError(
+            f"{problem}. Give the sheet of the same assignment; if grading is anonymous, download both again after you "
+            "have revealed the students."
+        )
 
     def column(self, lab: str, wanted: str | None = None) -> str:
         """The header of the column for a lab's marks: the `wanted` one, or else the one whose title names the lab.

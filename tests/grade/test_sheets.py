@@ -6,6 +6,7 @@ import pytest
 
 from labkit.errors import LabkitError
 from labkit.grade.adjustments import adjusted, read_adjustments
+from labkit.grade.grades import Submission
 from labkit.grade.roster import Roster
 from labkit.grade.sheets import read_sheet, write_sheet
 
@@ -81,3 +82,10 @@ def test_a_bad_adjustment_names_its_line(row: str, tmp_path: Path) -> None:
     (file := tmp_path / "a.csv").write_text(f"student,lab,points,reason,who\n\n{row}\n")
     with pytest.raises(LabkitError, match="line 3"):
         read_adjustments(file, ["rpc"])
+
+
+def test_the_worksheet_of_another_assignment_is_refused() -> None:
+    zoe = {"student": "", "name": "Zoë Doe", "lab": "rpc", "file": "", "layout": "moodle"}
+    Roster(MOODLE.encode()).check([Submission(lms_id="4711", **zoe)])
+    with pytest.raises(LabkitError, match="participant 4712 is not Zoë Doe"):
+        Roster(MOODLE.encode()).check([Submission(lms_id="4712", **zoe)])
