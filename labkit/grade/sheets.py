@@ -39,7 +39,7 @@ def write_sheet(rows: Iterable[Sequence[object]], delimiter: str = ",") -> bytes
 def _cell(value: object) -> str:
     text = "" if value is None else f"{value:g}" if isinstance(value, float) else CONTROL.sub(" ", str(value))
     is_formula = text.lstrip().startswith(("=", "+", "-", "@")) and text != "-" and not NUMBER.fullmatch(text)
-    text = re.sub(r"([,;] *\"?)([=@+-](?![\d ]))", r"\1'\2", text)  # Excel may split at another delimiter than ours
+    text = re.sub(r"([,;] *\"?)([=@]|[+-](?![\d ]))", r"\1'\2", text)  # Excel may split at another delimiter than ours
     return "'" * is_formula + text
 
 

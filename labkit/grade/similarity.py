@@ -66,7 +66,8 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
         shares = [(len(found & answer) / len(found), name) for name, answer in answers.items()]
         if shares and max(shares)[0] >= SIMILAR:
             references[student] = max(shares, key=lambda share: round(share[0], 2))
-    return Similarity(_pairs(prints), references)
+    # Copies of a public answer resemble each other, too, and must not crowd out the other pairs.
+    return Similarity(sorted(_pairs(prints), key=lambda pair: {*pair[1:]} <= references.keys()), references)
 
 
 def _sources(notebook: Any) -> Sequence[str]:

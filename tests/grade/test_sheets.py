@@ -1,5 +1,6 @@
 """Rosters, the sheets that go back to the LMS, and adjustments."""
 
+import csv
 from pathlib import Path
 
 import pytest
@@ -58,7 +59,7 @@ def test_a_bad_roster_is_refused(text: str, said: str) -> None:
 @pytest.mark.parametrize("text", ["=1+1", "+A1", "-A1", "@SUM(A1)", "\t=1", " =1", "\r\n=1", "a;=1"])
 def test_a_spreadsheet_finds_no_formula_and_no_control_character(text: str) -> None:
     data = write_sheet([[text, -2.5, "a\x1b\x00b"]])
-    ((cell, number, plain),), _ = read_sheet(data, "")
+    ((cell, number, plain),) = csv.reader(data.decode("utf-8-sig").splitlines())
     assert not any(part.lstrip().startswith(tuple("=+-@")) for part in cell.split(";"))
     assert data.startswith(b"\xef\xbb\xbf") and (number, plain) == ("-2.5", "a b")
 
