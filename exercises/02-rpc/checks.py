@@ -26,7 +26,7 @@ from labkit.authoring import (
 )
 
 from .diagnose import SERVER
-from .rules import PROGRESS, bounded_state, linearizability, message_rate, progress
+from .rules import PROGRESS, all_replied, bounded_state, correct_replies, linearizability, message_rate, progress
 
 USERS = ("ann", "bob", "eve", "joe")
 ROLES = {SERVER: "Server", "client1": "Client", "client2": "Client"}
@@ -45,6 +45,62 @@ MODEL = SystemModel(
         bounded_state.statement,
     ),
 )
+
+# The requests of the parts that have no Client: client, number, command and key. A client has one pending request at a
+# time, so any design must give the same answers. Only writes are repeated, because a read may be executed again.
+SCRIPT = (
+    ("client1", 1, "Get", "x"),
+    ("client1", 2, "Put", "x"),
+    ("client1", 3, "Append", "x"),
+    ("client2", 1, "Append", "x"),
+    ("client1", 3, "Append", "x"),  # a retry
+    ("client2", 2, "Append", "y"),
+    ("client1", 4, "Get", "x"),
+    ("client1", 3, "Append", "x"),  # a late duplicate
+    ("client2", 3, "Get", "x"),
+    ("client2", 4, "Put", "x"),
+    ("client1", 5, "Get", "y"),
+)
+WORDS = {"client1": ("milk", "eggs", "rice", "salt"), "client2": ("tea", "jam", "oil", "ham")}
+
+
+def _send(s: Scenario, client: str, number: int, kind: str, key: str, timeout: float) -> bool:
+    """Send a Request straight to the server. Returns whether the server has sent a Reply."""
+    word = f"{s.rng(client).choice(WORDS[client])}{number} "
+    replied = s.sends("Reply", lambda reply: reply.receiver == client)
+    command = s.message(kind, key=key, **({} if kind == "Get" else {"value": word}))
+    s.call(client, SERVER, "Request", timeout=timeout, client=client, number=number, command=command, done=number - 1)
+    return bool(replied())
+
+
+def _complete(s: Scenario, client: str, number: int, kind: str, key: str) -> bool:
+    """Retry a request until it has a reply, and return whether it got one. A late duplicate needs none."""
+    late = any(one.request.number > number for one in s.cluster.client(client).operations)  # type: ignore[attr-defined]
+    return any(_send(s, client, number, kind, key, PROGRESS / 2) or late for _ in range(2))
+
+
+@scenario
+def direct_requests(s: Scenario) -> None:
+    """Two clients take turns, on a reliable network. One request is repeated."""
+    for request in SCRIPT:
+        if not _complete(s, *request):
+            return
+
+
+@scenario
+def server_crashes(s: Scenario) -> None:
+    """The server restarts after each request. Then it crashes in the middle of requests, which are retried."""
+    for request in SCRIPT:
+        if not _complete(s, *request):
+            return
+        s.restart(SERVER)
+    for number, (event, count) in enumerate((("write", 1), ("write", 2), ("write", 3), ("send", 1)), 6):
+        s.crash_at(SERVER, event, count, within=0.2)
+        _send(s, "client1", number, "Append", "x", timeout=0.2)
+        s.wait(0.21)
+        s.restart(SERVER)
+        if not (_complete(s, "client1", number, "Append", "x") and _complete(s, "client2", number - 1, "Get", "x")):
+            return
 
 
 def start_users(s: Scenario, seconds: float, keys: str, number: int = 4, **options: Any) -> list[Process]:
@@ -188,17 +244,21 @@ def adversary(s: Scenario) -> None:
 RULES = (linearizability, progress)
 
 exercise = Exercise(
-    "A store that does what you ask, once", ("Server", "Client"),
+    "A key-value store that executes each request exactly once", ("Server", "Client", "StoreNode"),
     (
-        Part("retries", "Every request is answered, although messages are lost", 1.5, losses, (*RULES, message_rate),
+        Part("store", "The store executes each request once", 1, direct_requests, (correct_replies, all_replied),
+             roles={SERVER: "StoreNode"}, defended=False, runs=2),
+        Part("server", "The server's state survives a crash", 1, server_crashes, (correct_replies, all_replied),
+             roles={SERVER: "Server"}, defended=False, runs=2),
+        Part("retries", "Every request is answered despite lost messages", 1.5, losses, (*RULES, message_rate),
              roles=ROLES),
-        Part("once", "Every request is executed once, although messages are duplicated", 1.5, duplicates, RULES,
+        Part("once", "Every request is executed once despite duplicated messages", 1, duplicates, RULES,
              roles=ROLES),
-        Part("order", "Several users share the keys, and messages are reordered", 1.5, reordering, RULES, roles=ROLES,
+        Part("order", "Several users share the keys, and messages are reordered", 1, reordering, RULES, roles=ROLES,
              runs=8),
-        Part("crash", "A crash loses no acknowledged write, and repeats none", 1.5, crashes, RULES, roles=ROLES,
+        Part("crash", "A crash neither loses nor repeats an acknowledged write", 1, crashes, RULES, roles=ROLES,
              runs=8),
-        Part("memory", "The server's state does not grow with the number of requests", 1.5, long_run,
+        Part("memory", "The server's state does not grow with the number of requests", 1, long_run,
              (*RULES, bounded_state), roles=ROLES, runs=2),
         Adversary(2.5, MODEL, adversary, RULES, runs=750, strict_runs=26),
     ),

@@ -10,6 +10,7 @@ from labkit.authoring.key_value import Anomaly, describe
 SERVER = "server"
 GAVE_UP = 3.0  # seconds without an attempt, after which a client has stopped retrying
 Explanation = tuple[str, str] | None  # a diagnosis and a hint
+RequestId = tuple[str, int]  # a client and a request number
 
 
 def attempts(past: Past, call: Call) -> list[Envelope]:
@@ -160,3 +161,30 @@ def _not_its_reply(past: Past, anomaly: Anomaly) -> Explanation:
             fact = f"{reply.receiver} got the same answer to its own Request {number}"
             return "ignores-client", f"{fact}. Does the server identify a request by both client and number?"
     return None
+
+
+def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -> tuple[str, str]:
+    """Why the latest request got this wrong answer, in a part without a Client. expected: the correct answers."""
+    *earlier, (client, number) = [(request.sender, request["number"]) for request in past.received(SERVER)]
+    written = past.received(SERVER)[-1]["command"].get("value", "").split()
+    words, correct, restarted = str(answer).split(), expected[client, number].split(), len(past.boots(SERVER)) > 1
+    if len(set(words)) < len(words):
+        if earlier and (earlier[-1][0], earlier[-1][1] + 1) in earlier:
+            fact = "A late duplicate arrived, and a value now appears twice"
+            return "late-duplicate", f"{fact}. Does the store reject a request whose reply it has discarded?"
+        if restarted:
+            fact = "A value appears twice after a restart"
+            return "duplicate-after-crash", f"{fact}. Do the data and the saved replies reach the disk in one write?"
+        return "duplicate-executed", "A value appears twice. How does the store recognize a retry?"
+    if restarted and set(written) <= set(words) and set(correct) - set(words):
+        fact = "The server has restarted, and a value is missing"
+        return (
+            "lost-in-crash",
+            f"{fact}. Is the whole store saved in one write before the reply, and loaded in `start`?",
+        )
+    if (client, number) in earlier:
+        return "reply-changed", "This request is a retry. Does it get the same reply as the first time?"
+    if any(other != client and (n, text) == (number, answer) for (other, n), text in expected.items()):
+        fact = f"That is the answer to another client's Request {number}"
+        return "ignores-client", f"{fact}. Does the store identify a request by both client and number?"
+    return "wrong-reply", "Is the answer the key's value just after the command? An unwritten key has the value ''"

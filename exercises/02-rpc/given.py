@@ -3,27 +3,27 @@
 from labkit import Cluster, Message, Node, on
 
 
-class Get(Message):  # what a user asks of a client: what does this key hold?
+class Get(Message):  # from a user to a client: read a key
     key: str
 
 
-class Put(Message):  # let the key hold this value
-    key: str
-    value: str
-
-
-class Append(Message):  # add this to the end of what the key holds
+class Put(Message):  # set the key's value
     key: str
     value: str
 
 
-class Request(Message):  # a client to the server
+class Append(Message):  # add this to the end of the key's value
+    key: str
+    value: str
+
+
+class Request(Message):  # from a client to the server
     client: str
     number: int
     command: Get | Put | Append
-    done: int = 0  # this client's requests up to this number are over
+    done: int = 0  # this client will never retry a request up to this number
 
 
-class Reply(Message):  # the server to the client, and the client to its user
+class Reply(Message):  # from the server to a client, and from the client to its user
     number: int
-    answer: str  # what the key holds now
+    answer: str  # the key's value just after the command

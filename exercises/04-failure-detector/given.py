@@ -20,6 +20,6 @@ class PingReq(Message):  # please ping this member for me
     news: News = {}
 
 
-class Ack(Message):  # the member that you pinged, or asked me to ping, is alive
+class Ack(Message):  # the member that was pinged, directly or indirectly, is alive
     number: int
     news: News = {}

@@ -8,23 +8,23 @@ Store, Client, Get, Put, Append, Request, Reply = earlier(
 )
 
 
-class Ping(Message):  # a server to the view service, 20 times a second: I'm alive
-    boot: int  # how often this server has started. It starts without data every time
+class Ping(Message):  # a heartbeat from a server to the view service, 20 times per second
+    boot: int  # how many times this server has booted. It has no data after a boot
     view: int  # the last view that it has acknowledged
 
 
-class GetView(Message):  # a client to the view service: who is the primary?
+class GetView(Message):  # from a client to the view service: which server is the primary?
     pass
 
 
-class View(Message):  # the view service's answer to both
-    number: int  # from 1 on; 0: there is no view yet
+class View(Message):  # the view service's reply to both
+    number: int  # starts at 1; 0 means that there is no view yet
     primary: str | None
     backup: str | None
 
 
 class Member(Node):
-    """A server, as far as the view service knows it. Your own will build on this one."""
+    """The part of a server that talks to the view service. Your Server extends it."""
 
     def start(self):
         self.boot = self.disk["boot"] = self.disk.get("boot", 0) + 1
@@ -43,7 +43,7 @@ class Member(Node):
             return self.begin()
 
     def begin(self):
-        """A new view begins. This server has no data, and only pretends to copy some before it acknowledges."""
+        """Called when a new view begins. This class has no data, so a delay stands in for the state transfer."""
         self.after(self.random.uniform(0, 0.6), self.acknowledge, self.view)
 
     def acknowledge(self, view):

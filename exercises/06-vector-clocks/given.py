@@ -3,30 +3,30 @@
 from labkit import Cluster, Message, Node, on
 
 
-class Say(Message):  # a friend at the keyboard: say this to everybody
+class Say(Message):  # from a user to their own node: broadcast this text
     text: str  # no two texts are the same
 
 
-class Said(Message):  # what somebody says, to everybody
-    origin: str  # who says it
+class Said(Message):  # a chat message, sent to all members
+    origin: str  # the author
     text: str
-    vt: dict[str, int]  # its stamp: the vector time at which it is said
+    vt: dict[str, int]  # its vector timestamp
 
 
-class Compare(Message):  # how do these two stamps relate?
+class Compare(Message):  # how are these two timestamps ordered?
     one: dict[str, int]
     other: dict[str, int]
 
 
-class Relation(Message):  # the answer: "before", "after", "equal" or "concurrent"
+class Relation(Message):  # the reply: "before", "after", "equal" or "concurrent"
     relation: str
 
 
 class Chatter(Node):
-    """Somebody with a keyboard and a screen."""
+    """A chat member with a keyboard and a screen."""
 
     def start(self):
-        self.shown = self.disk.get("shown", [])  # what is on the screen, in order
+        self.shown = self.disk.get("shown", [])  # the delivered messages, in order
 
     @on(Say)
     def typed(self, msg, sender):
@@ -37,6 +37,6 @@ class Chatter(Node):
         return Relation(self.compare(msg.one, msg.other))
 
     def show(self, message):
-        """Put a message on the screen."""
+        """Deliver a message: put it on the screen."""
         self.shown = [*self.shown, message]
         self.disk["shown"] = self.shown

@@ -50,7 +50,7 @@ def request(cluster: Cluster, name: str, /, **fields: Any) -> Message:
 def _known(program: type, name: str) -> Iterator[Any]:
     """The message classes with this name that a node class handles, or that are globals of its methods."""
     yield from (kind for kind in handled(program) if kind.__name__ == name)
-    for method in vars(program).values():
+    for method in (method for base in program.__mro__ for method in vars(base).values()):
         kind = getattr(method, "__globals__", {}).get(name)
         if isinstance(kind, type) and issubclass(kind, Message):
             yield kind

@@ -91,9 +91,9 @@ WRONG = {
         while self.times.get(msg.key, 0) <= msg.since:
             await self.sleep(0.1)
         return City.read(self, msg, sender)""",
-        "had no answer",
+        "had no reply",
     ),
-    "keeps what came last": ("agree", "pass", "Paris says sushi, and Tokyo pizza"),
+    "keeps what came last": ("agree", "pass", "Paris has sushi, Tokyo has pizza"),
     "keeps what came first": (
         "agree",
         """
@@ -101,7 +101,7 @@ WRONG = {
     def keep(self, note, sender):
         if note.key not in self.notes:
             City.keep(self, note, sender)""",
-        "Paris says pizza, and Tokyo sushi",
+        "Paris has pizza, Tokyo has sushi",
     ),
     "keeps the older note": (
         "agree",

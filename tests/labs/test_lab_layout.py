@@ -31,3 +31,12 @@ def test_a_lab_or_unit_imports_only_documented_modules(entry: Unit | Lab) -> Non
 def test_a_unit_uses_no_lab(unit: Unit) -> None:
     code = [cell.source for cell in cells.read(unit.solved).cells if cell.cell_type == "code"]
     assert not re.search(r"labkit\.labs|\b(earlier|continue_from)\(", "\n".join(code))
+
+
+@pytest.mark.parametrize("name", ["rpc", "failure-detector", "vector-clocks"])
+def test_a_hint_quotes_only_what_the_checks_can_say(name: str) -> None:
+    lab = COURSE.lab(name)
+    messages = "\n".join(file.read_text("utf-8") for file in public_files(lab))
+    (hints,) = (cell.source for cell in cells.read(lab.solved).cells if cell.id == "hints")
+    quotes = re.findall(r'<summary>"(.+)"</summary>', hints)
+    assert quotes and not [words for quote in quotes for words in quote.split(" … ") if words not in messages]

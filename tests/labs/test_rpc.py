@@ -3,8 +3,9 @@
 import pytest
 
 from labkit import LabkitError
+from labkit.catalog.cells import read
 from labkit.course import check
-from tests.harness.suites import lab_suite
+from tests.harness.suites import COURSE, lab_suite
 
 RPC = lab_suite("rpc")
 
@@ -25,6 +26,27 @@ def test_a_failure_is_a_test_that_gives_the_same_violation_again(name):
         exec(failure.test, RPC.namespace(RPC.wrong(name)))
     assert failure.message in str(raised.value)
     exec(failure.test, RPC.namespace(RPC.solution))  # without the bug it passes
+
+
+@pytest.mark.parametrize(("part", "cells"), [("store", ["solution"]), ("server", ["solution", "server"])])
+def test_a_class_is_checked_before_the_later_cells_are_written(part, cells):
+    namespace = {"check": check}
+    for cell in read(COURSE.lab("rpc").solved).cells:
+        if cell.id in ("given", *cells):
+            exec(cell.source, namespace)
+    exec(f"result = check('rpc', part={part!r})", namespace)
+    assert "Client" not in namespace and namespace["result"].score == 1
+
+
+def test_a_server_may_inherit_all_of_its_methods():
+    assert judged(RPC.solution + "\nclass Server(Server):\n    pass", "server", seeds=1).passed
+
+
+@pytest.mark.parametrize(
+    ("name", "part"), [("does-what-comes-twice-twice", "store"), ("writes-the-memory-then-the-data", "server")]
+)
+def test_the_reference_passes_the_shrunk_run_of_a_part_without_a_client(name, part):
+    exec(judged(RPC.wrong(name), part, seeds=1, shrinking=60).failure.test, RPC.namespace(RPC.solution))
 
 
 def test_a_failure_is_made_small():

@@ -167,13 +167,13 @@ HONEST = "class Honest(Sure):\n    async def newest(self):\n        gate = await
 @pytest.mark.parametrize(
     ("notebook", "step", "code", "said"),
     [
-        (AT_SEA, "timeout", "def patience(waits): return 10", "In a storm you wait 10.0 s, and 155 answers"),
-        (AT_SEA, "timeout", "def patience(waits): return max(waits)", "9.7 s would do"),
-        (AT_SEA, "silence", LISTENER + "pass", "The alarm goes off at 20 s, and she is well"),
+        (AT_SEA, "timeout", "def patience(waits): return 10", "your timeout is 10.0 s, and 155 replies"),
+        (AT_SEA, "timeout", "def patience(waits): return max(waits)", "9.7 s would be enough"),
+        (AT_SEA, "silence", LISTENER + "pass", "The alarm goes off at 20 s, but the boat is fine"),
         (AT_SEA, "silence", LISTENER + "self.timer.cancel()", "24 s later there is no alarm"),
         (AT_SEA, "silence", LISTENER + "self.timer.reset(20)", "the alarm still sounds"),
         (LISTS, "numbers", COUNTING + "self.stamp += 1", "Bob still sees nothing"),
-        (LISTS, "numbers", COUNTING + "self.broadcast(Note(text=text, stamp=self.now))", "Did you ask the clock?"),
+        (LISTS, "numbers", COUNTING + "self.broadcast(Note(text=text, stamp=self.now))", "Did you read the clock?"),
         (LISTS, "seen", SHARING + "self.notes = {change.name: change.text}", "phone shows “oat milk, "),
         (LISTS, "seen", SHARING + "self.notes[change.name] = change.text", "shows “milk” and “oat milk”"),
         (ELECTION, "one vote each", VOTER.format("return Yes()", 3), "said yes to both"),

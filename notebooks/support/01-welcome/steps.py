@@ -1,4 +1,4 @@
-"""What learners write in the unit "Welcome": a villager who keeps telling a rumour, and Ada, who waits for Bob."""
+"""Checks for the tasks of the unit "Welcome": retransmitting a rumour, and waiting with a timeout."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import Any
 from labkit import Cluster, Trace
 from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck
 
-LONG = 3600.0  # seconds after which nobody hopes any more
+LONG = 3600.0  # seconds: longer than any reasonable timeout
 
 
 def spread(cluster: Cluster) -> None:
-    """Five seconds of a village in which six messages in ten get lost; in some villages nine."""
+    """Run a village for five seconds with 60% message loss, or 90% for some seeds."""
     cluster.link(loss=0.6 if cluster.seed <= 6 else 0.9)
     cluster.run(5.0)
 
@@ -23,7 +23,7 @@ everybody_hears = Rule("Dissemination", "Every node eventually hears the rumour 
 @everybody_hears.on_change("heard")
 def _untold(past: Past, step: Step) -> Finding | None:
     if step.after["heard"] and step.node != "n1" and not past.received(step.node):
-        return Finding(f"{step.node} knows the rumour, but nobody has told it", [step.node], diagnosis="untold")
+        return Finding(f"{step.node} knows the rumour without having received it", [step.node], diagnosis="untold")
     return None
 
 
@@ -35,18 +35,18 @@ def _never_heard(past: Past) -> Finding | None:
 
 
 def spoken(trace: Trace) -> str:
-    """How long it took, and how many messages."""
+    """Report how long the rumour took to spread, and how many messages were sent."""
     past = Past.of(trace)
     times = [step.time for step in past.steps() if step.changed.get("heard")]
     sent = [message.time for message in past.sent()]
-    said = f"All five have heard it after {times[-1]:.1f} s. They sent {len(sent):,} messages in five seconds"
+    said = f"All five heard the rumour within {times[-1]:.1f} s. They sent {len(sent):,} messages in five seconds"
     if sent[-1] < trace.now - 1:
-        return f"{said}, and then fell silent. How did they know that everybody had heard it?"
-    return f"{said}, and they are still talking. How could they know when to stop?"
+        return f"{said}, and then stopped. How did they know that everyone had heard it?"
+    return f"{said}, and they are still retransmitting. How could they know when to stop?"
 
 
 def patience(find: Callable[[str], Any]) -> str:
-    """Whether Ada gives Bob up when he has crashed, and what that costs when he has not."""
+    """Check that Ada gives up on Bob if he has crashed, and show that a slow Bob looks the same to her."""
 
     def ada(trouble: Callable[[Cluster], Any], seconds: float = LONG) -> list[tuple[float, str]]:
         cluster = Cluster(nodes={"ada": find("Ada"), "bob": find("Bob")}, seed=1)
@@ -59,21 +59,21 @@ def patience(find: Callable[[str], Any]) -> str:
 
     well = ada(lambda cluster: None)
     assert not well or well[-1][1] != "dead" or "alive" not in dict(well).values(), (
-        'Bob has answered, and Ada thought "alive". Then her time was up, and she thought "dead" all the same. Look at '
-        "what she thinks before you change it"
+        'Bob replied, and Ada thought "alive". Then her timeout expired, and she changed that to "dead". Check '
+        "self.thinks before you change it"
     )
     assert well and well[-1][1] == "alive", (
-        f"Bob is well and has answered, and in the end Ada thinks {well[-1][1] if well else 'nothing'!r}. When his "
-        'Answer comes, set self.thinks to "alive"'
+        f"Bob is running and has replied, but in the end Ada thinks {well[-1][1] if well else 'nothing'!r}. When his "
+        'Answer arrives, set self.thinks to "alive"'
     )
     dead = [time for time, thinks in ada(lambda cluster: cluster.crash("bob")) if thinks == "dead"]
-    assert dead, 'Bob has crashed, and an hour later Ada still hopes. At some point, set self.thinks to "dead"'
+    assert dead, 'An hour after Bob crashed, Ada is still waiting. Set self.thinks to "dead" after a timeout'
     slow = ada(lambda cluster: cluster.slow("bob", dead[0] * 1.02), dead[0] * 3 + 1)
     answered = next((time for time, thinks in slow if thinks == "alive"), None)
-    came = f"his answer came after {answered:.2f} s" if answered else "his answer was on its way"
+    came = f"his reply arrived after {answered:.2f} s" if answered else "his reply was still on its way"
     return (
-        f"After {dead[0]:g} s Ada gives Bob up. In another run he had not crashed at all. He was busy, and {came}. "
-        "Until she gave up, Ada had seen exactly the same in both runs. Try a longer time, if you like!"
+        f"Ada gives up on Bob after {dead[0]:g} s. In a second run, Bob was only slow, and {came}. "
+        "Until her timeout expired, the two runs looked identical to Ada. Would a longer timeout help?"
     )
 
 
@@ -81,7 +81,7 @@ STEPS = (
     StepCheck(
         "rumour",
         ("Chatterbox",),
-        Part("rumour", "Everybody hears the rumour", 1, spread, (everybody_hears,)),
+        Part("rumour", "Every node hears the rumour", 1, spread, (everybody_hears,)),
         spoken,
         seeds=range(1, 13),
     ),

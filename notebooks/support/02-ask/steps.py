@@ -1,5 +1,4 @@
-"""What learners write in the unit "Ask, and maybe get an answer": Ann orders a hundred coffees, by number, and counts
-her cups; the shop counts what she has paid for."""
+"""Checks for the tasks of the unit "Ask, and maybe get an answer": retries, and deduplication."""
 
 from __future__ import annotations
 
@@ -9,11 +8,11 @@ from typing import Any
 from labkit import Cluster, Trace
 from labkit.authoring import Finding, Part, Past, Rule, StepCheck
 
-YEAR, ORDERS = 60.0, 100  # seconds in which Ann orders so many coffees
+YEAR, ORDERS = 60.0, 100  # the length of a run in seconds, and the number of coffees that Ann orders
 
 
 def year(cluster: Cluster) -> None:
-    """A hundred orders over a line that drops one message in five."""
+    """Run a hundred orders over a link that drops one message in five."""
     cluster.link(loss=0.2)
     cluster.run(YEAR)
 
@@ -40,7 +39,7 @@ def _wrong_cups(past: Past) -> Finding | None:
         return Finding(f"Ann got {cups} of {ORDERS} coffees", ["ann"], "Retry until a reply arrives", "gives-up")
     if cups > ORDERS:
         text = f"Ann ordered {ORDERS} coffees and counted {cups} cups"
-        return Finding(text, ["ann"], "Count a cup when its coffee arrives", "miscounted")
+        return Finding(text, ["ann"], "Count a cup only when the reply arrives", "miscounted")
     return None
 
 
@@ -54,38 +53,38 @@ def _wrong_bill(past: Past) -> Finding | None:
     bill = f"Ann got {cups} coffees and paid for {paid}"
     if cups < ORDERS and again is not None:
         text = f"Ann got {cups} coffees and is still waiting for the next one. Her retries get no reply"
-        hint = "An order may be repeated because its coffee was lost. Don't charge again, but do send a coffee"
+        hint = "Ann retries when a reply is lost. Don't charge her again, but do send the reply again"
         return Finding(text, ["shop"], hint, "retry-ignored")
     if paid > ORDERS and again is not None:
         text = f"{bill}. Order {again} arrived {orders[again]} times"
-        return Finding(text, ["shop"], "Remember which orders are paid for", "charged-twice")
+        return Finding(text, ["shop"], "Record which orders have been charged", "charged-twice")
     if paid < min(cups, ORDERS):
         return Finding(bill, ["shop"], "Does the shop mistake a new order for a retry?", "not-charged")
     return Finding(bill, ["shop"]) if cups < ORDERS or paid > ORDERS else None
 
 
 def retried(trace: Trace) -> str:
-    """What it cost Ann to get every coffee."""
+    """Report what the retries cost Ann."""
     past = Past.of(trace)
     _, paid, orders = totals(past)
-    said, (number, times) = f"She got all {ORDERS} coffees. She paid for {paid}.", orders.most_common(1)[0]
+    said, (number, times) = f"Ann got all {ORDERS} coffees and paid for {paid}.", orders.most_common(1)[0]
     if times < 2:
         return said
     first = next(step for step in past.steps("shop") if step.message and step.message["number"] == number)
     trace.mark(first.first, f"order {number}")
     lost = sum(coffee.dropped == "loss" for coffee in past.sent("shop") if coffee["number"] == number)
-    why = ": the coffee got lost on the way back" if lost == times - 1 == 1 else ""
-    why = f": the first {lost} coffees got lost on the way back" if lost == times - 1 > 1 else why
-    return f"{said} Order {number} was made {times} times{why}."
+    why = ", because the first reply was lost" if lost == times - 1 == 1 else ""
+    why = f", because the first {lost} replies were lost" if lost == times - 1 > 1 else why
+    return f"{said} Order {number} was executed {times} times{why}."
 
 
 def settled(trace: Trace) -> str:
     cups, paid, _ = totals(Past.of(trace))
-    return f"{cups} coffees, {paid} paid."
+    return f"Ann got {cups} coffees and paid for {paid}: each order was executed exactly once."
 
 
 RETRY = Part(
-    "retry", "Ann retries until the coffee comes", 1, year, (every_cup,), roles={"shop": "Shop", "ann": "Stubborn"}
+    "retry", "Ann retries until the coffee arrives", 1, year, (every_cup,), roles={"shop": "Shop", "ann": "Stubborn"}
 )
 ONCE = Part(
     "once", "Ann pays for each coffee once", 1, year, (paid_once,), roles={"shop": "Careful", "ann": "Stubborn"}

@@ -1,4 +1,4 @@
-"""What learners write in the unit "The same over real sockets": a reader of frames, and a channel that keeps order."""
+"""Checks for the tasks of the unit "The same over real sockets": reading frames, and a FIFO channel."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ WORDS = ["I am", "not", "angry"]
 
 
 def arriving(read: Callable[[Any], Coroutine[Any, Any, Any]], stream: bytes, size: int) -> list[Any]:
-    """What a reader of frames makes of a stream that arrives in pieces of this size."""
+    """The messages that `read` decodes from a stream that arrives in pieces of `size` bytes."""
     reader = asyncio.StreamReader()
     pieces = [stream[start : start + size] for start in range(0, len(stream), size)]
     found = []
@@ -24,19 +24,19 @@ def arriving(read: Callable[[Any], Coroutine[Any, Any, Any]], stream: bytes, siz
         reading = read(reader)
         while True:
             try:
-                reading.send(None)  # runs until it waits for more
+                reading.send(None)  # runs until it needs more bytes
             except StopIteration as done:
                 found.append(done.value)
                 break
             if not pieces:
                 reading.close()
-                raise AssertionError("The whole stream has arrived, and your function still waits for more")
+                raise AssertionError("The whole stream has arrived, but your function is still waiting for more bytes")
             reader.feed_data(pieces.pop(0))
     return found
 
 
 def frames(find: Callable[[str], Any]) -> str:
-    """Whether `read_frame` finds the messages in a stream, however the network cuts it."""
+    """Check that `read_frame` decodes the messages, however the network splits the stream."""
     bodies = [json.dumps(order).encode() for order in ORDERS]
     stream = b"".join(struct.pack(">I", len(body)) + body for body in bodies)
     for size, cut in ((1000, "in one piece"), (7, "in pieces of 7 bytes"), (1, "byte by byte")):
@@ -44,26 +44,26 @@ def frames(find: Callable[[str], Any]) -> str:
             found = arriving(find("read_frame"), stream, size)
         except (struct.error, json.JSONDecodeError, UnicodeDecodeError) as error:
             raise AssertionError(
-                f"The stream came {cut}, and your function took a part for the whole ({type(error).__name__}). "
-                "`reader.read(n)` returns what is there; `reader.readexactly(n)` waits until there are n bytes"
+                f"The stream arrived {cut}, and your function could not decode it ({type(error).__name__}). "
+                "Does it read exactly one frame? `reader.read(n)` may return fewer bytes than `reader.readexactly(n)`"
             ) from None
         except TypeError as error:
             waits = "coroutine" in str(error)
             raise AssertionError(
-                "`readexactly` has to be awaited, each time" if waits else
-                f"{error}. Four bytes are no number yet: `struct.unpack` makes one of them, in a tuple"
+                "Every call of `readexactly` needs an `await`" if waits else
+                f"{error}. Convert the four bytes with `struct.unpack`, which returns a tuple of one number"
             ) from None  # fmt: skip
-        assert found == ORDERS, f"The café was to hear {ORDERS}, and heard {found}"
-    return "Three orders, three messages, whether they come in one piece or byte by byte."
+        assert found == ORDERS, f"The guest sent {ORDERS}, but your function returned {found}"
+    return "Your function decodes all three orders, whether they arrive in one piece or byte by byte."
 
 
 def chat(cluster: Cluster) -> None:
-    """Three messages that overtake each other, and of which some come twice."""
+    """Send three messages over a link that reorders and duplicates them."""
     cluster.link(duplicate=0.3)
     cluster.run(0.2)
 
 
-in_order = Rule("FIFO delivery", "n2 hears the words in the order in which n1 said them, each once.", "liveness")
+in_order = Rule("FIFO delivery", "n2 hears the words in the order in which n1 sent them, each once.", "liveness")
 
 
 @in_order.on_change("heard")
@@ -73,16 +73,16 @@ def _out_of_order(past: Past, step: Step) -> Finding | None:
         return None
     text = f"n2 heard “{' '.join(map(str, heard))}”"
     if len(set(map(str, heard))) < len(heard):
-        return Finding(f"{text}: a word came twice", ["n2"], "Check whether you have heard it before", "duplicate")
-    return Finding(f"{text}: a word came before its turn", ["n2"], "Buffer it until the earlier ones arrive", "early")
+        return Finding(f"{text}, which repeats a word", ["n2"], "Has this number arrived before?", "duplicate")
+    return Finding(f"{text}, which is out of order", ["n2"], "Buffer a word until the earlier ones arrive", "early")
 
 
 @in_order.on_end
 def _incomplete(past: Past) -> Finding | None:
     if not past.sent("n1"):
-        return Finding("n1 never says anything", ["n1"], "It speaks in `start`: call `super().start()`", "silent")
+        return Finding("n1 never sends anything", ["n1"], "Does your `start` call `super().start()`?", "silent")
     if (heard := past.state["n2"]["heard"]) != WORDS:
-        hint = "When a word's turn comes, check whether the next one has already arrived"
+        hint = "After you deliver a word, check whether the next one has already arrived"
         return Finding(f"n2 heard only “{' '.join(heard if isinstance(heard, list) else ())}”", ["n2"], hint)
     return None
 
@@ -92,8 +92,8 @@ STEPS = (
     StepCheck(
         "order",
         ("PoliteChat",),
-        Part("order", "The words come in order", 1, chat, (in_order,), size=2, latency=(0.005, 0.025)),
-        lambda trace: "“I am not angry”, every time, though messages overtake each other and come twice.",
+        Part("order", "The words are delivered in order", 1, chat, (in_order,), size=2, latency=(0.005, 0.025)),
+        lambda trace: "n2 hears “I am not angry” in every run. TCP also numbers its data and buffers early arrivals.",
         seeds=range(1, 25),
     ),
 )

@@ -1,17 +1,17 @@
-"""What learners write in the unit "One backup"."""
+"""Checks for the tasks of the unit "One backup": synchronous replication, and preventing split brain."""
 
 from __future__ import annotations
 
 from labkit import Cluster, Trace
 from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck
 
-SEATS = 40  # that each fan wants
+SEATS = 40  # per fan
 FANS = {"ann": "Fan", "bob": "Fan"}
 FIRE, CUT = 1.0, 0.5  # seconds after which the office burns down, or Ann's line to it is cut
 
 
 def fire(cluster: Cluster) -> None:
-    """Messages between the offices get lost, and then the office burns down. Nobody crosses the street before that."""
+    """Lose messages between the offices, then crash the primary. The fans cannot fail over before the crash."""
     cluster.link("office", "backup", loss=0.3)
     for fan in FANS:
         cluster.link(fan, "backup", loss=1.0)
@@ -23,7 +23,7 @@ def fire(cluster: Cluster) -> None:
 
 
 def cable(cluster: Cluster) -> None:
-    """Ann can't reach the office any more. Bob can."""
+    """Cut the link between Ann and the primary. Bob can still reach it."""
     cluster.run(CUT)
     cluster.link("ann", "office", loss=1.0)
     cluster.run(5.0)
@@ -45,9 +45,9 @@ def _sold_twice(past: Past, step: Step) -> Finding | None:
         hint = "While one sale waits for the backup, the next can change self.sold. Did you copy it first?"
         return Finding(text, [fan, first], hint, "interleaved")
     if past.crashed:
-        hint = "The office burnt down before the backup knew of this sale. What must happen before the buyer is told?"
+        hint = "The office burnt down before the backup knew of this sale. What must happen before it replies?"
         return Finding(text, [fan, first], hint, "not-replicated")
-    hint = "The backup was already selling, and still let the office sell. When should it stop confirming?"
+    hint = "The backup had taken over, but still let the office sell. When should it stop acknowledging?"
     return Finding(text, [fan, first], hint, "split-brain")
 
 
@@ -56,10 +56,10 @@ served = Rule("Progress", "The office sells while it can, and both fans get all 
 
 @served.on_end
 def _unserved(past: Past) -> Finding | None:
-    hint = "Messages get lost. Does the office resend a sale until the backup confirms it?"
+    hint = "Messages get lost. Does the office resend a sale until the backup acknowledges it?"
     if not past.sent("office", "Seat"):
         if past.sent("office", "Sold") and not past.sent("backup", "Noted"):
-            hint = "The backup never answered Noted. It should do so until it sells a seat itself"
+            hint = "The backup never replied with Noted. It must acknowledge sales until it sells a seat itself"
         return Finding("the office itself sold nothing", ["office"], hint, "no-sale")
     seats, fan = min((len(past.state[fan]["seats"] or ()), fan) for fan in FANS)
     return Finding(f"{fan} got only {seats} of {SEATS} seats", [fan], hint) if seats < SEATS else None
@@ -67,13 +67,13 @@ def _unserved(past: Past) -> Finding | None:
 
 def all_sold(trace: Trace) -> str:
     return (
-        f"All {2 * SEATS} seats were sold, each of them once, though the office burnt down and a third of its messages "
-        "to the backup got lost."
+        f"All {2 * SEATS} seats were sold exactly once, although the primary crashed and 30% of the messages between "
+        "the offices were lost."
     )
 
 
 def one_seller(trace: Trace) -> str:
-    return f"All {2 * SEATS} seats were sold, each of them once. As soon as the backup sells, the office can't."
+    return f"All {2 * SEATS} seats were sold exactly once. After the failover, the old primary could no longer sell."
 
 
 SOLD = (sold_once, served)
@@ -81,7 +81,7 @@ STEPS = (
     StepCheck(
         "wait for the backup",
         ("Careful",),
-        Part("wait", "No seat is sold twice, whatever gets lost", 1, fire, SOLD,
+        Part("wait", "No seat is sold twice, despite message loss", 1, fire, SOLD,
              roles={"office": "Careful", "backup": "Backup", **FANS}),
         all_sold,
         seeds=range(1, 9),

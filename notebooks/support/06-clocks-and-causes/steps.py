@@ -1,5 +1,4 @@
-"""What learners write in the unit "Clocks and causes": a shopping list on several phones, first with numbers in place
-of clock times, then with all that the author of a change had seen."""
+"""Checks for the tasks of the unit "Clocks and causes": Lamport clocks, and causal histories."""
 
 from __future__ import annotations
 
@@ -11,26 +10,26 @@ from labkit import Cluster, Trace
 from labkit.authoring import Call, Envelope, Finding, Part, Past, Rule, Step, StepCheck, request
 
 STABLE = 1.0  # seconds: longer than any message takes
-CLOCKED = 30  # Ann's clock begins at 60, and there are four changes
+CLOCKED = 30  # a larger timestamp is a clock reading: Ann's clock starts at 60, and there are four changes
 
 
 def write(cluster: Cluster, *changes: tuple[str, str], then: float = STABLE) -> None:
     """Each of these people types a text at the same moment."""
-    cluster.advance(cluster.now)  # so that the phones are there
+    cluster.advance(cluster.now)  # boots the phones
     for who, text in changes:
         cluster.client(who.capitalize()).invoke(who, request(cluster, "Typed", text=text), timeout=STABLE / 2)
     cluster.run(then)
 
 
 def in_turns(cluster: Cluster) -> None:
-    """One change after the other, each by somebody who has seen the one before. Ann's clock is a minute fast."""
+    """Make sequential changes, each by an author who has seen the previous one. Ann's clock is a minute fast."""
     cluster.clock("ann", offset=60)
     for who, text in (("ann", "milk"), ("ann", "milk, eggs"), ("bob", "oat milk, eggs"), ("ann", "oat milk")):
         write(cluster, (who, text))
 
 
 def all_at_once(cluster: Cluster) -> None:
-    """Changes in turns, at the same moment, and one that arrives after its answer."""
+    """Make sequential changes, concurrent changes, and one that arrives after the change that replaces it."""
     write(cluster, ("ann", "milk"))
     write(cluster, ("bob", "oat milk"))
     write(cluster, ("ann", "oat milk, eggs"), ("bob", "oat milk, beer"))
@@ -56,7 +55,7 @@ class Changes:
             self._seen[node] |= self.past[text] | {text}
 
     def latest(self) -> set[str]:
-        """Those that nobody had seen who wrote another."""
+        """The texts that no later change has replaced."""
         return set(self.past) - set().union(*self.past.values())
 
 
@@ -87,9 +86,9 @@ def _stale(past: Past, changes: Changes, phone: str) -> Finding | None:
     said = f"{_name(author)} changed the list to “{text}”, and {_name(phone)} still sees "
     said += _quoted({shown["text"]} - {"", None})
     if not (stamps := [note["stamp"] for note in past.sent(author) if note["text"] == text]):
-        return Finding(f"{said}. Nobody was told: broadcast a Note", [phone, author], diagnosis="not-sent")
-    said += f". The change was sent with the stamp {stamps[-1]}, and {_name(phone)}'s phone is at {shown['stamp']}"
-    return Finding(said, [phone, author], "A stamp must be higher than all that its author has seen", "low-stamp")
+        return Finding(f"{said}. The change was never sent: broadcast a Note", [phone, author], diagnosis="not-sent")
+    said += f". The change has the timestamp {stamps[-1]}, and {_name(phone)}'s phone already has {shown['stamp']}"
+    return Finding(said, [phone, author], "A timestamp must exceed all that its author has seen", "low-stamp")
 
 
 def _wrong_versions(past: Past, changes: Changes, phone: str) -> Finding | None:
@@ -111,13 +110,13 @@ newest_everywhere = when_quiescent("Convergence", "Every phone shows the last ch
 none_lost = when_quiescent(
     "Concurrent versions", "Every phone shows the changes that no other replaces.", _wrong_versions
 )
-counted = Rule("Logical time", "Stamps count changes; they are not clock readings.")
+counted = Rule("Logical time", "Timestamps count changes; they are not clock readings.")
 
 
 @counted.on_change("stamp")
 def _clock_read(past: Past, step: Step) -> Finding | None:
     if isinstance(stamp := step.after["stamp"], int | float) and stamp > CLOCKED:
-        text = f"{_name(step.node)}'s change carries the number {stamp:g}. Did you ask the clock? Just count"
+        text = f"{_name(step.node)}'s change has the timestamp {stamp:g}. Did you read the clock? Use a counter"
         return Finding(text, [step.node])
     return None
 
@@ -132,16 +131,16 @@ def _quoted(texts: set[Any]) -> str:
 
 def agreed(trace: Trace) -> str:
     last = Past.of(trace).state
-    return f"All phones show “{last['ann']['text']}”, change number {last['ann']['stamp']:g}. No clock was asked."
+    return f"All phones show “{last['ann']['text']}”, with timestamp {last['ann']['stamp']:g}, despite the clock skew."
 
 
 def merged(trace: Trace) -> str:
-    """The moment with two changes at once, for those who want to see it."""
+    """Bookmark the moment at which two concurrent changes are first shown."""
     for event in trace.select("state"):
         if len(event.data.get("notes") or ()) == 2:
-            trace.mark(event.seq, "Two changes, and neither author had seen the other", "bookmark")
+            trace.mark(event.seq, "Two concurrent changes", "bookmark")
             break
-    return "Ann and Bob wrote at the same moment, and all phones show both. Then Cleo wrote one list out of the two."
+    return "Ann and Bob wrote concurrently, and all phones kept both versions until Cleo merged them."
 
 
 STEPS = (
@@ -149,7 +148,7 @@ STEPS = (
         "numbers",
         ("Counting",),
         Part(
-            "numbers", "The last change is everywhere", 1, in_turns, (newest_everywhere, counted),
+            "numbers", "Every phone shows the last change", 1, in_turns, (newest_everywhere, counted),
             roles={"ann": "Counting", "bob": "Counting", "cleo": "Counting"},
         ),
         agreed,
@@ -158,7 +157,7 @@ STEPS = (
         "seen",
         ("Sharing",),
         Part(
-            "seen", "Nothing is lost, and nothing old is kept", 1, all_at_once, (none_lost,),
+            "seen", "Concurrent versions are kept, and obsolete ones are dropped", 1, all_at_once, (none_lost,),
             roles={"ann": "Sharing", "bob": "Sharing", "cleo": "Sharing"},
         ),
         merged,

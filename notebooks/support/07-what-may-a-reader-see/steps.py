@@ -1,5 +1,4 @@
-"""What learners write in the unit "What may a reader see?": a copy that doesn't answer with less than its reader knows,
-and copies that agree in the end."""
+"""Checks for the tasks of the unit "What may a reader see?": session guarantees, and convergence."""
 
 from __future__ import annotations
 
@@ -10,12 +9,12 @@ from labkit import Cluster, Trace
 from labkit.authoring import Call, Finding, Part, Past, Rule, StepCheck, request
 
 CITIES = ("paris", "tokyo")
-SOON = 1.0  # seconds in which a city answers who knows nothing that it doesn't
-LONGEST = 9.0  # seconds that a copy takes from one city to the other
+SOON = 1.0  # seconds within which a replica must reply if it is up to date for the client
+LONGEST = 9.0  # the longest replication delay, in seconds
 
 
 def hop(cluster: Cluster) -> None:
-    """Ann changes a note in Paris, and looks in Tokyo. Bob, who has seen nothing, looks there too."""
+    """Ann changes a note in Paris, and reads it in Tokyo. Bob, who has seen nothing, reads there too."""
     rng = random.Random(cluster.seed)
     cluster.link("paris", "tokyo", latency=rng.uniform(3.0, LONGEST))
     cluster.run(0.1)
@@ -36,7 +35,7 @@ read_your_writes = Rule("Read your writes", "A client never reads a value older 
 def _stale(past: Past, call: Call) -> Finding | None:
     if call.reply is not None and (call.reply["time"] or 0.0) < call.request["since"]:
         text = f"{call.client} had written pizza, but Tokyo says {call.reply.get('value', call.reply['$'])!r}"
-        hint = "Tokyo has not heard of the pizza yet, but msg.since tells it that there is a newer write"
+        hint = "Tokyo has not received that write yet, but msg.since tells it that there is a newer write"
         return Finding(text, [call.client], hint)
     return None
 
@@ -49,7 +48,7 @@ def _asked(past: Past, call: Call) -> None:
     patience, hint = (
         (LONGEST + SOON, "") if call.request["since"] else (SOON, "A client that has seen nothing need not wait")
     )
-    text = f"{call.client} asked Tokyo about dinner, and had no answer {patience:.0f} s later"
+    text = f"{call.client} asked Tokyo about dinner, and still had no reply {patience:.0f} s later"
     past.after(patience, lambda: None if call.reply else Finding(text, [call.client], hint, call.client))
 
 
@@ -57,11 +56,11 @@ def waited(trace: Trace) -> str:
     read = Past.of(trace).last_call("Ann")
     assert read.reply is not None and read.ended is not None
     dinner, seconds = read.reply["value"], read.ended - read.time
-    return f"Ann reads {dinner}. She waited {seconds:.1f} s for it; Bob had his answer at once."
+    return f"Ann reads her own write, {dinner}, after waiting {seconds:.1f} s. Bob's read did not have to wait."
 
 
 def quarrel(cluster: Cluster) -> None:
-    """Ann in Paris and Bob in Tokyo write at nearly the same time, and then nobody does."""
+    """Ann in Paris and Bob in Tokyo write at nearly the same time, and then the writes stop."""
     rng = random.Random(cluster.seed)
     cluster.link("paris", "tokyo", latency=rng.uniform(2.0, LONGEST))
     cluster.run(0.1)
@@ -73,28 +72,28 @@ def quarrel(cluster: Cluster) -> None:
 
 
 def dinners(past: Past) -> list[Any]:
-    """What each city says."""
+    """The value at each replica."""
     return [(past.state[city]["notes"] or {}).get("dinner", "nothing") for city in CITIES]
 
 
-agree = Rule("Convergence", "Once the writes stop, both cities come to show the last one.", "liveness")
+agree = Rule("Convergence", "Once the writes stop, both replicas converge to the last one.", "liveness")
 
 
 @agree.on_end
 def _diverged(past: Past) -> Finding | None:
     (paris, tokyo), last = dinners(past), past.calls[-1].request["value"]
     if paris != tokyo:
-        return Finding(f"After {past.now:.0f} s Paris says {paris}, and Tokyo {tokyo}", CITIES, diagnosis="diverged")
+        return Finding(f"The replicas diverge: Paris has {paris}, Tokyo has {tokyo}", CITIES, diagnosis="diverged")
     if paris != last:
-        text = f"Both cities say {paris}, but {last} was written later"
-        return Finding(text, CITIES, "Compare the times of the two notes", "older-wins")
+        text = f"Both replicas have {paris}, but {last} was written later"
+        return Finding(text, CITIES, "Compare the timestamps of the two notes", "older-wins")
     return None
 
 
 def agreed(trace: Trace) -> str:
     dinner = dinners(Past.of(trace))[0]
     other = "Ann" if dinner == "sushi" else "Bob"
-    return f"Both cities say {dinner} now. What {other} wrote is gone, and nobody has told {other}."
+    return f"Both replicas converge to {dinner}. The cost of last writer wins: {other}'s write is silently discarded."
 
 
 STEPS = (
@@ -111,7 +110,7 @@ STEPS = (
         "agree",
         ("Agreeing",),
         Part(
-            "agree", "Both cities say the same in the end", 1, quarrel, (agree,),
+            "agree", "The replicas converge", 1, quarrel, (agree,),
             roles={"paris": "Agreeing", "tokyo": "Agreeing"},
         ),
         agreed,

@@ -11,3 +11,7 @@ class Server(Node):
 
 class Client(Node):
     pass
+
+
+class StoreNode(Server):
+    pass

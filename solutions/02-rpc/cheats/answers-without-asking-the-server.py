@@ -16,7 +16,11 @@ class Client(Node):
         self.data = {}
 
     @on(Get, Put, Append)
-    def ask(self, msg, customer):
+    def ask(self, msg, user):
         old = self.data.get(msg.key, "")
         self.data[msg.key] = old if type(msg) is Get else msg.value if type(msg) is Put else old + msg.value
         return Reply(number=1, answer=self.data[msg.key])
+
+
+class StoreNode(Server):
+    pass

@@ -22,9 +22,13 @@ class Server(Node):
 
 class Client(Node):
     @on(Get, Put, Append)
-    async def ask(self, msg, customer):
+    async def ask(self, msg, user):
         while True:
             try:
                 return await self.call("server", Request(client=self.id, number=1, command=msg), timeout=0.2)
             except TimeoutError:
                 pass
+
+
+class StoreNode(Server):
+    pass

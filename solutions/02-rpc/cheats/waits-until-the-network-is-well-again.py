@@ -25,8 +25,12 @@ class Client(Node):
         self.number = 0
 
     @on(Get, Put, Append)
-    async def ask(self, msg, customer):
+    async def ask(self, msg, user):
         self.number += 1
         request = Request(client=self.id, number=self.number, command=msg)
         await self.sleep(max(0.0, 10.1 - self.now))
         return await self.call("server", request, timeout=None)
+
+
+class StoreNode(Server):
+    pass

@@ -60,3 +60,12 @@ class Client(Node):
     @on(Reply)
     def heard(self, msg, sender):
         self.reply = msg
+
+
+class StoreNode(Node):
+    def start(self):
+        self.store = Store()
+
+    @on(Request)
+    def request(self, msg, sender):
+        return self.store.apply(msg)

@@ -53,7 +53,7 @@ class Client(Node):
         return "server"
 
     @on(Get, Put, Append)
-    def ask(self, msg, customer):
+    def ask(self, msg, user):
         self._last += 1
         later = self.later()
         self._open[self._last] = (msg, later)
@@ -70,3 +70,12 @@ class Client(Node):
     def replied(self, msg, sender):
         if msg.number in self._open:
             self.answer(self._open.pop(msg.number)[1], msg)
+
+
+class StoreNode(Node):
+    def start(self):
+        self.store = Store()
+
+    @on(Request)
+    def request(self, msg, sender):
+        return self.store.apply(msg)

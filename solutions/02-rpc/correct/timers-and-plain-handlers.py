@@ -52,7 +52,7 @@ class Client(Node):
         return "server"
 
     @on(Get, Put, Append)
-    def ask(self, msg, customer):
+    def ask(self, msg, user):
         self.last += 1
         later = self.later()
         self._calls[self.last] = (msg, later, self.every(0.25, self.try_again, self.last))
@@ -69,3 +69,12 @@ class Client(Node):
             _, later, timer = self._calls.pop(msg.number)
             timer.cancel()
             self.answer(later, msg)
+
+
+class StoreNode(Node):
+    def start(self):
+        self.store = Store()
+
+    @on(Request)
+    def request(self, msg, sender):
+        return self.store.apply(msg)
