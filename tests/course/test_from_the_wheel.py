@@ -87,7 +87,8 @@ def test_an_instructor_writes_releases_and_grades_a_lab(wheel: zipfile.ZipFile, 
     client.create_kernel_manager().kernel_spec.argv[0] = str(python)
     client.execute(env=environment)
     assert work.cells[-1].outputs[0].text.startswith(str(site))
-    assert "12 of 12" in work.cells[-2].outputs[-1].data["text/plain"]
+    checked = next(cell for cell in work.cells if cells.role(cell) == "check")
+    assert "12 of 12" in checked.outputs[-1].data["text/plain"]
 
     (tmp_path / "submissions").mkdir()
     nbformat.write(work, tmp_path / "submissions" / "ann.ipynb")
