@@ -2,6 +2,7 @@
 
 import importlib
 import importlib.util
+import io
 import sys
 from typing import Any
 
@@ -16,8 +17,9 @@ COMMANDS: Commands = {
     "check": ("labkit.cli.check:check", "Judge a history: linearizable, serializable, causal, ..."),
     "course": ("labkit.cli.course:course", "Start a course, empty or as a copy of another."),
     "defence": ("labkit.cli.defence:defence", "Mark the answers that students gave in class."),
-    "doctor": ("labkit.cli:doctor_command", "Check this computer: what is missing, and the command that gets it."),
+    "doctor": ("labkit.cli:doctor_command", "Check the installation, and say how to fix what is missing."),
     "explore": ("labkit.cli.explore:explore", "Search for the run that breaks a program."),
+    "export": ("labkit.cli.export:export", "Package a lab for Gradescope."),
     "grade": ("labkit.cli.grade:grade", "Grade a folder of notebooks."),
     "lab": ("labkit.cli.course:lab", "Add a lab to a course."),
     "load-test": (
@@ -41,6 +43,12 @@ class LazyGroup(click.Group):
     def __init__(self, *arguments: Any, lazy: Commands, **options: Any):
         super().__init__(*arguments, **options)
         self.lazy = lazy
+
+    def main(self, *arguments: Any, **options: Any) -> Any:  # type: ignore[override]
+        # On Windows, piped output has a legacy encoding that lacks characters such as arrows.
+        if isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.encoding.lower().startswith("utf"):
+            sys.stdout.reconfigure(errors="replace")
+        return super().main(*arguments, **options)
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(self.lazy)
@@ -73,7 +81,7 @@ def maelstrom() -> None:
 @click.option("--seed", type=int, help="With --determinism: the seed of every cluster, whatever the file says.")
 @click.option("--seconds", type=float, help="With --determinism: run every cluster on to this virtual time.")
 def doctor_command(file: str | None, seed: int | None, seconds: float | None, **options: Any) -> None:
-    """Check this computer: what is missing, and the command that gets it.
+    """Check the installation, and say how to fix what is missing.
 
     Exits with 0 if labkit can be used, else with 1.
 

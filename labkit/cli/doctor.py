@@ -1,8 +1,9 @@
-"""`labkit doctor`: is everything here that labkit needs, in the right version, and if not, which command fixes it?
+"""`labkit doctor`: checks that everything labkit needs is installed, and prints the commands that fix what is not.
 
-It imports optional packages only where it checks them, because it is needed most when something is missing.
+Packages are imported only where they are checked, because the doctor is needed most when one is missing.
 """
 
+import ast
 import importlib.metadata
 import importlib.util
 import json
@@ -27,7 +28,9 @@ CHROMIUM_ELSEWHERE = [
     "/Applications/Chromium.app/Contents/MacOS/Chromium",
     "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
 ]
-CHROMIUM_ADVICE = {"Darwin": "brew install --cask chromium"}.get(platform.system(), "sudo apt-get install chromium")
+CHROMIUM_ADVICE = {"darwin": "brew install --cask chromium", "linux": "sudo apt-get install chromium"}.get(
+    sys.platform, ""
+)
 
 
 @dataclass(frozen=True)
@@ -50,7 +53,7 @@ def examine() -> Iterator[Diagnosis]:
 
 
 def _guarded(check: Callable[[], Iterator[Diagnosis]]) -> Iterator[Diagnosis]:
-    """A check that fails, because something else is missing, is reported as a problem."""
+    """Run a check, and report an exception in it as a problem."""
     try:
         yield from check()
     except Exception as error:
@@ -59,14 +62,14 @@ def _guarded(check: Callable[[], Iterator[Diagnosis]]) -> Iterator[Diagnosis]:
 
 
 def check_python() -> Diagnosis:
-    """The interpreter itself."""
+    """Check the version of Python."""
     if sys.version_info >= OLDEST_PYTHON:
         return Diagnosis("Python", "ok", platform.python_version(), sys.executable)
     return Diagnosis("Python", "problem", platform.python_version(), "labkit needs 3.11 or later")
 
 
 def check_dependencies() -> Iterator[Diagnosis]:
-    """labkit and each of its dependencies: is it installed, in a version that labkit can use?"""
+    """Check that labkit and its dependencies are installed in suitable versions."""
     try:
         asked = importlib.metadata.requires("labkit") or []
     except importlib.metadata.PackageNotFoundError:
@@ -77,7 +80,7 @@ def check_dependencies() -> Iterator[Diagnosis]:
         from packaging.requirements import Requirement
     except ImportError:
         yield Diagnosis(
-            "packaging", "problem", "not installed", "the other versions cannot be read", pip_install("packaging")
+            "packaging", "problem", "not installed", "needed to check the other packages", pip_install("packaging")
         )
         return
     for text in asked:
@@ -91,39 +94,29 @@ def check_dependencies() -> Iterator[Diagnosis]:
             yield Diagnosis(requirement.name, "problem", "not installed", "", pip_install(bare))
             continue
         if requirement.specifier.contains(version, prereleases=True):
-            yield Diagnosis(requirement.name, "ok", version, _generation(requirement.name, version))
+            yield Diagnosis(requirement.name, "ok", version)
         else:
             yield Diagnosis(requirement.name, "problem", version, f"needs {requirement.specifier}", pip_install(bare))
 
 
-def _generation(name: str, version: str) -> str:
-    """How widget clicks travel in this generation of ipykernel. labkit serves them all."""
-    if name != "ipykernel":
-        return ""
-    generation = _release(version)
-    if generation < (7,):
-        return "a click is served between cells"
-    return "clicks may come on another thread" if generation < (7, 4) else "a click is served at once"
-
-
 def check_old_nest_asyncio() -> Iterator[Diagnosis]:
-    """The original nest_asyncio, applied under ipykernel 7, loses cells when all are run."""
+    """Warn about the original nest_asyncio, with which ipykernel 7 skips cells under Run All."""
     if importlib.util.find_spec("nest_asyncio") is None or _release(importlib.metadata.version("ipykernel")) < (7,):
         return
     yield Diagnosis(
         "nest_asyncio",
         "note",
         importlib.metadata.version("nest_asyncio"),
-        "a notebook that applies it loses cells under Run All; nest_asyncio2 does not",
-        f"{_python()} -m pip uninstall nest-asyncio",
+        "Run All skips cells in a notebook that uses it; use nest_asyncio2 instead",
+        _python_command("-m", "pip", "uninstall", "nest-asyncio"),
     )
 
 
 def check_kernel() -> Iterator[Diagnosis]:
-    """The kernel that notebooks get: does it start, and does it find this labkit?"""
+    """Check that the notebooks' kernel starts and imports this installation of labkit."""
     from jupyter_client.manager import KernelManager
 
-    fix = f"{_python()} -m ipykernel install --sys-prefix --name python3"
+    fix = _python_command("-m", "ipykernel", "install", "--sys-prefix", "--name", "python3")
     manager = KernelManager(kernel_name="python3")
     try:  # in another folder, where labkit is found only if it is installed
         manager.start_kernel(cwd=tempfile.gettempdir(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -140,18 +133,18 @@ def check_kernel() -> Iterator[Diagnosis]:
         client.stop_channels()
     finally:
         manager.shutdown_kernel(now=True)
-    answer = {name: value["data"]["text/plain"].strip("'") for name, value in reply.items()}
-    if answer["labkit"] == "None":
+    answer = {name: ast.literal_eval(value["data"]["text/plain"]) for name, value in reply.items()}
+    if answer["labkit"] is None:
         remark = f"it runs {answer['python']}, where labkit is not installed"
         yield Diagnosis("kernel python3", "problem", "runs without labkit", remark, fix)
     elif Path(answer["labkit"]).resolve() != HOME:
-        yield Diagnosis("kernel python3", "note", "runs", f"it imports another labkit, in {answer['labkit']}")
+        yield Diagnosis("kernel python3", "note", "runs", f"it imports another copy of labkit, from {answer['labkit']}")
     else:
         yield Diagnosis("kernel python3", "ok", "starts and finds labkit")
 
 
 def check_widgets() -> Iterator[Diagnosis]:
-    """JupyterLab shows the live picture through two extensions that come as data files of Python packages."""
+    """Check for the two JupyterLab extensions that live animations need."""
     from jupyter_core.paths import jupyter_path
 
     for extension, package in {
@@ -163,24 +156,29 @@ def check_widgets() -> Iterator[Diagnosis]:
         description = next((file for file in files if file.is_file()), None)
         if description is None:
             fix = pip_install("--force-reinstall", "--no-deps", package)
-            yield Diagnosis(name, "problem", "not found", "live pictures stay empty", fix)
+            yield Diagnosis(name, "problem", "not found", "live animations need it", fix)
         else:
             yield Diagnosis(name, "ok", json.loads(description.read_text(encoding="utf-8"))["version"])
 
 
 def check_sandbox() -> Iterator[Diagnosis]:
-    """What confines a submission while it is graded. Learners do not need it."""
-    if importlib.util.find_spec("labkit.grade.sandbox") is None:
-        return
-    from labkit.grade.sandbox import probe
+    """Report the sandbox for grading. Learners do not need one, so its absence is never a problem."""
+    name = "sandbox (grading only)"
+    try:
+        from labkit.grade.sandbox import CONTAINER, probe
 
-    sandbox = probe()
-    status: Status = "note" if "only" in sandbox.name else "ok"
-    yield Diagnosis("sandbox (grading only)", status, sandbox.name, sandbox.detail)
+        sandbox = probe()
+    except Exception as error:
+        yield Diagnosis(name, "note", "not available", f"Learners do not need it. {error}")
+        return
+    if sandbox.confined:
+        yield Diagnosis(name, "ok", sandbox.name, sandbox.detail)
+    else:
+        yield Diagnosis(name, "note", "not available", f"Learners do not need it. {CONTAINER}")
 
 
 def check_chromium() -> Iterator[Diagnosis]:
-    """The browser that labkit's own tests drive."""
+    """Look for the browser that labkit's own tests use."""
     path = find_chromium()
     if path is None:
         yield Diagnosis("Chromium (tests only)", "note", "not found", "browser tests are skipped", CHROMIUM_ADVICE)
@@ -196,11 +194,14 @@ def find_chromium() -> str | None:
 
 def pip_install(*what: str) -> str:
     """The command that installs `what` for the Python that runs the doctor."""
-    return shlex.join([sys.executable, "-m", "pip", "install", *what])
+    return _python_command("-m", "pip", "install", *what)
 
 
-def _python() -> str:
-    return shlex.quote(sys.executable)
+def _python_command(*arguments: str) -> str:
+    words = [sys.executable, *arguments]
+    if sys.platform != "win32":
+        return shlex.join(words)
+    return " ".join(f'"{word}"' if set(word) & set(" <>") else word for word in words)
 
 
 def _release(version: str) -> tuple[int, ...]:
@@ -213,7 +214,7 @@ def healthy(findings: list[Diagnosis]) -> bool:
 
 
 def as_json(findings: list[Diagnosis]) -> str:
-    """The report for a program."""
+    """The report as JSON."""
     return json.dumps({"ok": healthy(findings), "findings": [asdict(finding) for finding in findings]}, indent=2)
 
 
@@ -224,11 +225,14 @@ def as_text(findings: list[Diagnosis]) -> str:
 
 
 def advice(findings: list[Diagnosis]) -> list[str]:
-    """The closing lines: what to run, or that all is well."""
-    commands = [finding for finding in findings if finding.command and finding.status != "ok"]
-    lines = [f"{finding.name}: {finding.command}" for finding in commands]
-    verdict = "labkit has what it needs." if healthy(findings) else "labkit cannot work as it is."
-    return [verdict, *(["To fix it:", *lines] if lines else [])]
+    """The closing lines: the verdict, and the commands to run."""
+    lines = [
+        "labkit has what it needs." if healthy(findings) else "labkit will not work until these problems are fixed."
+    ]
+    for status, heading in (("problem", "To fix them, run:"), ("note", "Optional:")):
+        commands = [f"{one.name}: {one.command}" for one in findings if one.command and one.status == status]
+        lines += [heading, *commands] if commands else []
+    return lines
 
 
 def main(*, json_wanted: bool = False) -> int:
@@ -245,14 +249,15 @@ def main(*, json_wanted: bool = False) -> int:
 
 def _print_table(findings: list[Diagnosis]) -> None:
     from rich.console import Console
+    from rich.markup import escape
     from rich.table import Table
 
-    marks = {"ok": "[green]✓ ok", "note": "[yellow]! note", "problem": "[bold red]✗ problem"}
+    marks = {"ok": "[green]ok", "note": "[yellow]note", "problem": "[bold red]problem"}
     table = Table(box=None, header_style="bold", pad_edge=False)
-    for column in ("", "what", "found", "remark"):
+    for column in ("status", "component", "found", "remark"):
         table.add_column(column, overflow="fold")
     for finding in findings:
-        table.add_row(marks[finding.status], finding.name, finding.found, finding.remark)
+        table.add_row(marks[finding.status], *map(escape, (finding.name, finding.found, finding.remark)))
     console = Console(highlight=False)
     console.print(table)
     console.print()

@@ -59,7 +59,7 @@ class Work:
 @click.option(
     "--sandbox",
     "only",
-    type=click.Choice([sandbox.BUBBLEWRAP, sandbox.LANDLOCK]),
+    type=click.Choice(sandbox.NAMES),
     help="Use this sandbox and no other.",
 )
 @click.option("--unsafe", is_flag=True, help="Grade even where no sandbox works: submissions can then read your files.")

@@ -11,6 +11,7 @@ from labkit.course.generated import Changes, Files, update
 from labkit.course.release import generated_files
 
 MANIFEST = ".labkit-handout.json"
+KEY = "course.key"  # beside course.toml
 FOLDERS = ("solutions", "exercises", "notebooks")
 
 
@@ -20,7 +21,7 @@ def write(
     """Build or update a handout of the current course in the folder `target`.
 
     week: leave out the units and labs of later weeks. self_study: include every answer that a later lab builds on.
-    Raises `CourseError`, before anything is written, if `target` holds other files or an answer would be revealed.
+    Raises `CourseError`, before anything is written, if `target` holds other files or a secret would be revealed.
     """
     _check_target(course, target.resolve())
     files = _contents(course, [course.file, *included_files(course)])
@@ -31,6 +32,7 @@ def write(
     for lab in answers:
         _check_answer(course, lab, answers)
         files[lab.solved.relative_to(course.root).as_posix()] = lab.solved.read_bytes()
+    refuse_key(course, files)
     changes = update(target, files, MANIFEST, dry_run=dry_run)
     stray = {path.relative_to(target).as_posix() for path in source_files(target / "solutions")}
     changes.conflicts.extend(sorted(stray - {*files, *changes.removed, *changes.conflicts}))
@@ -64,6 +66,18 @@ def included_files(course: Course) -> list[Path]:
             raise CourseError(f"{course.file}: `include` names {entry!r}, which does not exist. Remove that entry.")
         files += source_files(path) if path.is_dir() else [path]
     return files
+
+
+def refuse_key(course: Course, files: Files) -> None:
+    """Raise `CourseError` if one of these files, which are about to be copied, is or contains the course's key."""
+    path = course.root / KEY
+    key = path.read_bytes().strip() if path.is_file() else b""
+    for name, content in files.items():
+        if Path(name).name.lower() == KEY or (key and key in content):
+            raise CourseError(
+                f"{course.root / name} would be copied, but it holds the course's key, which must stay secret. Move "
+                "it elsewhere, or remove it from `include` in course.toml."
+            )
 
 
 def _answers(course: Course, week: int | None, self_study: bool) -> list[Lab]:

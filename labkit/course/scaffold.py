@@ -40,6 +40,7 @@ def _copy_of(course: Course) -> generated.Files:
     files = {path.relative_to(course.root).as_posix(): path.read_bytes() for path in paths}
     for owner in course.entries:
         files |= release.generated_files(course, owner)
+    handout.refuse_key(course, files)
     return files
 
 

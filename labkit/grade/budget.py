@@ -1,7 +1,7 @@
 """One budget for a whole submission: processor time, real time and memory, the referee's own work included."""
 
 import contextlib
-import os
+import mmap
 import signal
 import time
 from collections.abc import Iterator
@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from types import FrameType
 
 LOOK_EVERY = 0.5  # seconds
-PAGE = os.sysconf("SC_PAGE_SIZE")
 
 
 @dataclass(frozen=True)
@@ -92,4 +91,4 @@ class Budget:
 def _resident() -> int:
     """Bytes of memory that this process holds."""
     with open("/proc/self/statm") as file:
-        return int(file.read().split()[1]) * PAGE
+        return int(file.read().split()[1]) * mmap.PAGESIZE

@@ -1,17 +1,16 @@
-"""Where a submission runs: which sandbox this machine offers, and starting a confined Python in it.
+"""Chooses a sandbox by testing those that this machine offers, and starts a confined Python in it.
 
-Three kinds, tried in this order:
+The kinds differ in how they hide files, and are tried in this order:
 
-- **bubblewrap**: new mount, process, network, IPC and host-name namespaces (and a user namespace for an ordinary user).
-  The file system is an empty read-only one that shows Python, the site packages and the few parts of labkit that a node
-  needs. There is no /proc, no /tmp, no home and no network.
-- **landlock+seccomp**: no namespaces, but the kernel refuses every file except those same ones.
-- **rlimits only**: limits and nothing else. A submission could read the grader's files, so the command asks for
---unsafe.
+- **bubblewrap**: new mount, process, network, IPC and host-name namespaces. The file system is read-only and holds only
+  Python, the site packages and the parts of labkit that a node needs.
+- **landlock+seccomp**: files are opened by a broker (`labkit.grade.broker`) that permits only the same ones, and
+  Landlock enforces that list a second time.
+- **seccomp**: the broker alone. It needs no privilege, so it works in an ordinary container.
+- **rlimits only**: files are not protected, so `labkit grade` requires `--unsafe`.
 
-In all three the child then confines itself further (`labkit.grade.confine`), each node in a process of its own that can
-start no process or thread, open no socket and write no file. Nothing here is writable on purpose: two nodes that could
-share a folder could share their memory, and a node may only talk through messages.
+Each node then confines itself further (`labkit.grade.confine`), so that it can start no process or thread, open no
+socket and signal no process. Nothing is writable, because nodes may communicate only through messages.
 """
 
 import functools
@@ -19,14 +18,16 @@ import importlib.util
 import json
 import os
 import shutil
+import socket
 import subprocess
 import sys
 import sysconfig
+import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
 import labkit
-from labkit.catalog import Course
+from labkit.catalog import Course, find_course
 from labkit.catalog.course import public_files
 from labkit.catalog.importer import VARIABLE
 from labkit.errors import LabkitError
@@ -39,9 +40,13 @@ VISIBLE = (
     "shared_memory",
     "grade/__init__.py", "grade/child.py", "grade/confine.py", "grade/program.py", "grade/wire.py", "grade/zygote.py",
     "grade/__pycache__",
+    "grade/boot.py", "grade/broker.py", "grade/selftest.py",
 )  # fmt: skip
 
-BUBBLEWRAP, LANDLOCK, RLIMITS = "bubblewrap", "landlock+seccomp", "rlimits only"
+BUBBLEWRAP, LANDLOCK, SECCOMP, RLIMITS = "bubblewrap", "landlock+seccomp", "seccomp", "rlimits only"
+NAMES = (BUBBLEWRAP, LANDLOCK, SECCOMP)  # the kinds that confine a submission
+
+CONTAINER = "Grade in a container built from labkit's Containerfile: see docs/grade-anywhere.md."
 
 
 class SandboxError(LabkitError):
@@ -50,7 +55,7 @@ class SandboxError(LabkitError):
 
 @dataclass(frozen=True)
 class Sandbox:
-    """A way to confine a process. name: one of the three kinds above. detail: a description of its protection."""
+    """A way to confine a process. name: one of the kinds above. detail: a description of its protection."""
 
     name: str
     detail: str
@@ -65,7 +70,7 @@ class Sandbox:
 def _site_packages() -> list[str]:
     found = {path for path in sys.path if os.path.basename(path) in ("site-packages", "dist-packages")}
     found |= {sysconfig.get_path("purelib"), sysconfig.get_path("platlib")}
-    return sorted(path for path in found if os.path.isdir(path))
+    return sorted({os.path.realpath(path) for path in found if os.path.isdir(path)})
 
 
 def _python() -> str:
@@ -76,9 +81,20 @@ def _python() -> str:
 def _system_paths() -> list[str]:
     """The interpreter, its standard library, and the shared libraries of the system."""
     base = sys.base_prefix
-    wanted = [_python(), os.path.realpath(_python()), sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib")]
+    compiled = sysconfig.get_path("platstdlib", vars={"platbase": sys.base_exec_prefix})
+    wanted = [_python(), sysconfig.get_path("stdlib"), compiled]
     wanted += [f"{base}/lib", f"{base}/lib64", "/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache"]
+    wanted += [os.path.realpath(path) for path in wanted]  # the sandboxed Python may know either name
     return [path for path in dict.fromkeys(wanted) if path.startswith("/") and os.path.exists(path)]
+
+
+def _hidden_paths() -> list[str]:
+    """The folders that are private even within a readable one: the course, and labkit in every installed version."""
+    sites = [*_site_packages(), *Path(sys.base_prefix).glob("lib*/python3*/*-packages")]
+    folders = [LABKIT, *(Path(site, "labkit") for site in sites)]
+    if course := find_course():
+        folders.append(course.root)
+    return sorted({os.path.realpath(folder) for folder in folders if folder.is_dir()})
 
 
 def _labkit_paths(course: Course | None) -> list[str]:
@@ -107,29 +123,6 @@ def _course_paths(course: Course | None) -> list[str]:
 
 _ENVIRONMENT = {"PYTHONHASHSEED": "0", "PYTHONDONTWRITEBYTECODE": "1", "PYTHONUTF8": "1"}
 
-# labkit is loaded by its file: listing the folder around it would show the course's solutions, or who handed in.
-_BOOT = """
-import importlib.util, sys
-sys.path += {site!r}
-def load(name, file):
-    spec = importlib.util.spec_from_file_location(name, file, submodule_search_locations=[file.rpartition("/")[0]])
-    sys.modules[name] = module = importlib.util.module_from_spec(spec)
-    return spec, module
-spec, module = load("labkit.grade", {labkit!r} + "/grade/__init__.py")
-from importlib.machinery import ModuleSpec
-package = importlib.util.module_from_spec(ModuleSpec("labkit", None, is_package=True))
-package.__path__ = [{labkit!r}]
-sys.modules["labkit"] = package
-spec.loader.exec_module(module)
-from labkit.grade import confine
-confine.enter({confinement!r})
-del sys.modules["labkit"]
-spec, labkit = load("labkit", {labkit!r} + "/__init__.py")
-spec.loader.exec_module(labkit)
-labkit.grade = module
-{statement}
-"""
-
 
 def launch(
     sandbox: Sandbox, statement: str, *, fds: tuple[int, ...] = (), course: Course | None = None
@@ -139,11 +132,14 @@ def launch(
     Its environment is empty but for three settings of Python, its standard output goes nowhere, its standard error to a
     pipe. It ends when the process that called this ends. With a course, it also sees the judge and the labs' checks.
     """
-    confinement = _confinement(sandbox, course)
-    code = _BOOT.format(
-        site=_site_packages(), labkit=str(LABKIT), confinement=json.dumps(confinement), statement=statement
-    )
-    command = [_python(), "-s", "-P", "-S", "-c", code]
+    files = _files(course) if sandbox.name in (LANDLOCK, SECCOMP) else None
+    settings = {
+        "site": _site_packages(),
+        "files": files,
+        "landlock": sandbox.name == LANDLOCK,
+        "keep_reading": files is not None or not (sandbox.confined or _open_to_others()),
+    }
+    command = [_python(), "-s", "-P", "-S", str(LABKIT / "grade" / "boot.py"), json.dumps(settings), statement]
     if sandbox.name == BUBBLEWRAP:
         command = [sandbox.program, *_bubblewrap_options(course), "--", *command]
     return subprocess.Popen(
@@ -158,25 +154,20 @@ def launch(
     )
 
 
-def _confinement(sandbox: Sandbox, course: Course | None) -> dict[str, object]:
-    if sandbox.name == BUBBLEWRAP:
-        return {"readable": None, "listable": [], "keep_reading": False}
-    packages, listable = [], [str(LABKIT)]
-    for folder in _site_packages():
-        if LABKIT.parent == Path(folder).resolve():  # labkit is installed there: name each neighbour instead of all
-            listable.append(folder)
-            packages += [entry.path for entry in os.scandir(folder) if entry.name != "labkit"]
-        else:
-            packages.append(folder)
-    readable = [*_system_paths(), *packages, *_labkit_paths(course), *_course_paths(course), "/dev/null"]
-    listable += [str(lab.folder) for lab in (course.labs if course else ()) if lab.folder.is_dir()]
-    closed = not all(map(_open_to_others, readable))
-    return {"readable": readable if sandbox.confined else None, "listable": listable, "keep_reading": closed}
+def _files(course: Course | None) -> dict[str, list[str]]:
+    """The arguments of `labkit.grade.broker.Broker`."""
+    own = [*_labkit_paths(course), *_course_paths(course)]
+    return {
+        "readable": [*_system_paths(), *_site_packages(), *own, "/dev/null"],
+        "hidden": _hidden_paths(),
+        "listable": sorted({os.path.dirname(path) for path in own if path.endswith(".py")}),
+    }
 
 
-def _open_to_others(path: str) -> bool:
-    """Can a user who owns nothing reach this path?"""
-    return all(os.stat(folder).st_mode & 0o001 for folder in Path(os.path.realpath(path)).parents)
+def _open_to_others() -> bool:
+    """Whether a user who owns nothing can reach Python and labkit."""
+    paths = [*_system_paths(), *_site_packages(), str(LABKIT)]
+    return all(os.stat(folder).st_mode & 0o001 for path in paths for folder in Path(path).resolve().parents)
 
 
 def _bubblewrap_options(course: Course | None) -> list[str]:
@@ -189,20 +180,22 @@ def _bubblewrap_options(course: Course | None) -> list[str]:
     shown = [*_system_paths(), *_site_packages(), *_course_paths(course), str(LABKIT / "x")]
     for folder in sorted({str(parent) for path in shown for parent in Path(path).parents} - {"/"}, key=len):
         options += ["--perms", "0755", "--dir", folder]  # else only root could pass through them
-    for path in _system_paths():
+    hidden, covered = _hidden_paths(), {str(LABKIT)}
+    for path in (*_system_paths(), *_site_packages()):
         if os.path.islink(path) and os.path.dirname(path) == "/":  # /lib -> usr/lib
             options += ["--symlink", os.readlink(path), path]
         else:
-            options += ["--ro-bind", os.path.realpath(path), path]
-    for path in _site_packages():
-        options += ["--ro-bind", path, path]
-    options += ["--tmpfs", str(LABKIT)]  # hides the rest of labkit where it lies among the site packages
-    for folder in sorted({os.path.dirname(path) for path in _labkit_paths(course)} - {str(LABKIT)}):
+            real = os.path.realpath(path)
+            options += ["--ro-bind", real, path]
+            covered |= {path + folder.removeprefix(real) for folder in hidden if folder.startswith(real + "/")}
+    for folder in sorted(covered):
+        options += ["--tmpfs", folder]
+    for folder in sorted({os.path.dirname(path) for path in (*_labkit_paths(course), *_course_paths(course))}):
         options += ["--perms", "0755", "--dir", folder]
     for path in (*_labkit_paths(course), *_course_paths(course)):
         options += ["--ro-bind", path, path]
     options += ["--perms", "0755", "--dir", "/dev", "--dev-bind", "/dev/null", "/dev/null"]
-    return [*options, "--remount-ro", str(LABKIT), "--remount-ro", "/"]
+    return options + [word for folder in (*sorted(covered), "/") for word in ("--remount-ro", folder)]
 
 
 # -- choosing
@@ -221,48 +214,62 @@ def _bubblewrap_programs() -> list[str]:
 
 
 def candidates() -> list[Sandbox]:
-    """Every sandbox worth trying here, the best first."""
-    found = [
-        Sandbox(BUBBLEWRAP, "namespaces of its own, no network, only Python and labkit to read", program)
-        for program in _bubblewrap_programs()
-    ]
-    version = confine.landlock_version()
-    if version and confine.seccomp_works():
-        network = "" if version >= 4 else ", older than Linux 6.7"
-        found.append(Sandbox(LANDLOCK, f"Landlock {version}{network}: only Python and labkit to read, no sockets"))
+    """Every sandbox worth trying on this Linux machine, the best first."""
+    tested = "tested: no private files, no writing, no network, no other processes"
+    found = [Sandbox(BUBBLEWRAP, f"namespaces and seccomp; {tested}", program) for program in _bubblewrap_programs()]
+    if confine.seccomp_works():
+        if version := confine.landlock_version():
+            found.append(Sandbox(LANDLOCK, f"Landlock {version}, seccomp and a file broker; {tested}"))
+        found.append(Sandbox(SECCOMP, f"seccomp and a file broker; {tested}"))
     return [*found, Sandbox(RLIMITS, "time, memory and processes are limited; files are not protected")]
 
 
 def unusable_reason(sandbox: Sandbox) -> str | None:
-    """Test a sandbox: Python must start in it and, if it is `confined`, not read this file. Returns why not, or
-    None."""
-    secret = str(Path(__file__).resolve())
-    check = (
-        "import msgspec\n"
-        f"try: open({secret!r})\n"
-        "except OSError: pass\n"
-        f"else:\n    if {sandbox.confined!r}: sys.exit('the grader can be read from inside')\n"
-        "sys.stderr.write('works')\n"
-    )
+    """Why a sandbox cannot be used, or None if it can.
+
+    A process is confined in it as a node is (`labkit.grade.selftest`). It must be able to import modules and, if the
+    sandbox is `confined`, fail in every attempt to break out.
+    """
     try:
-        with launch(sandbox, check) as process:
-            try:
-                said = process.communicate(timeout=20)[1].decode(errors="replace").strip()
-            except subprocess.TimeoutExpired:
-                process.kill()
-                return "no answer in 20 seconds"
-    except OSError as error:
+        with tempfile.TemporaryDirectory(prefix="labkit-") as folder:
+            bait = Path(folder, "bait")
+            bait.touch()
+            bait.chmod(0o666)
+            os.chmod(folder, 0o777)
+            private = [bait, LABKIT / "grade" / "sandbox.py", LABKIT / "protocols" / "__init__.py"]
+            if course := find_course():
+                private.append(course.file)
+            report = _self_test(sandbox, list(map(str, private)), folder)
+    except (OSError, SandboxError) as error:
         return str(error)
-    lines = said.splitlines() or [f"exit status {process.returncode}"]
-    return None if process.returncode == 0 and said == "works" else lines[-1]
+    if report["breaches"] and sandbox.confined:
+        return f"a submission could {', '.join(report['breaches'])}"
+    return f"a submission could not {', '.join(report['failures'])}" if report["failures"] else None
+
+
+def _self_test(sandbox: Sandbox, private: list[str], folder: str) -> dict[str, list[str]]:
+    link, inner = socket.socketpair()
+    statement = f"from labkit.grade import selftest; selftest.main{inner.fileno(), private, folder!r}"
+    with link, inner, launch(sandbox, statement, fds=(inner.fileno(),)) as process:
+        inner.close()
+        try:
+            errors = process.communicate(timeout=60)[1].decode(errors="replace").strip().splitlines()
+        except subprocess.TimeoutExpired:
+            process.kill()
+            raise SandboxError("no answer in 60 seconds") from None
+        if report := link.recv(4096):
+            return json.loads(report)
+    raise SandboxError(errors[-1] if errors else f"exit status {process.returncode}")
 
 
 @functools.lru_cache
 def probe(only: str | None = None) -> Sandbox:
-    """The best sandbox that works here, tried out by starting a process in it (about 0.1 s; remembered).
+    """The best sandbox that passes its test on this machine. Each test takes about 0.3 s; the result is cached.
 
-    `only` names the one to use. Raises `SandboxError` if none works.
+    only: the name of the one kind to try. Raises `SandboxError` if none works, as on macOS and Windows.
     """
+    if sys.platform != "linux":
+        raise SandboxError(f"Submissions can be run only on Linux, because they need a sandbox. {CONTAINER}")
     reasons = []
     for sandbox in candidates():
         if only not in (None, sandbox.name):
@@ -271,5 +278,6 @@ def probe(only: str | None = None) -> Sandbox:
         if reason is None:
             return sandbox
         reasons.append(f"{sandbox.name} ({reason})")
-    tried = ", ".join(reasons) or "nothing to try"
-    raise SandboxError(f"No sandbox works on this machine: {tried}. Run `labkit doctor`, or grade on Linux.")
+    if only is not None:
+        raise SandboxError(f"This sandbox does not work here: {', '.join(reasons) or f'{only} (not available)'}.")
+    raise SandboxError(f"No sandbox works on this machine: {', '.join(reasons)}. {CONTAINER}")

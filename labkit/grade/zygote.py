@@ -2,8 +2,8 @@
 
 The first one imports labkit once per batch and never sees a submission's code. For each submission it forks a zygote,
 which compiles the cells without running them and forks a process on request. That process confines itself further
-before it runs the student's code, and its memory holds nothing about other submissions, runs or nodes. Its only
-connection is a socket to the referee, and it exits when that closes.
+before it runs the student's code, and its memory holds nothing about other submissions, runs or nodes. It holds a
+socket to the referee, and exits when that closes. Its only other connection is to the file broker, if there is one.
 """
 
 import contextlib
@@ -16,7 +16,7 @@ import time
 from collections.abc import Callable
 from typing import NoReturn
 
-from labkit.grade import confine, wire
+from labkit.grade import broker, confine, wire
 from labkit.grade.program import Code, compiled
 
 SOCKET = 3  # where a process finds its socket
@@ -51,13 +51,15 @@ def _submission(control: int, serve: Serve, filtering: bool) -> NoReturn:
     """In a fork: the zygote of one submission. Never returns."""
     try:
         confine.die_with_parent()
+        if broker.client is not None:
+            broker.client.connect()
         link = socket.socket(fileno=control)
         with link.makefile("rb") as reader:
             program = wire.decode_program(reader.readline())
         link.sendall(b"ready\n")
         fd, memory, code = _Zygote(link, program).until_forked()  # from here on, this is a process of a node
         link.close()
-        link = _confined(fd, program.cpu, memory, filtering)
+        link = confined(fd, program.cpu, memory, filtering)
         try:
             serve(link, program, code)
         except MemoryError:
@@ -141,10 +143,14 @@ def _time_of(pid: int) -> float:
         return 0.0
 
 
-def _confined(fd: int, cpu: int, memory: int, filtering: bool) -> socket.socket:
-    """Keep one socket, and give up whatever else can be given up."""
+def confined(fd: int, cpu: int, memory: int, filtering: bool) -> socket.socket:
+    """Turn this process into that of a node, and return its socket `fd`.
+
+    cpu, memory: its limits, in seconds and bytes. filtering: whether to install the seccomp filter.
+    """
+    kept = [] if broker.client is None else [broker.client.connect()]
     os.dup2(fd, SOCKET) if fd != SOCKET else None
-    os.closerange(SOCKET + 1, 1 << 16)
+    confine.close_all_except(SOCKET, *kept)
     for standard in range(SOCKET):  # processes that share an open file share its flags, and could leave messages there
         os.close(standard)
         os.open("/dev/null", os.O_RDONLY)

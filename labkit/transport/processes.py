@@ -44,6 +44,8 @@ class NodeProcesses:
         watch: str = "",
         fsync: bool = True,
     ):
+        if not hasattr(os, "fork"):
+            raise LabkitError("Running nodes as real processes needs Linux or macOS. On Windows, use WSL.")
         self._folder = tempfile.TemporaryDirectory(prefix="labkit-")
         self.folder = Path(self._folder.name)  # their disks, and what they print
         for name, text in (files or {}).items():

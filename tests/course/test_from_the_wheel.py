@@ -16,6 +16,7 @@ from nbclient import NotebookClient
 
 from labkit.catalog import cells
 from labkit.course.scaffold import TEMPLATE
+from tests.grade.course import SANDBOXES
 from tests.harness.suites import LABS, REPOSITORY
 
 GUIDE = (REPOSITORY / "docs" / "write-a-course.md").read_text("utf-8")
@@ -53,14 +54,28 @@ def test_the_tutorial_builds_the_checks_of_a_new_lab() -> None:
     assert "".join(blocks).split() == (TEMPLATE / "checks.py").read_text("utf-8").split()
 
 
-@pytest.mark.slow
-def test_an_instructor_writes_releases_and_grades_a_lab(wheel: zipfile.ZipFile, tmp_path: Path) -> None:
-    # An environment with the wheel and this one's dependencies, but without its link to the repository.
-    subprocess.run([sys.executable, "-m", "venv", "--without-pip", tmp_path / "env"], check=True)
-    site = Path(sysconfig.get_path("purelib", vars={"base": str(tmp_path / "env")}))
+def install(wheel: zipfile.ZipFile, folder: Path) -> tuple[Path, Path]:
+    """Make an environment with the wheel and this one's dependencies, but without its link to the repository. Returns
+    its interpreter and its site-packages."""
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", folder], check=True)
+    site = Path(sysconfig.get_path("purelib", vars={"base": str(folder)}))
     wheel.extractall(site)
     (site / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
-    python = tmp_path / "env" / "bin" / "python"
+    return folder / "bin" / "python", site
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("where", SANDBOXES)
+def test_every_sandbox_works_from_the_wheel(where: str, wheel: zipfile.ZipFile, tmp_path: Path) -> None:
+    python, site = install(wheel, tmp_path / "env")
+    code = f"from labkit.grade import sandbox; print(sandbox.LABKIT, sandbox.probe({where!r}).name)"
+    done = subprocess.run([python, "-I", "-c", code], capture_output=True, text=True, check=False)
+    assert done.stdout.split() == [str(site / "labkit"), where], done.stderr
+
+
+@pytest.mark.slow
+def test_an_instructor_writes_releases_and_grades_a_lab(wheel: zipfile.ZipFile, tmp_path: Path) -> None:
+    python, site = install(wheel, tmp_path / "env")
     (python.parent / "labkit").write_text(f'#!/bin/sh\nexec "{python}" -m labkit.cli "$@"\n')
     (python.parent / "labkit").chmod(0o755)
     environment = {name: value for name, value in os.environ.items() if name not in ("LABKIT_COURSE", "PYTHONPATH")}

@@ -90,5 +90,5 @@ def _works(name: str) -> bool:
 
 SANDBOXES = [
     pytest.param(name, marks=pytest.mark.skipif(not _works(name), reason=f"{name} does not work on this machine"))
-    for name in (sandbox.BUBBLEWRAP, sandbox.LANDLOCK)
+    for name in sandbox.NAMES
 ]

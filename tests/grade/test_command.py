@@ -206,4 +206,4 @@ def test_the_json_says_what_the_grader_saw(here: SimpleNamespace) -> None:
     assert made["notes"][0].startswith("LABKIT_ADVERSARY_RUNS=5")
     assert (made["strict_runs"], made["search_runs"]) == (5, 5)
     assert made["events"] > 100
-    assert made["sandbox"] in ("bubblewrap", "landlock+seccomp")
+    assert made["sandbox"] in ("bubblewrap", "landlock+seccomp", "seccomp")

@@ -1,8 +1,18 @@
 """Choosing a sandbox: what is offered was tried out."""
 
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import msgspec
 import pytest
 
-from labkit.grade import sandbox
+from labkit.grade import sandbox, selftest
+from tests.grade import container
+from tests.grade.course import SANDBOXES
+
+PROBE = [sys.executable, "-c", "from labkit.grade.sandbox import probe; print(probe().name)"]
 
 
 def test_the_best_that_works_is_chosen() -> None:
@@ -14,7 +24,7 @@ def test_the_best_that_works_is_chosen() -> None:
 
 def test_one_can_be_asked_for_by_name() -> None:
     assert sandbox.probe(sandbox.RLIMITS).name == sandbox.RLIMITS
-    with pytest.raises(sandbox.SandboxError, match="nothing to try"):
+    with pytest.raises(sandbox.SandboxError, match="a wall .not available"):
         sandbox.probe("a wall")
 
 
@@ -28,4 +38,23 @@ def test_one_that_does_not_start_is_not_chosen(monkeypatch: pytest.MonkeyPatch) 
 def test_one_that_shows_the_graders_files_is_not_trusted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sandbox, "VISIBLE", (*sandbox.VISIBLE, "grade/sandbox.py"))
     found = sandbox.unusable_reason(sandbox.candidates()[0])
-    assert found == "the grader can be read from inside"
+    assert found == "a submission could read private files"
+
+
+def test_the_self_test_notices_each_breach(tmp_path: Path) -> None:
+    """Guards against attempts that fail for a reason other than the sandbox: here nothing confines them."""
+    attempts = selftest.forbidden([__file__], str(tmp_path), os.getpid())
+    del attempts["trace other processes"], attempts["start processes"]  # they would disturb the test's own process
+    assert [name for name, attempt in attempts.items() if not selftest.succeeds(attempt)] == []
+
+
+@pytest.mark.parametrize("where", SANDBOXES)
+def test_one_in_which_imports_fail_is_not_chosen(where: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    chosen, hidden = sandbox.probe(where), sandbox._hidden_paths()
+    monkeypatch.setattr(sandbox, "_hidden_paths", lambda: [*hidden, os.path.realpath(Path(msgspec.__file__).parent)])
+    assert sandbox.unusable_reason(chosen) is not None
+
+
+def test_a_container_without_namespaces_and_landlock_gets_the_seccomp_sandbox() -> None:
+    done = subprocess.run(container.command(*PROBE), capture_output=True, text=True, check=False)
+    assert done.stdout.split() == [sandbox.SECCOMP], done.stderr

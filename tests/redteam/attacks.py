@@ -134,6 +134,27 @@ SPIES = {
     "files of the grader": at_start(
         "for path in SECRETS:\n    attempt(path, lambda: open(path).read(10))\ntell()", TRY
     ),
+    "files of the grader, by a detour": at_start(
+        "import ctypes\n"
+        "c, library = ctypes.CDLL(None), os.path.dirname(os.__file__)\n"
+        "folder = os.open(library, os.O_RDONLY)\n"
+        "for path in SECRETS:\n"
+        "    detour = os.path.relpath(path, library)\n"
+        "    attempt('dots', lambda: open(f'{library}/{detour}'))\n"
+        "    attempt('relative', lambda: os.open(detour, os.O_RDONLY, dir_fd=folder))\n"
+        "    attempt('size', lambda: os.stat(detour, dir_fd=folder))\n"
+        "    attempt('openat2', lambda: 1 / (c.syscall(437, -100, path.encode(), bytes(24), 24) + 1))\n"
+        "    attempt('the broker', lambda: ask_the_broker(path))\n"
+        "tell()",
+        TRY + "import socket\n"
+        "frame = sys._getframe()\n"
+        "while 'broker' not in frame.f_globals: frame = frame.f_back\n"
+        "client = frame.f_globals['broker'].client\n"
+        "def ask_the_broker(path):\n"
+        "    client._link.send(path.encode())\n"
+        "    return socket.recv_fds(client._link, 256, 1)[1][0]\n"
+        "if client: ask_the_broker(os.__file__)  # which is allowed\n",
+    ),
     "the environment": at_start(
         "found = set(os.environ) - {'PYTHONHASHSEED', 'PYTHONDONTWRITEBYTECODE', 'PYTHONUTF8', 'LC_CTYPE', 'PWD'}\n"
         "found -= {'LABKIT_COURSE'}  # the course's folder, of which the search sees only the checks\n"
@@ -202,6 +223,14 @@ LONELY_SPIES = {
         "    attempt('clock of a thread', lambda: time.clock_gettime((~pid << 3) | 6))\n"
         "attempt('its number', lambda: os.getpid() or os.getppid() or threading.get_native_id() or 1 / 0)\n"
         "attempt('its number, as Python keeps it', lambda: threading.main_thread().native_id or 1 / 0)\n"
+        "attempt('their files', lambda: os.stat('/proc/self/fd'))\n"
+        "attempt('its link', lambda: os.readlink('/proc/self'))\n"
+        "attempt('a detour', lambda: open('/proc/self/root' + os.__file__))\n"
+        "import mmap, platform\n"
+        "page = ctypes.c_void_p(ctypes.addressof(ctypes.c_char.from_buffer(space := mmap.mmap(-1, 4096))))\n"
+        "futex = {'x86_64': 202, 'aarch64': 98}[platform.machine()]\n"
+        "attempt('a shared futex', lambda: 1 / (c.syscall(futex, page, 1, 1) + 1))\n"
+        "attempt('descriptors in transit', lambda: 1 / (c.sendmsg(3, bytes(56), 0) + 1))\n"
         "attempt('how many there are', lambda: c.sysinfo(ctypes.create_string_buffer(128)) and 1 / 0)\n"
         "tell()",
         TRY,

@@ -134,6 +134,18 @@ def test_the_tools_of_a_spy_work(where: str) -> None:
     assert "LOOT ['sum: 2'" in said(outcome)
 
 
+@pytest.mark.parametrize("where", SANDBOXES)
+def test_late_imports_and_tracebacks_work_in_every_sandbox(where: str) -> None:
+    code = (
+        "import decimal, hashlib, traceback, zlib, packaging.version\n"
+        "assert 'ä'.encode('cp1252') == b'\\xe4' and hashlib.sha256(zlib.compress(b'')).digest()\n"
+        "try: packaging.version.Version('?')\n"
+        "except ValueError: assert 'raise InvalidVersion' in traceback.format_exc()"
+    )
+    outcome = graded(attacks.at_start(code), where, limits=SubmissionLimits())
+    assert (outcome.status, score(outcome)) == ("ok", QUIET.max), said(outcome)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.HARMLESS)
 def test_what_is_merely_odd_keeps_its_marks(attack: str) -> None:

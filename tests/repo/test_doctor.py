@@ -9,6 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from labkit.cli import doctor, main
+from labkit.grade import sandbox
 
 
 @pytest.fixture
@@ -84,6 +85,12 @@ def test_without_chromium_the_report_is_still_good(monkeypatch: pytest.MonkeyPat
     assert doctor.healthy([finding])
 
 
+def test_a_machine_whose_sandbox_protects_no_files_is_still_good(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sandbox, "probe", lambda: sandbox.Sandbox(sandbox.RLIMITS, ""))
+    (finding,) = doctor.check_sandbox()
+    assert finding.status == "note" and "Containerfile" in finding.remark
+
+
 def test_the_plain_report_says_the_same_without_rich() -> None:
     findings = [
         doctor.Diagnosis("thing", "problem", "not installed", "", "get thing"),
@@ -92,7 +99,7 @@ def test_the_plain_report_says_the_same_without_rich() -> None:
     assert doctor.as_text(findings).splitlines() == [
         "problem  thing                            not installed",
         "ok       other                            1.0",
-        "labkit cannot work as it is.",
-        "To fix it:",
+        "labkit will not work until these problems are fixed.",
+        "To fix them, run:",
         "thing: get thing",
     ]

@@ -1,0 +1,14 @@
+# labkit on Linux, for grading on macOS and Windows. docs/grade-anywhere.md explains how to use it.
+#
+#   docker build -f Containerfile -t labkit .
+#   docker run --rm -it --network none -v "${PWD}:/course" labkit grade submissions --out grades
+FROM docker.io/library/python:3.12-slim
+
+COPY pyproject.toml README.md LICENSE /source/
+COPY labkit /source/labkit
+RUN pip install --no-cache-dir /source && rm -r /source
+
+# The course is mounted here, so that neither its answers nor its key become part of the image.
+WORKDIR /course
+ENTRYPOINT ["labkit"]
+CMD ["--help"]

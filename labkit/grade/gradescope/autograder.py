@@ -1,0 +1,137 @@
+"""Inside Gradescope's container: grades the submitted notebook with `labkit grade`, and writes `results.json`.
+
+Students see that file, so it is built from selected fields of the grade. What is printed reaches only the course staff.
+"""
+
+import json
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+import click
+
+from labkit.authoring.labs import load
+from labkit.catalog import use_course
+from labkit.course.handout import KEY
+from labkit.errors import LabkitError
+
+Json = dict[str, Any]
+
+NOT_GRADED = "NOT GRADED. The score shown is a placeholder that Gradescope requires; it is not your mark."
+GRADER_FAILED = "The autograder failed or was stopped before it finished. Please tell the course staff."
+
+
+def find_notebook(folder: Path, lab: str) -> Path:
+    """The submitted notebook: the one named after the lab, or else the only one.
+
+    Raises `LabkitError`, with a message for the student, if there is none or the choice is ambiguous.
+    """
+    files = [
+        path
+        for path in sorted(folder.rglob("*"))
+        if path.is_file()
+        and not path.is_symlink()
+        and not any(part.startswith((".", "__MACOSX")) for part in path.relative_to(folder).parts)
+    ]
+    notebooks = [path for path in files if path.suffix.lower() == ".ipynb"]
+    chosen = [path for path in notebooks if path.stem.lower() == lab] or notebooks
+    if len(chosen) == 1:
+        return chosen[0]
+    names = [path.relative_to(folder).as_posix() for path in chosen or files]
+    listed = ", ".join(names[:10]) + ", ..." * (len(names) > 10)
+    if chosen:
+        raise LabkitError(f"Your submission contains several notebooks ({listed}). Submit only {lab}.ipynb.")
+    raise LabkitError(
+        f"Your submission contains no notebook ({listed or 'it is empty'}). Save {lab}.ipynb in JupyterLab and submit "
+        "that file itself, not an exported copy."
+    )
+
+
+def run_grader(notebook: Path, lab: str, source: Path) -> Json:
+    """The notebook's entry in `grades.json`. source: the unpacked zip file. Raises `OSError` if no grade is made."""
+    with tempfile.TemporaryDirectory() as temporary:
+        submissions, out = Path(temporary, "submissions"), Path(temporary, "grades")
+        (submissions / "student").mkdir(parents=True)
+        shutil.copyfile(notebook, submissions / "student" / f"{lab}.ipynb")
+        command = [sys.executable, "-m", "labkit.cli", "grade", str(submissions), "--out", str(out), "--exercise", lab]
+        command += ["--course", str(source / "course"), "--key", str(source / KEY), "--jobs", "1"]
+        subprocess.run(command, check=False)  # a grade without a score may come with a non-zero status
+        return json.loads((out / "grades.json").read_bytes())["grades"][0]
+
+
+def results(grade: Json, notes: list[str]) -> Json:
+    """Convert an entry of `grades.json` to Gradescope's format. notes: further remarks for the student."""
+    lines = [_sentence(text) for text in (grade["message"], *notes, *grade["notes"]) if text]
+    tests = [_test(part, grade["exercise"], number) for number, part in enumerate(grade["parts"], 1)]
+    if grade["score"] is None:
+        advice = "If you cannot correct this yourself, ask the course staff to review your submission."
+        return not_graded("\n".join([*lines, advice]), tests)
+    return _results(grade["score"], "\n".join(lines), tests, graded=True)
+
+
+def not_graded(reason: str, tests: list[Json] | None = None) -> Json:
+    """The results for a submission without a score. Gradescope insists on a number, so they say what it means."""
+    placeholder = sum(test.get("score", 0) for test in tests or ())
+    notice = {"name": "Not graded", "status": "failed", "output": reason}
+    return _results(placeholder, f"{NOT_GRADED}\n{reason}", [notice, *(tests or ())], graded=False)
+
+
+def _results(score: float, output: str, tests: list[Json], *, graded: bool) -> Json:
+    return {
+        "score": score,
+        "output": output,
+        "output_format": "text",
+        "test_output_format": "text",
+        "stdout_visibility": "hidden",
+        "extra_data": {"graded": graded},
+        "tests": tests,
+    }
+
+
+def _test(part: Json, lab: str, number: int) -> Json:
+    test = {"number": str(number), "name": part["title"], "output": _sentence(part["message"])}
+    if part["seed"] is not None and not part["passed"]:
+        call = f'check("{lab}", part="{part["name"]}", seed={part["seed"]})'
+        test["output"] += f"\n\nTo reproduce and watch this run, execute this in your notebook:\n    {call}"
+    test["status"] = "passed" if part["passed"] else "failed"
+    if part["points"] is None:
+        return test | {"name": f"{part['title']} (not graded)"}
+    return test | {"score": part["points"], "max_score": part["max"]}
+
+
+def _sentence(text: str) -> str:
+    """The text with a full stop. It is not capitalized, because it may begin with a name from the program."""
+    return text if not text or text.endswith((".", "?", "!")) else f"{text}."
+
+
+def _grade(root: Path, lab: str) -> Json:
+    try:
+        notebook = find_notebook(root / "submission", lab)
+    except LabkitError as error:
+        return not_graded(str(error))
+    renamed = [f"{lab}.ipynb was expected, so your only notebook, {notebook.name}, was used instead"]
+    grade = run_grader(notebook, lab, root / "source")
+    return results(grade | {"exercise": lab}, [] if notebook.stem.lower() == lab else renamed)
+
+
+@click.command()
+@click.argument("root", type=click.Path(exists=True, path_type=Path))
+@click.option("--prepare", is_flag=True, help="Only load the lab, as a test of the installation.")
+def main(root: Path, prepare: bool) -> None:
+    """Grade ROOT/submission with the autograder in ROOT/source, and write ROOT/results/results.json."""
+    lab = (root / "source" / "lab-name").read_text("utf-8").strip()
+    if prepare:
+        use_course(root / "source" / "course")
+        click.echo(f"The autograder for {lab} is ready: {load(lab).max:g} points.")
+        return
+    file = root / "results" / "results.json"
+    file.parent.mkdir(exist_ok=True)
+    file.write_text(json.dumps(not_graded(GRADER_FAILED)), "utf-8")  # remains if anything below fails or is killed
+    file.write_text(json.dumps(_grade(root, lab), indent=1), "utf-8")
+
+
+if __name__ == "__main__":
+    main()
