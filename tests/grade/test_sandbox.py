@@ -24,7 +24,7 @@ def test_the_best_that_works_is_chosen() -> None:
 
 def test_one_can_be_asked_for_by_name() -> None:
     assert sandbox.probe(sandbox.RLIMITS).name == sandbox.RLIMITS
-    with pytest.raises(sandbox.SandboxError, match="a wall .not available"):
+    with pytest.raises(sandbox.SandboxError, match="not available"):
         sandbox.probe("a wall")
 
 

@@ -82,6 +82,6 @@ def _course_files(course: Course, lab: Lab) -> list[Path]:
         own = public_files(owner)
         files += own
         code = b"\n".join(path.read_bytes() for path in own if path.suffix == ".py").decode(errors="replace")
-        words = set(re.findall(r"\w+", code))
+        words = {word for line in code.splitlines() if "import" in line for word in re.findall(r"\w+", line)}
         owners += [one for one in course.entries if one not in owners and one.package.rpartition(".")[2] in words]
-    return [path for path in files if not path.name.endswith("-gradescope.zip")]
+    return files
