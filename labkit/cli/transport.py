@@ -124,9 +124,9 @@ def certificates(directory: Path, ids: tuple[str, ...], days: int) -> None:
     \b
     labkit certificates certs n1 n2 n3 c1
     """
-    from labkit.transport.certificates import make_certificates
-
     try:
+        from labkit.transport.certificates import make_certificates  # raises without the extra `tls`
+
         made = make_certificates(directory, ids, days)
     except LabkitError as error:
         raise click.ClickException(str(error)) from None

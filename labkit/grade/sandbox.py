@@ -90,8 +90,8 @@ def _system_paths() -> list[str]:
 
 def _hidden_paths() -> list[str]:
     """The folders that are private even within a readable one: the course, and labkit in every installed version."""
-    sites = [*_site_packages(), *Path(sys.base_prefix).glob("lib*/python3*/*-packages")]
-    folders = [LABKIT, *(Path(site, "labkit") for site in sites)]
+    sites = [*map(Path, _site_packages()), *Path(sys.base_prefix).glob("lib*/python3*/*-packages")]
+    folders = [LABKIT, *(site / "labkit" for site in sites)]
     if course := find_course():
         folders.append(course.root)
     return sorted({os.path.realpath(folder) for folder in folders if folder.is_dir()})
