@@ -15,6 +15,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from labkit.authoring.seeds import Seeds, read_key, recorded_seeds
 from labkit.catalog import Course, current_course
 from labkit.cli.options import course_option, out_option, reporting_errors
+from labkit.course.handout import KEY
 from labkit.errors import LabkitError
 from labkit.grade import sandbox
 from labkit.grade.adjustments import read_adjustments
@@ -110,7 +111,7 @@ def grade(**arguments: Any) -> None:
 def _seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> Seeds:
     if options.replay is not None:
         return recorded_seeds(options.replay)
-    file = options.key or course.root / "course.key"
+    file = options.key or course.root / KEY
     if options.key is None and not file.exists() and any(one.verdict and one.verdict.secret for one in attempts):
         raise LabkitError(
             f"{file} is missing, and a new key would regrade everyone with other runs. Copy the key here from where "
