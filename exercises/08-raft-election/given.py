@@ -8,7 +8,7 @@ class RequestVote(Message):  # a candidate asks for a vote
     candidate: str
 
 
-class Vote(Message):  # the answer: granted or not
+class Vote(Message):  # the reply to RequestVote
     term: int
     granted: bool
 
@@ -18,6 +18,6 @@ class AppendEntries(Message):  # the leader's heartbeat
     leader: str
 
 
-class Appended(Message):  # the answer to a heartbeat
+class Appended(Message):  # the reply to a heartbeat
     term: int
     success: bool

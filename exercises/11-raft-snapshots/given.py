@@ -10,9 +10,9 @@ Entry, RequestVote, Vote, AppendEntries, Appended, Propose, Proposed = earlier(
 )
 
 
-class InstallSnapshot(Message):  # the leader to a follower that needs entries which are discarded
+class InstallSnapshot(Message):  # from the leader to a follower that needs discarded entries
     term: int
     leader: str
-    last_index: int  # the state holds all commands up to this index
-    last_term: int  # the term of the entry there
-    state: Any  # what the service has given to compact
+    last_index: int  # the snapshot includes all commands up to this index
+    last_term: int  # the term of the entry at that index
+    state: Any  # the state that the service passed to compact

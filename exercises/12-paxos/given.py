@@ -6,43 +6,43 @@ from labkit import Cluster, Message, Node, on
 from labkit.course import check
 
 
-class Propose(Message):  # a client: I'd like this value in this slot. What was chosen?
+class Propose(Message):  # a client proposes a value for a slot, and asks which value was chosen
     slot: int
     value: Any  # plain data: text, a number, a dict
 
 
-class Chosen(Message):  # the answer, whoever proposed it. Servers may tell each other, too
+class Chosen(Message):  # the reply. Servers may also send it to each other
     slot: int
     value: Any
 
 
-class Forget(Message):  # a client: nobody will ask for this slot any more, nor for any before it
+class Forget(Message):  # from a client: this slot and all earlier ones will never be requested again
     slot: int
 
 
-class Forgotten(Message):  # the answer
+class Forgotten(Message):  # the reply to Forget
     slot: int
 
 
-class Prepare(Message):  # a proposer: promise me to accept nothing below this number, in any slot
+class Prepare(Message):  # phase 1: promise to accept no proposal below this number, in any slot
     n: int
 
 
-class Accept(Message):  # a proposer: accept this value for this slot
+class Accept(Message):  # phase 2: accept this value for this slot
     slot: int
     n: int
     value: Any
 
 
-class Promise(Message):  # the answer to Prepare: I promise, and this is what I have accepted so far
+class Promise(Message):  # the reply to Prepare: the promise, and the proposals accepted so far
     n: int
-    accepted: list[Accept]  # for each slot the one with the highest number
+    accepted: list[Accept]  # the highest-numbered proposal for each slot
 
 
-class Accepted(Message):  # the answer to Accept: I have
+class Accepted(Message):  # the reply to Accept
     slot: int
     n: int
 
 
-class Refused(Message):  # the answer to either of them: no, I have promised somebody this number
+class Refused(Message):  # rejects a Prepare or an Accept; n is the number that the acceptor has promised
     n: int

@@ -18,7 +18,7 @@ def shard_of(key):
     return int.from_bytes(sha256(key.encode()).digest()[:8]) % SHARDS
 
 
-class Join(Message):  # the administrator to the controller: give this server its share
+class Join(Message):  # from the administrator: give this server its share of the shards
     server: str
 
 
@@ -26,19 +26,19 @@ class Leave(Message):  # this server will be switched off: give its shards to th
     server: str
 
 
-class Move(Message):  # this shard is busy: give it to that server
+class Move(Message):  # assign one shard to the given server
     shard: int
     to: str
 
 
-class GetConfig(Message):  # anybody to the controller: who owns what?
-    number: int | None = None  # None: in the newest configuration
+class GetConfig(Message):  # any node asks the controller for a configuration
+    number: int | None = None  # None means the latest configuration
 
 
-class Config(Message):  # the controller's answer to all of these
+class Config(Message):  # the controller's reply to all of these
     number: int  # 1, 2, 3, ...
-    servers: list[str]  # those that have joined, and not left
-    owners: list[str | None]  # of shard 0, of shard 1, and so on
+    servers: list[str]  # the servers that have joined and not left
+    owners: list[str | None]  # indexed by shard
 
 
 NOBODY = Config(number=0, servers=[], owners=[None] * SHARDS)  # before the first server joins

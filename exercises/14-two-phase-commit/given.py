@@ -4,35 +4,35 @@ from asyncio import gather
 
 from labkit import Cluster, Message, Node, on
 
-OPENING = {"ann": 500, "bob": 500, "eve": 500}  # everybody has an account at every bank, and so much in it at first
+OPENING = {"ann": 500, "bob": 500, "eve": 500}  # the opening balances at every bank
 
 
-class Transfer(Message):  # a client to the coordinator: change all these accounts, or none of them
-    changes: dict[str, dict[str, int]]  # bank -> account -> what to add to it
+class Transfer(Message):  # a client asks the coordinator to change all these accounts, or none of them
+    changes: dict[str, dict[str, int]]  # bank -> account -> amount to add
 
 
-class Outcome(Message):  # the answer
+class Outcome(Message):  # the reply to Transfer
     committed: bool
 
 
-class Prepare(Message):  # the coordinator to a bank that takes part: can you do it?
-    transaction: str  # its name, which is never used again
-    changes: dict[str, dict[str, int]]  # at all banks, so that each knows who else takes part
+class Prepare(Message):  # the coordinator asks a participant for its vote
+    transaction: str  # a unique id, which is never reused
+    changes: dict[str, dict[str, int]]  # for all banks, so that each knows the other participants
 
 
-class Vote(Message):  # the answer. A yes is a promise
+class Vote(Message):  # the reply to Prepare; a yes vote is a promise
     transaction: str
     yes: bool
 
 
-class Decision(Message):  # what was decided
+class Decision(Message):  # the outcome of a transaction
     transaction: str
     commit: bool
 
 
-class Acknowledged(Message):  # a bank to the coordinator: I have done it, and will never ask about it again
+class Acknowledged(Message):  # a bank has applied the decision, and will never ask about it again
     transaction: str
 
 
-class DecisionRequest(Message):  # a bank to anybody: what was decided?
+class DecisionRequest(Message):  # a bank asks the coordinator or another bank for the decision
     transaction: str

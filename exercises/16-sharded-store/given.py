@@ -19,28 +19,28 @@ class Get(Message):  # read a key
     key: str
 
 
-class Append(Message):  # write a word at its end
+class Append(Message):  # append a word to a key's value
     key: str
     value: str
 
 
-class Claim(Message):  # write a word into it, if nothing is there yet
+class Claim(Message):  # write a word to a key, provided that the key is empty
     key: str
     value: str
 
 
-class Transact(Message):  # a customer to any server: do all of this, or nothing
-    serial: int  # Ann's transactions are 1, 2, 3, ... If she asks again, it's the same number
+class Transact(Message):  # a client asks any server to execute these commands atomically
+    serial: int  # each client numbers its transactions 1, 2, 3, ...; a retry has the same number
     commands: list[Get | Append | Claim]
 
 
-class Outcome(Message):  # the answer
-    committed: bool  # False: somebody else had claimed a key before
-    answers: list[str]  # what each command's key holds now; none if it's off
+class Outcome(Message):  # the reply to Transact
+    committed: bool  # False if a key was already claimed
+    answers: list[str]  # the value of each command's key; empty if the transaction aborted
 
 
 def execute(data, command):
-    """Do one command to a dict. Returns what the key holds now; or None if the key was claimed before."""
+    """Apply one command to a dict. Returns the key's new value, or None if the key was already claimed."""
     if isinstance(command, Claim) and data.get(command.key):
         return None
     if not isinstance(command, Get):
@@ -48,15 +48,15 @@ def execute(data, command):
     return data.get(command.key, "")
 
 
-class Do(Message):  # to a server: put this into your group's log
+class Do(Message):  # asks a server to append a command to its group's log
     command: str
 
 
-class Done(Message):  # the answer: it is done, and this is what `apply` returned
+class Done(Message):  # the reply to Do, with the result of `apply`
     result: Any
 
 
-class Elsewhere(Message):  # the answer of a server that doesn't lead
+class Elsewhere(Message):  # the reply from a server that is not the leader
     leader: str | None
 
 
@@ -68,19 +68,19 @@ class Log(Raft):
 
 
 class Replica(Node):
-    """A server of a group, with the log that the group keeps."""
+    """A member of a replica group, with its copy of the group's log."""
 
     drawn = {"role": "raft.role"}
 
     def start(self):
         self.group = self.id[0]
-        self.index = 0  # so much of the log is done here
+        self.index = 0  # the index of the last applied entry
         self._leaders = {}
         self._waiting = {}
         self.raft = self.part("raft", Log, peers=GROUPS[self.group], server=self)
 
     async def ask(self, group, command):
-        """Put a command into the log of a group. Returns what `apply` returned for it there; None if no answer came."""
+        """Append a command to a group's log. Returns the result of `apply` there, or None if no reply arrived."""
         for _ in range(3):
             server = self._leaders.get(group) or self.random.choice(GROUPS[group])
             try:

@@ -6,42 +6,42 @@ from labkit import Cluster, Message, Node, on
 from labkit.course import check
 
 
-class Place(Message):  # to the master: where shall this piece go? Asked again if storing it didn't work
+class Place(Message):  # to the master: where should this piece go? Sent again if storing it failed
     file: str
     piece: int
 
 
-class Find(Message):  # to the master: who has this piece?
+class Find(Message):  # to the master: which servers have this piece?
     file: str
     piece: int
 
 
-class Chunk(Message):  # the answer to both: its number, and the servers
+class Chunk(Message):  # the reply to Place and Find: the chunk's number and its servers
     chunk: int
     servers: list[str]
 
 
-class Remove(Message):  # to the master: nobody needs this file any more
+class Remove(Message):  # to the master: delete this file
     file: str
 
 
-class Removed(Message):  # the answer
+class Removed(Message):  # the reply to Remove
     pass
 
 
-class Store(Message):  # to a server: keep this, and pass it on to the others
+class Store(Message):  # to a server: store this chunk, and forward it to the others
     chunk: int
     text: str
     others: list[str]
 
 
-class Stored(Message):  # the answer: all of them have it
+class Stored(Message):  # the reply, once all of them have stored it
     pass
 
 
-class Fetch(Message):  # to a server: what's in this chunk?
+class Fetch(Message):  # to a server: read this chunk
     chunk: int
 
 
-class Text(Message):  # the answer. Whoever doesn't have it doesn't answer
+class Text(Message):  # the reply; a server without the chunk does not reply
     text: str

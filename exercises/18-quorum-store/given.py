@@ -7,36 +7,36 @@ from labkit import Cluster, Message, Node, on
 SERVERS = ["n1", "n2", "n3"]
 
 
-class Read(Message):  # a user to a client: what does this key hold?
+class Read(Message):  # a user asks a client to read a key
     key: str
 
 
-class Value(Message):  # the client's answer
+class Value(Message):  # the reply to Read
     value: str
 
 
-class Write(Message):  # a user to a client: let the key hold this from now on
+class Write(Message):  # a user asks a client to write a key
     key: str
     value: str
 
 
-class Written(Message):  # the client's answer: it's done
+class Written(Message):  # the reply to Write
     pass
 
 
-class Query(Message):  # a client to a server: what do you have?
+class Query(Message):  # a client asks a server for its copy of a key
     key: str
     number: int = 0
 
 
-class Update(Message):  # a client to a server: keep this, unless you have something newer
+class Update(Message):  # a client asks a server to store a value, unless it has a newer version
     key: str
     value: str
     version: tuple
     number: int = 0
 
 
-class Copy(Message):  # the server's answer to both: this is what I have now
+class Copy(Message):  # the reply to Query and Update: the server's current copy
     key: str
     value: str
     version: tuple

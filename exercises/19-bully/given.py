@@ -2,31 +2,31 @@
 
 from labkit import Cluster, Message, Node, on
 
-T = 0.060  # seconds: who is up has answered by then
+T = 0.060  # seconds within which a running node replies
 
 
-class Election(Message):  # to a higher node: are you up? Then stand, and not I
+class Election(Message):  # asks a higher node to take over the election
     pass
 
 
-class Answer(Message):  # I am up, and higher than you
+class Answer(Message):  # the reply: a higher node is up
     pass
 
 
-class Coordinator(Message):  # to the lower nodes: I am the leader
+class Coordinator(Message):  # the new leader announces itself to the lower nodes
     pass
 
 
-class Ping(Message):  # to the leader, now and then: do you still lead?
+class Ping(Message):  # sent periodically to check that the leader is still the leader
     pass
 
 
-class Pong(Message):  # I do
+class Pong(Message):  # the leader's reply to Ping
     pass
 
 
 class Elector(Node):
-    """A node that knows who is higher and who is lower, and says whom it takes for the leader."""
+    """A node that knows its higher and lower peers, and records which node it considers the leader."""
 
     drawn = {"label": "leader"}
 
@@ -37,6 +37,6 @@ class Elector(Node):
         return [peer for peer in self.peers if peer < self.id]
 
     def take(self, leader):
-        """Take this node for the leader; None: there is none, or I do not know."""
+        """Record the id of the leader, or None if no leader is known."""
         self.leader = leader
         self.role = "leader" if leader == self.id else "follower" if leader else "candidate"

@@ -3,37 +3,37 @@
 from labkit import Cluster, Message, Node, on
 
 SERVER, STORAGE = "n1", "n2"
-LEASE = 0.4  # seconds that a grant is good for, counted from its Acquire, by the worker's own clock
+LEASE = 0.4  # seconds for which a grant is valid, measured from its Acquire on the worker's clock
 DRIFT = 0.05  # a good clock gains or loses at most 5 %
 
 
-class Job(Message):  # a client to a worker: write this line, under the lock
+class Job(Message):  # a client asks a worker to write a line while holding the lock
     text: str
-    seconds: float  # how long the work takes, from when you hold the lock until you write
+    seconds: float  # how long the work takes, between acquiring the lock and writing
 
 
-class Done(Message):  # the worker's answer to the client: it is written, under this token
+class Done(Message):  # the reply to Job, with the token under which the line was written
     token: int
 
 
-class Acquire(Message):  # a worker to the lock server: I want the lock
+class Acquire(Message):  # a worker requests the lock from the lock server
     request: int  # a number that this worker has not used before
 
 
-class Granted(Message):  # it is yours for LEASE seconds, from when you sent this request
+class Granted(Message):  # the worker holds the lock for LEASE seconds after it sent this request
     request: int
     token: int
 
 
-class Release(Message):  # I, who hold it under this token, give it back
+class Release(Message):  # the holder of this token releases the lock
     token: int
 
 
-class Write(Message):  # a worker to the storage: write this line
+class Write(Message):  # a worker asks the storage server to write a line
     token: int
     text: str
 
 
-class Written(Message):  # it is written
+class Written(Message):  # the reply to Write
     token: int
     text: str

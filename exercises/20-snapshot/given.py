@@ -3,39 +3,39 @@
 from labkit import Cluster, Message, Node, on
 
 
-class Pay(Message):  # a client: send so much money to another branch
+class Pay(Message):  # a client asks a branch to send money to another branch
     to: str
     amount: int
 
 
-class Audit(Message):  # an auditor: take a snapshot
-    snapshot: str  # its name, such as "n1/402": n1 begins it
+class Audit(Message):  # an auditor requests a snapshot
+    snapshot: str  # its name, such as "n1/402", where n1 is the initiator
 
 
-class Transfer(Message):  # money under way
-    number: int  # in its channel: self.number(to)
+class Transfer(Message):  # money in flight
+    number: int  # the sequence number in its channel: self.number(to)
     amount: int
 
 
-class Marker(Message):  # what I sent before this is before the snapshot
+class Marker(Message):  # separates the messages sent before the snapshot from those sent after it
     number: int
     snapshot: str
 
 
-class Report(Message):  # to who began the snapshot: what a branch recorded
+class Report(Message):  # a branch sends its recorded state to the initiator
     number: int
     snapshot: str
     money: int
-    channels: dict[str, list[int]]  # from whom -> the amounts that were under way to this branch
+    channels: dict[str, list[int]]  # sender -> the amounts that were in flight to this branch
 
 
 class Branch(Node):
-    """A branch of a bank: clients have it send money, and auditors ask it for snapshots."""
+    """A branch of a bank: it sends money for clients, and starts snapshots for auditors."""
 
     def start(self):
         self.money = 100
-        self.snapshots = {}  # those that I began and that are complete: name -> branch -> its Report
-        self.local_states = {}  # for the checks: snapshot -> what I had sent and taken when I recorded
+        self.snapshots = {}  # completed snapshots that this branch initiated: name -> branch -> its Report
+        self.local_states = {}  # for the checks: snapshot -> the local state when it was recorded
         self._sent, self._credited = {}, {}
 
     @on(Pay)
@@ -49,18 +49,18 @@ class Branch(Node):
         self.begin(msg.snapshot)
 
     def number(self, to):
-        """The number of the next message to `to`, of whatever kind: 1, 2, 3, ..."""
+        """The sequence number of the next message of any kind to `to`: 1, 2, 3, ..."""
         self._sent[to] = self._sent.get(to, 0) + 1
         return self._sent[to]
 
     def take(self, transfer, sender):
-        """Put the money of a transfer into the till."""
+        """Credit a transfer to this branch."""
         self.money += transfer.amount
         self._credited[sender] = (*self._credited.get(sender, ()), transfer.number)
         self.note(f"took {transfer.amount} from {sender}, number {transfer.number}")
 
     def record(self, snapshot):
-        """Count the till for a snapshot. Returns how much there is."""
+        """Record the local state for a snapshot. Returns the balance."""
         if snapshot in self.local_states:
             raise RuntimeError(f"{self.id} records {snapshot} again: only the first marker makes a branch record")
         self.local_states[snapshot] = {"money": self.money, "sent": dict(self._sent), "taken": dict(self._credited)}

@@ -5,44 +5,44 @@ from collections import deque
 from labkit import Cluster, Message, Node, on
 
 
-class Order(Message):  # a customer to a balancer, and a balancer to a server
+class Order(Message):  # from a client to a balancer, and from a balancer to a server
     number: int
-    customer: str = ""  # whose basket it is about; "": no basket, any server will do
+    customer: str = ""  # the client whose basket it concerns; "" if any server will do
 
 
-class Done(Message):  # a server to the balancer, and the balancer to the customer
-    number: int
-
-
-class Failed(Message):  # a server to the balancer: it could not do it
+class Done(Message):  # from a server to the balancer, and from the balancer to the client
     number: int
 
 
-class Busy(Message):  # the balancer to the customer: it will not be done, there is too much to do
+class Failed(Message):  # from a server to the balancer: the order failed
     number: int
 
 
-class Servers(Message):  # an operator to the balancers: these are the servers from now on
+class Busy(Message):  # from the balancer to the client: the order is rejected because of overload
+    number: int
+
+
+class Servers(Message):  # from an operator to the balancers: the new list of servers
     ids: list[str]
 
 
-class Today(Message):  # an operator to the crowd: customers a second, how many have baskets, the star's share
+class Today(Message):  # from an operator: orders per second, clients with baskets, the busiest client's share
     rate: float
     regulars: int = 0
     star: float = 0.0
 
 
-class Pace(Message):  # an operator to a server: each order takes you so many times as long from now on
+class Pace(Message):  # from an operator to a server: multiply the service time by this factor
     times: float
 
 
 def room(open, n):
-    """How many orders a server may have, the next one included, when `open` are open at n servers."""
+    """The most orders that one server may have, including the next, when `open` orders are open at n servers."""
     return max(3, -(-2 * (open + 1) // n))  # ceil(2 * (open + 1) / n), twice the average; and at least 3
 
 
 class Server(Node):
-    """Does one order after the other, each in 0.02 to 0.18 s; fails them all at once while its disk is full."""
+    """Processes one order at a time, in 0.02 to 0.18 s. While its disk is full, every order fails immediately."""
 
     drawn = {"badge": "queue"}
 
@@ -79,7 +79,7 @@ class Server(Node):
 
 
 class Crowd(Node):
-    """Customers come at random, whether or not those before them are served. An operator's news goes through here."""
+    """Sends orders at random times, without waiting for replies. Also relays the operator's `Servers` messages."""
 
     def start(self):
         self.asked = self.done = self.refused = 0

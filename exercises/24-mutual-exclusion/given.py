@@ -38,23 +38,23 @@ class Hyman(Lock):
         await self.flag[self.me].write(False)
 
 
-class Read(Message):  # a client asks for the value ...
+class Read(Message):  # a client reads the register
     pass
 
 
-class Value(Message):  # ... and is told
+class Value(Message):  # the reply to Read
     value: str | None
 
 
-class Write(Message):  # a client gives a new value ...
+class Write(Message):  # a client writes the register
     value: str
 
 
-class Written(Message):  # ... and is told that it is there
+class Written(Message):  # the reply to Write
     pass
 
 
-class Query(Message):  # from replica to replica: which tag and value do you have?
+class Query(Message):  # a replica asks another for its tag and value
     pass
 
 
@@ -63,7 +63,7 @@ class Have(Message):
     value: str | None
 
 
-class Update(Message):  # take over this value, unless you have a later one
+class Update(Message):  # asks a replica to store this value, unless it has a higher tag
     tag: tuple[int, str]
     value: str | None
 
@@ -73,10 +73,10 @@ class Updated(Message):
 
 
 class Server(Node):
-    """Can ask a majority."""
+    """A replica that can query a majority quorum."""
 
     async def ask_majority(self, msg):
-        """Send a message to all others. Returns the answers of so many that, with this replica, they are a majority."""
+        """Send a message to all other replicas. Returns enough replies to form a majority with this replica."""
         answers, needed, enough = [], (len(self.peers) + 1) // 2, asyncio.Event()
 
         async def ask(peer):

@@ -98,8 +98,7 @@ class Participant(Node):
             self.state = "committed" if isinstance(msg, DoCommit) else "aborted"
 
     async def terminate(self):
-        """Termination protocol: commit if anybody has come as far as "ready", for then nobody has aborted. Abort if
-        nobody has, for then nobody has committed."""
+        """Termination protocol: ask the other participant for its state, and decide without the coordinator."""
         if self.state not in ("uncertain", "ready"):
             return
         other = next(peer for peer in self.peers if peer != self.coordinator)
@@ -108,7 +107,12 @@ class Participant(Node):
         except TimeoutError:
             theirs = "crashed"
         if self.state in ("uncertain", "ready"):
-            self.state = "committed" if {"ready", "committed"} & {self.state, theirs} else "aborted"
+            self.state = self.decide(theirs)
+
+    def decide(self, theirs):
+        """Commit if either participant has reached "ready", because then neither has aborted. Otherwise abort, because
+        neither has committed. theirs: the other participant's state, or "crashed" if it did not reply."""
+        return "committed" if {"ready", "committed"} & {self.state, theirs} else "aborted"
 
     @on(StateRequest)
     def state_request(self, msg, sender):

@@ -1,5 +1,4 @@
-"""What learners write in the unit "Raft: an election": a vote that is given once, and the night that shows why a vote
-belongs on the disk."""
+"""The tasks of the unit "Raft: an election": voting once, and a counterexample for votes that are not durable."""
 
 from __future__ import annotations
 
@@ -35,12 +34,12 @@ def _second_leader(past: Past, step: Step) -> Finding | None:
     node, votes, hint = step.node, voters(past, step.node), "How many votes does a leader need?"
     first = past.memory.setdefault("leader", node)
     if first == node:
-        text = f"{node} leads with {len(votes)} of 5 votes, and another may get the rest"
+        text = f"{node} became leader with only {len(votes)} of 5 votes, so the others could elect a second leader"
         return Finding(text, [node], hint, "no-majority") if len(votes) < MAJORITY else None
-    text = f"{first} leads, and so does {node}"
+    text = f"{first} and {node} are both leaders"
     if both := votes & voters(past, first):
         hint = "A server has one vote. What must it remember once it has cast it?"
-        return Finding(f"{text}: {min(both)} said yes to both", [first, node], hint, "voted-twice")
+        return Finding(f"{text}: {min(both)} voted for both", [first, node], hint, "voted-twice")
     return Finding(text, [first, node], hint, "no-majority")
 
 
@@ -54,38 +53,39 @@ def _no_leader(past: Past) -> Finding | None:
         return None
     best = max(asked, key=lambda node: len(voters(past, node)))
     if not (votes := len(voters(past, best)) - 1):
-        hint = "A handler that returns a message answers its sender: return Yes()"
-        return Finding(f"{' and '.join(asked)} asked for votes, and nobody answered Yes", [best], hint, "no-votes")
+        hint = "To reply to the sender, return a message from the handler: return Yes()"
+        return Finding(f"{' and '.join(asked)} asked for votes, but no server replied Yes", [best], hint, "no-votes")
     if len(asked) == 1 or votes + 1 >= MAJORITY:
-        text = f"{best} got {votes} vote{'s' * (votes > 1)} besides its own, and doesn't lead"
-        return Finding(text, [best], f"Collect the senders in self.votes. With {MAJORITY} of them, set self.role")
+        text = f"{best} got {votes} vote{'s' * (votes > 1)} besides its own, but did not become leader"
+        return Finding(text, [best], f"Collect the senders in self.votes. Set self.role once there are {MAJORITY}")
     return None
 
 
 def elected(trace: Trace) -> str:
-    return f"{len(MORNINGS)} mornings, and never more than one leader."
+    return f"In {len(MORNINGS)} runs, there was never more than one leader."
 
 
 def night(find: Callable[[str], Any]) -> tuple[str, Trace]:
-    """What happens to servers that forget, on a night that the learner has written; and to Raft."""
+    """Check that the learner's faults break election safety for `Forgetful`, but not for Raft."""
     forgot = _after(find("night"), find("Forgetful"))
     found = election_safety(forgot)
     if found is None:
         steps = Past.of(forgot).steps()
         several = len({step.after["term"] for step in steps if step.after["role"] == "leader"}) > 1
         raise AssertionError(
-            "There were several leaders, each in a term of its own. Somebody must be asked for a vote a second time in "
-            "the same term, and must have forgotten the first."
+            "There were several leaders, but in different terms. A server must be asked to vote again in the same "
+            "term, after it has forgotten its first vote."
             if several
-            else "Nobody else was ever elected. As long as the others hear from their leader, they don't vote."
+            else "No second leader was elected. Followers don't start an election while they receive heartbeats."
         )
     if election_safety(_after(find("night"), RaftElection)) is not None:
         raise AssertionError(
-            "That breaks Raft too: leave the servers' attributes and disks alone, and use only faults."
+            "That breaks correct Raft too. Inject only faults, and don't change the servers' attributes or disks."
         )
     forgot.mark(found.seq, found.message)
     return (
-        f"{found.message[0].upper()}{found.message[1:]}. A Raft that keeps its votes on disk survives your night.",
+        f"{found.message[0].upper()}{found.message[1:]}. The servers forgot their votes and voted again. "
+        "Raft survives the same faults because its votes are durable.",
         forgot,
     )
 

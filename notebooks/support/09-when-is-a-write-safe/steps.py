@@ -1,5 +1,4 @@
-"""What learners write in the unit "Raft: the log": when a write is safe, who may lead, and the way to Figure 8 of the
-paper."""
+"""The tasks of the unit "Raft: the log": the commit rule, the election restriction, and Figure 8 of the paper."""
 
 from __future__ import annotations
 
@@ -26,13 +25,13 @@ from labkit.explore import Report, Script, explore
 from .whole_logs import AlmostRaft, Write
 
 GUESTS = ("Tom", "Liz", "Rosa", "Joe", "Sue")
-STATES = 8_000  # that the search looks at before it gives up, also after each picture
+STATES = 8_000  # the search's budget, which starts again after each picture
 SERVERS = ("n1", "n2", "n3")
 PATIENCE, ELECTION = 0.5, 3.0  # seconds for a write, and for an election
 
 
 def _type(s: Scenario, server: str, *guests: str) -> None:
-    """Ann types names, one after the other. She gives up when one is not confirmed in time."""
+    """Ann types names, one at a time. She gives up when one is not acknowledged in time."""
     for guest in guests:
         if s.call("ann", server, "Write", command=guest, timeout=PATIENCE).outcome != "ok":
             break
@@ -40,7 +39,7 @@ def _type(s: Scenario, server: str, *guests: str) -> None:
 
 @scenario
 def evening(s: Scenario) -> None:
-    """Messages between the servers get lost now and then, and in the end the leader crashes."""
+    """Messages between the servers are occasionally lost, and the leader crashes at the end."""
     leader = s.wait_until(s.leader, ELECTION) or "n1"
     s.cluster.link(loss=0.2, clients=False)
     _type(s, leader, *GUESTS)
@@ -74,9 +73,9 @@ def _too_early(past: Past, done: Envelope) -> Finding | None:
     holders = [node for node in past.nodes if node == done.sender or guest in _guests(past, node)]
     if 2 * len(holders) > len(past.nodes):
         return None
-    only = f"only {' and '.join(holders)} have it" if len(holders) > 1 else "nobody else has it"
-    hint = "How many of five servers must have it, so that any three of them include one that has?"
-    return Finding(f"{done.sender} told Ann that {show(guest)} is saved, and {only}", holders, hint)
+    only = f"only {' and '.join(holders)} have it" if len(holders) > 1 else "no other server has it"
+    hint = "How many of the five servers must have the entry so that it survives the loss of any two?"
+    return Finding(f"{done.sender} told Ann that {show(guest)} is saved, but {only}", holders, hint)
 
 
 ann_is_told = Rule("Progress", "Every write is acknowledged.", "liveness")
@@ -84,13 +83,13 @@ ann_is_told = Rule("Progress", "Every write is acknowledged.", "liveness")
 
 @ann_is_told.on_request()
 def _asked(past: Past, call: Call) -> None:
-    text = f"Ann waited for half a second, and nobody told her that {show(call.request['command'])} is saved"
-    hint = "`self.copies` has the logs of all servers that the leader knows of, its own among them"
+    text = f"Ann waited for half a second, but {show(call.request['command'])} was not acknowledged"
+    hint = "`self.copies` holds each server's log as far as the leader knows it, including the leader's own"
     past.after(PATIENCE, lambda: None if call.reply else Finding(text, [call.node], hint))
 
 
 def told(trace: Trace) -> str:
-    return f"{len(Past.of(trace).sent(kind='Done'))} names, and three servers had each of them before Ann was told."
+    return f"Each of the {len(Past.of(trace).sent(kind='Done'))} names reached a quorum before it was acknowledged."
 
 
 nobody_is_missing = Rule("Leader Completeness", "A leader has every write that was acknowledged.")
@@ -100,7 +99,7 @@ nobody_is_missing = Rule("Leader Completeness", "A leader has every write that w
 def _incomplete(past: Past, step: Step) -> Finding | None:
     saved = [call.request["command"] for call in past.calls if call.reply and call.reply["$"] == "Done"]
     if step.after["role"] == "leader" and (gone := [guest for guest in saved if guest not in _guests(past, step.node)]):
-        text = f"{step.node} leads now, and has never heard of {show(gone[0])}. Ann was told that it's saved"
+        text = f"{step.node} became leader without {show(gone[0])}, although that write was acknowledged"
         return Finding(
             text, [step.node], "Voters have logs too. What in the candidate's `log` should make them say no?"
         )
@@ -116,8 +115,8 @@ def _no_successor(past: Past) -> Finding | None:
         step.changed.get("role") == "leader" for step in past.steps(since=max(past.crashed.values()))
     ):
         return None
-    hint = "After a quiet day, all logs are equal. A candidate must be able to win then, too"
-    return Finding("the leader crashed, and three seconds later there is still no other", hint=hint)
+    hint = "If no server has missed a write, all logs are equal. A candidate must be able to win then, too"
+    return Finding("the leader crashed, and three seconds later there is still no new leader", hint=hint)
 
 
 def succeeded(trace: Trace) -> str:
@@ -128,18 +127,20 @@ def succeeded(trace: Trace) -> str:
 
 
 def promises_kept(moment: ClusterState) -> str | None:
-    """Whoever leads has all that earlier leaders have called final."""
+    """Leader completeness: a leader has every entry that was acknowledged in an earlier term."""
     for earlier, old in moment.state.items():
         final = old["log"][: old["commit_index"]]
         for leader, new in moment.state.items():
             if new["role"] == "leader" and new["term"] > old["term"] and new["log"][: len(final)] != final:
                 gone = next(entry["command"] for entry in final if entry not in new["log"])
-                return f"{leader} leads term {new['term']} without {show(gone)}, and {earlier} had said “saved”"
+                return (
+                    f"{leader} is the leader of term {new['term']} without {show(gone)}, which {earlier} acknowledged"
+                )
     return None
 
 
 def stage(leader: str, *logs: str) -> Callable[[ClusterState], bool]:
-    """A goal for the search: this server leads, and n1, n2 and n3 have just these names in their logs."""
+    """A goal for the search: this server is the leader, and n1, n2 and n3 have exactly these names in their logs."""
 
     def reached(moment: ClusterState) -> bool:
         states = moment.state
@@ -155,8 +156,8 @@ TYPED = Script(ann=[("n1", Write(command="Rosa"))], bob=[("n2", Write(command="J
 
 
 def search(pictures: Sequence[tuple[str, ...]] = (), server: type[Node] = AlmostRaft) -> Report:
-    """Search all that can happen to three servers while Ann types a name at n1, and Bob one at n2. With pictures, go
-    from one to the next, each time with one election at most."""
+    """Search the runs of three servers in which Ann writes at n1 and Bob at n2. With pictures, go from each to the
+    next with at most one election."""
     return explore(
         server, TYPED, size=3, strategy="exhaustive", invariants=[promises_kept], progress=False,
         goals=[stage(*picture) for picture in pictures], timers=1 if pictures else None, runs=STATES,
@@ -164,18 +165,19 @@ def search(pictures: Sequence[tuple[str, ...]] = (), server: type[Node] = Almost
 
 
 def figure_8(find: Callable[[str], Any]) -> tuple[str, Trace]:
-    """Follow the learner's pictures, one after the other, to a run in which something final is lost."""
+    """Follow the learner's pictures, in order, to a run in which an acknowledged write is lost."""
     pictures = find("pictures")()
     for picture in pictures if isinstance(pictures, list) and pictures else [pictures]:
         if not (isinstance(picture, tuple) and len(picture) == 4 and picture[0] in SERVERS):
             raise AssertionError(
-                f'{picture!r} is no picture. One looks like this: ("n1", "Rosa", "", ""): who leads, and what n1, n2 '
-                "and n3 have in their logs."
+                f"{picture!r} is not a valid picture. A picture names the leader and gives the logs of n1, n2 and n3, "
+                'as in ("n1", "Rosa", "", "").'
             )
     report = search(pictures)
     far = "".join(f"Picture {n} is reached after {steps} steps. " for n, (_, steps) in enumerate(report.reached, 1))
     if report.finding is not None:
-        return f"{far}One election later, {report.finding.violation.message}.", report.finding.trace
+        why = "A quorum had the entry, but a log that ends in a later term could still win the election."
+        return f"{far}One election later, {report.finding.violation.message}. {why}", report.finding.trace
     if len(report.reached) < len(pictures):
         missed = f"picture {len(report.reached) + 1}, {pictures[len(report.reached)]}"
         if "never" in report.stopped:
@@ -185,7 +187,7 @@ def figure_8(find: Callable[[str], Any]) -> tuple[str, Trace]:
             "and Joe at n2."
         )
     then = f"In the next {STATES:,} states" if report.stopped else "After one more election"
-    raise AssertionError(f"{far}{then}, whatever was final is still there. What has to happen first?")
+    raise AssertionError(f"{far}{then}, no acknowledged write is lost. What has to happen first?")
 
 
 STEPS = (
@@ -199,7 +201,7 @@ STEPS = (
     StepCheck(
         "who may lead",
         ("Choosy",),
-        Part("who may lead", "Nobody is missing", 1, loose_cable, (nobody_is_missing, somebody_leads)),
+        Part("who may lead", "No acknowledged write is lost", 1, loose_cable, (nobody_is_missing, somebody_leads)),
         succeeded,
         seeds=range(1, 13),
     ),

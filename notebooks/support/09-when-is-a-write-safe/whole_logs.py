@@ -1,24 +1,24 @@
-"""A simpler relative of Raft, for the unit "Raft: the log": a leader sends everybody its whole log, 20 times a second.
+"""A simplified Raft for the unit "Raft: the log": the leader broadcasts its whole log 20 times a second.
 
-Elections are those of section 5.2 of the Raft paper. When a write is final, and who may lead, is left to subclasses.
+Elections follow section 5.2 of the Raft paper. Subclasses supply the commit rule and the election restriction.
 """
 
 from labkit import Message, Node, on
 
 
 class Entry(Message):
-    term: int  # in which it was written
+    term: int  # the term in which the entry was created
     command: str
 
 
 class Write(Message):
-    """A customer to a server: put this on the list."""
+    """A client's request to append a command."""
 
     command: str
 
 
 class Done(Message):
-    """The answer: it's on the list, for good."""
+    """The acknowledgement of a Write."""
 
 
 class RequestVote(Message):
@@ -33,12 +33,12 @@ class Vote(Message):
 
 class AppendEntries(Message):
     term: int
-    entries: list[Entry]  # all that the leader has
+    entries: list[Entry]  # the leader's whole log
 
 
 class Appended(Message):
     term: int
-    entries: list[Entry]  # I have these
+    entries: list[Entry]  # the entries that the follower has stored
 
 
 class Server(Node):
@@ -46,15 +46,15 @@ class Server(Node):
         self.role, self.votes = "follower", set()
         self.term, self.voted_for = self.disk.get("term", 0), self.disk.get("voted_for")
         self.log = self.disk.get("log", [])
-        self.commit_index = 0  # up to here, customers have been told that it's done
-        self.copies = {}  # server -> the log that it has, as far as this leader knows
+        self.commit_index = 0  # the log is acknowledged up to this index
+        self.copies = {}  # server -> its log, as far as this leader knows
         self.timer = self.after(self.patience(), self.stand)
 
     def patience(self):
         return self.random.uniform(0.150, 0.300)
 
     def enter(self, term, voted_for=None):
-        """Go on to a term, as a follower."""
+        """Become a follower in this term."""
         self.term = self.disk["term"] = term
         self.voted_for = self.disk["voted_for"] = voted_for
         self.role, self.votes, self.copies = "follower", set(), {}
@@ -72,7 +72,7 @@ class Server(Node):
         self.broadcast(RequestVote(term=self.term, log=self.log))
 
     def may_lead(self, log):
-        """Whether this server votes for one with that log."""
+        """Whether this server may vote for a candidate with this log."""
         return True
 
     @on(RequestVote)
@@ -104,7 +104,7 @@ class Server(Node):
         return entry
 
     def done(self, entry):
-        """The answer to a customer whose entry is final."""
+        """Mark an entry as committed, and return the acknowledgement for its client."""
         self.commit_index = max(self.commit_index, self.log.index(entry) + 1)
         return Done()
 
@@ -120,7 +120,7 @@ class Server(Node):
         if msg.term > self.term or self.role == "candidate":
             self.enter(msg.term, self.voted_for if msg.term == self.term else None)
         self.wait()
-        if self.log[: len(msg.entries)] != msg.entries:  # else it's nothing new: a late message, say
+        if self.log[: len(msg.entries)] != msg.entries:  # a delayed message must not shorten the log
             self.keep(msg.entries)
         return Appended(term=self.term, entries=msg.entries)
 
@@ -131,12 +131,11 @@ class Server(Node):
 
 
 class AlmostRaft(Server):
-    """A leader counts the servers that have an entry: a majority makes it final. The log that ends with the newest
-    entry wins elections; of two that end with the same term, the longer."""
+    """Commits any entry that a majority has stored, and votes only for logs that are at least as up to date."""
 
     def start(self):
         super().start()
-        self._waiting = []  # entries, each with the answer that its customer waits for
+        self._waiting = []  # pairs of an entry and its client's pending reply
 
     def may_lead(self, log):
         return _end(log) >= _end(self.log)
@@ -150,13 +149,13 @@ class AlmostRaft(Server):
             return later
 
     def counts(self, entry):
-        """Whether a majority makes this entry final."""
+        """Whether this entry is committed once a majority has stored it."""
         return True
 
     @on(Appended)
     def confirmed(self, msg, sender):
         super().confirmed(msg, sender)
-        logs = list(self.copies.values())  # none, if this server doesn't lead
+        logs = list(self.copies.values())  # empty unless this server is the leader
         most = [entry for entry in self.log if 2 * sum(entry in log for log in logs) > len(self.peers) + 1]
         safe = [entry for entry in most if self.counts(entry)]
         final = self.log[: self.log.index(safe[-1]) + 1] if safe else []
@@ -166,8 +165,7 @@ class AlmostRaft(Server):
 
 
 class Careful(AlmostRaft):
-    """A leader counts copies only of entries of its own term; what comes before them is final along with them (section
-    5.4.2)."""
+    """Counts replicas only for entries from its own term. Earlier entries are committed with them (section 5.4.2)."""
 
     def counts(self, entry):
         return entry.term == self.term

@@ -1,4 +1,4 @@
-"""What learners write in the unit "Your store on Raft": a coin that is tossed once, and orders that are done once."""
+"""The tasks of the unit "Your store on Raft": a deterministic state machine, and duplicate detection."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Find = Callable[[str], Any]
 
 
 def _run(computer: type, ann: type, seed: int, seconds: float, crash: bool = False) -> tuple[Cluster, str]:
-    """Five computers and Ann; and the leader's name. It crashes in the middle of the work if it has to."""
+    """Run five replicas and Ann. Returns the cluster and its first leader, which crashes midway if `crash` is set."""
     cluster = Cluster(nodes=dict.fromkeys(SERVERS, computer) | {"ann": ann}, seed=seed)
     cluster.run(0.7)
     nodes: Mapping[str, Any] = cluster.nodes
@@ -31,7 +31,7 @@ def _places(cluster: Cluster) -> list[int]:
 
 
 def coin(find: Find) -> tuple[str, Trace]:
-    """Explore by chance, and agree on what happened."""
+    """Check that the rover explores at random, and that all replicas agree on its position."""
     ended = set()
     for seed in range(1, 9):
         cluster, leader = _run(find("Lucky"), find("Curious"), seed, 0.5)
@@ -39,54 +39,60 @@ def coin(find: Find) -> tuple[str, Trace]:
         log = [entry.command for entry in node.raft.log]
         places = _places(cluster)
         if not any(log):
-            raise AssertionError("Nothing gets into the log. What does `self.raft.propose` need from you?")
+            raise AssertionError("The log is empty. Does `drive` pass a command to `self.raft.propose`?")
         if len(places) > 1:
             raise AssertionError(
-                f"They think that the rover is in {len(places)} different places. "
+                f"The replicas calculate {len(places)} different positions. "
                 + (
-                    "The log says “explore”, and then each computer tosses a coin of its own."
+                    "The log contains “explore”, so each replica tosses its own coin."
                     if "explore" in log
-                    else "`apply` has to do the same on all five."
+                    else "`apply` must have the same effect on every replica."
                 )
             )
         ended.add(places[0])
     if len(ended) == 1:
-        raise AssertionError(f"Whatever happens, the rover ends up at {ended.pop()}. It should explore by chance.")
-    return "One coin, five computers, one place. And in the next run, it's another one.", cluster.trace
+        raise AssertionError(f"In every run, the rover ends up at {ended.pop()}. It should explore at random.")
+    return "All five replicas agree on the position, and it varies from run to run.", cluster.trace
 
 
 def once(find: Find) -> tuple[str, Trace]:
-    """Ten orders, ten metres, also if the leader dies."""
+    """Check that each command is applied exactly once, even if the leader crashes."""
     computer, ann = find("Careful"), find("Impatient")
     _judge(*_run(computer, ann, 1, 2.0), "")
     for seed in range(1, 9):
         cluster, leader = _run(computer, ann, seed, 2.0, crash=True)
-        _judge(cluster, leader, f"Without a crash, all is well. But then {leader} dies, and ")
-    return f"Ten orders, ten metres. The last time, {leader} died in the middle, and it still went ten.", cluster.trace
+        _judge(cluster, leader, f"Your code works without a crash. But when {leader} crashes, ")
+    return (
+        "The rover goes ten metres, even when the leader crashes. The record of applied commands is part of the "
+        "replicated state, so the next leader has it too.",
+        cluster.trace,
+    )
 
 
 def _judge(cluster: Cluster, leader: str, crashed: str) -> None:
-    """Raises AssertionError if Ann's orders weren't all done once."""
+    """Raises AssertionError if Ann's commands were not all applied exactly once."""
     ann: Any = cluster.nodes["ann"]
     done, places = ann.done, _places(cluster)
     if done < ORDERS:
-        why = f"Ann never hears that order {done + 1} is done. "
+        why = f"Ann never gets a reply to command {done + 1}. "
         why += (
-            f"An order that was only in {leader}'s log is gone. Do the others remember it, though it was never applied?"
+            "Do the replicas treat it as a duplicate, although it was never applied?"
             if crashed
-            else "Is it ever applied? `super().apply(command)` does it, and tells her."
+            else "Is it ever applied? `super().apply(command)` applies it and replies to her."
         )
     elif len(places) > 1:
-        why = f"they think that the rover is in {len(places)} different places. What does one know that others don't?"
+        why = (
+            f"the replicas calculate {len(places)} different positions. Does `apply` use state that is not replicated?"
+        )
     elif places[0] > ORDERS:
         why = f"the rover goes {places[0]} metres. "
         why += (
-            f"An order that {leader} had done was done again. Who else has to know what {leader} knew?"
+            f"A command was applied twice. How can the next leader recognise what {leader} had already seen?"
             if crashed
-            else "Some numbers are in the log twice, and `apply` does them twice."
+            else "Some numbers are in the log twice, and `apply` executes them twice."
         )
     elif places[0] < ORDERS:
-        why = f"the rover goes only {places[0]} metres, though Ann was told that all is done."
+        why = f"the rover goes only {places[0]} metres, although all ten commands were acknowledged."
     else:
         return
     raise AssertionError(crashed + (why if crashed else why[0].upper() + why[1:]))

@@ -1,5 +1,5 @@
-"""What learners write in the unit "Raft for the long run": a snapshot, the bad luck that breaks changes of membership
-as they were first published, and the line that mends them."""
+"""The tasks of the unit "Raft for the long run": log compaction, a counterexample for membership changes as they were
+first published, and the fix."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from labkit.protocols.raft import AddServer, Raft, RemoveServer
 from labkit.protocols.raft.invariants import leader_of
 from labkit.protocols.sessions import Done, Put
 
-FULL = 10  # orders in the log when the till tidies up
+FULL = 10  # orders in the log when the till compacts it
 ORDERS = 25
 
 
 def power_cut(cluster: Cluster) -> None:
-    """Ann orders one tea after the other. The power fails just after one of the till's writes: the seed says which."""
+    """Ann orders one tea after another. The power fails just after one of the till's writes, chosen by the seed."""
     cluster.do(Fault(cluster.now, "crash", "till", when=("write", "till", cluster.seed)))
     for _ in range(ORDERS):
         cluster.client("ann").invoke("till", request(cluster, "Order", drink="tea"), timeout=0.06)
@@ -26,7 +26,7 @@ def power_cut(cluster: Cluster) -> None:
             cluster.restart("till")
 
 
-adds_up = Rule("Exactly once", "The till counts every order once, also across a crash.")
+adds_up = Rule("Exactly once", "The till counts every order once, even across a crash.")
 
 
 @adds_up.on_change()
@@ -35,11 +35,11 @@ def _miscounted(past: Past, step: Step) -> Finding | None:
     ordered, served = len(past.received("till")), sum(call.reply is not None for call in past.calls)
     if sold > ordered:
         hint = "Can an order be in both the snapshot and the log when the power fails? How could start() tell?"
-        text = f"Ann has ordered {_teas(ordered)}, and the till says that it has sold {sold}"
+        text = f"Ann has ordered {_teas(ordered)}, but the till says that it has sold {sold}"
         return Finding(text, ["till"], hint, "counted-twice")
     if sold < served:
-        hint = "Where is an order while it's no longer in the log, and not yet in the snapshot?"
-        return Finding(f"Ann has got {_teas(served)}, and the till knows of {sold}", ["till"], hint, "lost")
+        hint = "Is there a moment when an order is neither in the log nor in the snapshot?"
+        return Finding(f"Ann has been served {_teas(served)}, but the till has counted {sold}", ["till"], hint, "lost")
     return None
 
 
@@ -53,19 +53,19 @@ tidied_up = Rule("Log compaction", f"The log holds at most {FULL} orders.", "cos
 @tidied_up.on_change("log")
 def _too_long(past: Past, step: Step) -> Finding | None:
     if (kept := len(step.after["log"] or ())) > FULL:
-        return Finding(f"The log holds {kept} orders", ["till"], "Empty it, in self.log as well as on the disk")
+        return Finding(f"The log holds {kept} orders", ["till"], "Empty both self.log and the log on the disk")
     return None
 
 
 def counted(trace: Trace) -> str:
-    return f"The till knows of all the teas, wherever the power fails. Its log never holds more than {FULL} orders."
+    return f"The till counts every order once, whenever the power fails. Its log never holds more than {FULL} orders."
 
 
 # --- changes of membership
 
 
 def four(program: type, luck: Callable[[Cluster], Any]) -> Cluster:
-    """Four servers with this program, and one that may join them. n1 leads. Then comes the learner's bad luck."""
+    """Start four servers, led by n1, and a fifth that may join. Then run the learner's schedule."""
     cluster = Cluster(program, size=4, seed=2)
     cluster.add("n5", peers=["n1"])
     cluster.run(0.5)
@@ -74,7 +74,7 @@ def four(program: type, luck: Callable[[Cluster], Any]) -> Cluster:
 
 
 def both_confirm(cluster: Cluster) -> list[str]:
-    """Who says "done" to a customer, of all who think that they lead."""
+    """The leaders that acknowledge a client's write."""
     nodes: Any = cluster.nodes
     leaders = [id for id in cluster.ids if cluster.up(id) and nodes[id].role == "leader"]
     asked = {
@@ -92,32 +92,34 @@ def bad_luck(find: Callable[[str], Any]) -> tuple[str, Trace]:
     if len(confirmed) < 2:
         raise AssertionError(_how_far(cluster))
     if len(both_confirm(four(Raft, find("bad_luck")))) > 1:
-        raise AssertionError("That breaks any Raft: leave the servers themselves alone, and use only what's allowed.")
+        raise AssertionError(
+            "That breaks correct Raft too. Use only the listed functions, and don't modify the servers."
+        )
     one, other = confirmed[:2]
     trace = cluster.trace
     last = [event for event in trace.select("ok") if event.peer in confirmed][-1]
-    said = f"{one} and {other} both lead, and both have just told a customer that the new price is safe"
+    said = f"{one} and {other} are both leaders, and each has acknowledged a different price"
     trace.mark(last.seq, said)
-    return f"{said}. One of the two prices will be lost.", trace
+    return f"{said}. Each made a single change, but their configurations differ by two servers.", trace
 
 
 def _how_far(cluster: Cluster) -> str:
-    """What has been reached on the way to two majorities, and what is next."""
+    """Feedback on how close the schedule came to two disjoint quorums."""
     nodes: Any = cluster.nodes
     founders = ["n1", "n2", "n3", "n4"]
     lists = {id: nodes[id].members for id in founders if cluster.up(id)}
     changed = [id for id in lists if lists[id] != [founders]]
     if not changed:
-        return "All four still go by the same list: n1, n2, n3 and n4. Ask n1 to add n5."
+        return "All four servers still have the original configuration: n1, n2, n3 and n4. Ask n1 to add n5."
     if any(lists[id] != lists[changed[0]] for id in changed):
         return (
-            "Two leaders have changed the list, each in its own way. But they don't both have a majority now. Whoever "
-            "is to vote for one of them must not have heard from the other."
+            "Two leaders have made different changes, but they don't both have a quorum. A server that is to vote for "
+            "one of them must not have heard from the other."
         )
     who = _and(changed)
     if len(changed) > 2:
-        return f"{who} have all heard of the change, so the next one starts from there. Who mustn't hear of it?"
-    return f"Only {who} {'know' if len(changed) > 1 else 'knows'} of a change. Now another leader has to make one."
+        return f"{who} all know about the change, so the next one builds on it. Which servers must miss it?"
+    return f"Only {who} {'know' if len(changed) > 1 else 'knows'} about a change. Now another leader has to make one."
 
 
 def _and(names: list[str]) -> str:
@@ -125,7 +127,7 @@ def _and(names: list[str]) -> str:
 
 
 def one_line(find: Callable[[str], Any]) -> str:
-    """Whether the learner's rule survives the bad luck, and still lets servers join."""
+    """Whether the learner's rule survives the counterexample, and still lets servers join."""
     confirmed = both_confirm(four(find("Fixed"), find("bad_luck")))
     if len(confirmed) > 1:
         raise AssertionError(
@@ -142,7 +144,7 @@ def one_line(find: Callable[[str], Any]) -> str:
 
     nodes: Any = four(find("Fixed"), replaced).nodes
     if any("n5" not in node.members[0] for node in nodes.values()):
-        raise AssertionError("Nothing goes wrong any more, but nobody can join either: n5 asked a new leader in vain.")
+        raise AssertionError("Your rule is safe, but too strict: after a failover, the new leader never adds n5.")
 
     def hurried(cluster: Cluster) -> None:
         cluster.partition({"n1", "n5"}, {"n2", "n3", "n4"})
@@ -153,10 +155,10 @@ def one_line(find: Callable[[str], Any]) -> str:
     nodes = four(find("Fixed"), hurried).nodes
     if "n4" not in nodes["n1"].members[0]:
         raise AssertionError(
-            "n1 has added n5 and removed n4, though the first change wasn't committed yet. That's two names at once: "
-            "keep the old rule, too. `super().may_change()` says whether it holds."
+            "n1 has added n5 and removed n4, although the first change was not committed. That is two changes at "
+            "once. Keep the old rule too: `super().may_change()` says whether it holds."
         )
-    return "Your bad luck has become harmless, and on a good day n5 still gets in."
+    return "The counterexample no longer works, and n5 can still join."
 
 
 STEPS = (

@@ -1,4 +1,4 @@
-"""What learners write in the unit "Paxos": a proposer that asks first, and an acceptor that keeps its promise."""
+"""The tasks of the unit "Paxos": a proposer that asks first, and an acceptor that keeps its promise."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ FAST, SLOW, SLOWER = 0.01, 0.2, 1.0  # seconds that a message takes to and from 
 
 
 def one_by_one(cluster: Cluster) -> None:
-    """Three proposers, each after the one before is done. With some seeds, Ann's proposal reaches only one acceptor.
-    Then Bob may hear of it, and has to finish what she began; or he doesn't, and Cho hears of both."""
+    """Three proposers, one after another. With some seeds, Ann's proposal reaches only one acceptor.
+    Then either Bob learns of it and must adopt her value, or he does not and Cho learns of both proposals."""
     for proposer, latency in zip(PROPOSERS, (FAST, SLOW, SLOWER), strict=True):
         cluster.link(proposer, latency=latency)
     if cluster.seed % 3 != 1:
         cluster.link("bob", "alpha" if cluster.seed % 3 == 2 else "gamma", loss=1.0)
         cluster.link("cho", "gamma", loss=1.0)
-        cluster.advance(1.5 * FAST)  # Ann's questions have arrived, her proposal has not left yet
+        cluster.advance(1.5 * FAST)  # Ann's Prepare has arrived, but she has not sent Accept yet
         for acceptor in ("beta", "gamma"):
             cluster.link("ann", acceptor, loss=1.0)
         if cluster.seed > 3:
@@ -59,10 +59,10 @@ def _not_chosen(past: Past, step: Step) -> Finding | None:
     )
     if 2 * len(who) > len(ACCEPTORS):
         return None
-    text = f"{node} puts up a sign that says {value}, and {f'only {who[0]}' if who else 'nobody'} has accepted that"
+    text = f"{node} puts up a sign that says {value}, but {f'only {who[0]}' if who else 'no acceptor'} has accepted it"
     if any(proposal["value"] != value for proposal in past.sent(node, "Accept")):
         return Finding(text, [node], "Return the value that you proposed, which may not be your wish", "other-value")
-    return Finding(text, [node], f"Propose it to all, and wait until a majority has accepted: {PROPOSE}")
+    return Finding(text, [node], f"Propose it, and wait until a quorum has accepted it: {PROPOSE}")
 
 
 one_value = Rule("Agreement", "Only one value is chosen.")
@@ -83,14 +83,14 @@ def _heard(past: Past, who: str) -> str:
     promises = past.received(who, "Promise")[:2]
     heard = {promise["accepted_n"]: promise["accepted_value"] for promise in promises if promise["accepted_n"]}
     if len(promises) < 2:
-        return f"{who} proposed without hearing from a majority first. What have they already accepted?"
+        return f"{who} proposed without asking a quorum first. What have the acceptors already accepted?"
     if not heard:
         return f"The acceptors that answered {who} reported no accepted value. What did they accept afterwards?"
     if len(heard) > 1:
         both = " and ".join(f"{value} (proposal {n})" for n, value in sorted(heard.items()))
-        return f"{who} had heard of {both}. Which of them may have been chosen? Not the one with the lower number"
+        return f"{who} was told about {both}. Which of these values may have been chosen?"
     (value,) = heard.values()
-    return f"{who} had heard that {value} was accepted before. So it may have been chosen: {who} must propose it"
+    return f"{who} was told that {value} had been accepted. It may have been chosen, so {who} must propose it"
 
 
 promises_kept = Rule("Promises", "An acceptor accepts no proposal with a lower number than it has promised.")
@@ -114,7 +114,7 @@ highest_succeeds = Rule("Progress", "The proposer with the highest number succee
 def _no_sign(past: Past) -> Finding | None:
     if "cho" in dict(signs(past)):
         return None
-    return Finding("cho never gets to put up a sign, though nobody has a higher number", ["cho"], _stuck(past))
+    return Finding("cho never puts up a sign, although her proposal number is the highest", ["cho"], _stuck(past))
 
 
 def _stuck(past: Past) -> str:
@@ -128,7 +128,7 @@ def _stuck(past: Past) -> str:
     kind, request = ("Accepted", "Accept") if told else ("Promise", "Prepare")
     silent = sorted(set(ACCEPTORS) - {reply.sender for reply in past.sent(kind=kind) if reply["n"] == number})
     if len(silent) > 1:
-        return f"{silent[0]} doesn't answer her {request} with number {number}. It should refuse only lower numbers"
+        return f"{silent[0]} does not reply to her {request} with number {number}. It should refuse only lower numbers"
     return (
         "A majority has accepted. Does `propose` return the value?"
         if told
@@ -143,8 +143,8 @@ def one_sign(trace: Trace) -> str:
 
 def kept(trace: Trace) -> str:
     return (
-        "Eight mornings with slow letters, and on none of them were two values chosen. Every promise was kept, and the "
-        "proposer with the highest number always got through."
+        "In eight runs with slow messages, only one value was ever chosen. Every promise was kept, and the "
+        "proposer with the highest number always succeeded."
     )
 
 
@@ -162,7 +162,7 @@ STEPS = (
     StepCheck(
         "keep a promise",
         ("Faithful",),
-        Part("promise", "One value, however slow the letters are", 1, all_at_once,
+        Part("promise", "One value, however slow the messages are", 1, all_at_once,
              (promises_kept, one_value, highest_succeeds),
              roles=dict.fromkeys(ACCEPTORS, "Faithful") | dict.fromkeys(PROPOSERS, "Asking")),
         kept,

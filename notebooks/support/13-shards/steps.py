@@ -1,4 +1,4 @@
-"""What learners write in the unit "Shards": where a key lives, and how it moves house."""
+"""The tasks of the unit "Shards": placing keys, and migrating a shard."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from labkit import Cluster, Trace
 from labkit.authoring import Envelope, Finding, Part, Past, Rule, Step, StepCheck
 
 FOUR = ["n1", "n2", "n3", "n4"]
-USERS = [f"customer {n}" for n in range(2_000)]
-THINGS = 100  # that Ann puts into her basket
-TRIES = 15  # to hand it over: if three in ten messages get lost, hardly anybody needs more
+USERS = [f"client {n}" for n in range(2_000)]
+THINGS = 100  # items that Ann adds to her basket
+TRIES = 15  # attempts at the handover; with 30% loss, a correct one almost never needs more
 
 
 def stays(find: Callable[[str], Any]) -> str:
-    """Only what the new server takes over may move, and all get about as much."""
+    """Check that keys move only to the new server, and that the servers get similar shares."""
     place, five = find("place"), [*FOUR, "n5"]
     before = {user: place(user, list(FOUR)) for user in USERS}
     after = {user: place(user, list(five)) for user in USERS}
@@ -32,10 +32,10 @@ def stays(find: Callable[[str], Any]) -> str:
     if among := [user for user in moved if after[user] != "n5"]:
         who = among[0]
         raise AssertionError(
-            f"{len(among)} baskets move from one old server to another: {who}'s, say, from {before[who]} to "
-            f"{after[who]}. Only n5 is new"
+            f"{len(among)} baskets move from one old server to another. For example, {who} moves from "
+            f"{before[who]} to {after[who]}. Baskets should move only to n5"
         )
-    return f"{100 * len(moved) / len(USERS):.0f} of 100 baskets move, all of them to the new server."
+    return f"{100 * len(moved) / len(USERS):.0f} of 100 baskets move, all to the new server, which is its fair share."
 
 
 def moving_day(cluster: Cluster) -> None:
@@ -53,7 +53,7 @@ one_owner = Rule("Single owner", "Once a server has sent the basket away, it add
 def _still_adds(past: Past, step: Step) -> Finding | None:
     basket = step.after["basket"] or []
     if step.node == "old" and past.sent("old", "Basket") and len(basket) > len(step.before["basket"] or []):
-        text = f"old had sent the basket to new, and then put thing {basket[-1]} into its own"
+        text = f"old had sent the basket to new, and then added item {basket[-1]} to its own copy"
         return Finding(text, ["old"], "Once old has sent the basket, it no longer owns it: self.basket = None")
     return None
 
@@ -65,8 +65,8 @@ nothing_missing = Rule("Durability", "Nothing that was put into the basket is lo
 def _lost(past: Past, step: Step) -> Finding | None:
     basket = step.after["basket"] or []
     if step.node == "new" and (lost := sorted(set(past.memory.get("basket", ())) - set(basket))):
-        hint = "Did the basket arrive a second time? Ann has added to it since" if basket else "Why did new give it up?"
-        return Finding(f"thing {lost[0]} was in the basket, and isn't any more", ["new"], hint)
+        hint = "Did the basket arrive a second time? Ann has added to it since" if basket else "Why did new discard it?"
+        return Finding(f"item {lost[0]} was in the basket, but has been lost", ["new"], hint)
     if basket and step.node in ("old", "new"):
         past.memory["basket"] = basket
     return None
@@ -78,8 +78,8 @@ all_there = Rule("Progress", "The handover ends, and new has everything.", "live
 @all_there.on_send("Basket")
 def _endless(past: Past, message: Envelope) -> Finding | None:
     if (sent := len(past.sent("old", "Basket"))) > TRIES:
-        hint = "How does old find out that it has arrived? A handler that returns a message answers its sender"
-        return Finding(f"old has sent the basket {sent} times, and goes on", ["old", "new"], hint, "endless")
+        hint = "How does old find out that the basket has arrived? To reply, return a message from the handler"
+        return Finding(f"old has sent the basket {sent} times, and is still retrying", ["old", "new"], hint, "endless")
     return None
 
 
@@ -87,16 +87,14 @@ def _endless(past: Past, message: Envelope) -> Finding | None:
 def _incomplete(past: Past) -> Finding | None:
     things = len(past.state["new"]["basket"] or ())
     hint = "Three in ten messages get lost. How does old find out that the basket has arrived?"
-    return (
-        None if things == THINGS else Finding(f"in the end, new has {things} of Ann's {THINGS} things", ["new"], hint)
-    )
+    return None if things == THINGS else Finding(f"at the end, new has {things} of Ann's {THINGS} items", ["new"], hint)
 
 
 def moved(trace: Trace) -> str:
     sent = len(Past.of(trace).sent(kind="Basket"))
     times = "twice" if sent == 2 else f"{sent} times"
-    again = f" It was sent {times} until old knew that it had arrived." if sent > 1 else ""
-    return f"All {THINGS} things are there, and there was never more than one basket.{again}"
+    again = f" It was sent {times} before old learned that it had arrived." if sent > 1 else ""
+    return f"All {THINGS} items are there, and the basket never had two owners.{again}"
 
 
 STEPS = (

@@ -1,4 +1,4 @@
-"""What learners write in the unit "Isolation": a lock, and a rule that makes two transactions collide."""
+"""The tasks of the unit "Isolation": a lock, and a transaction that avoids write skew."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def save(cluster: Cluster) -> None:
     cluster.run(20.0)
 
 
-one_holder = Rule("Mutual exclusion", "Nobody gets the lock while somebody else has it.")
+one_holder = Rule("Mutual exclusion", "At most one client holds the lock at a time.")
 
 
 @one_holder.on_receive("Unlock")
@@ -32,7 +32,7 @@ def _granted(past: Past, done: Envelope) -> Finding | None:
         return None
     if holder := past.memory.get("holder"):
         hint = "While self.holder isn't None, the next request has to wait for its answer"
-        return Finding(f"{done.receiver} gets the lock, and {holder} still has it", ["bank"], hint)
+        return Finding(f"{done.receiver} gets the lock while {holder} still holds it", ["bank"], hint)
     past.memory["holder"] = done.receiver
     return None
 
@@ -43,29 +43,32 @@ nothing_lost = Rule("Progress", "In the end, every euro is in the piggy bank.", 
 @nothing_lost.on_end
 def _missing(past: Past) -> Finding | None:
     euros = past.state["bank"]["euros"] or 0
-    hint = "Does everybody who asks for the lock eventually get it? And does Unlock free it?"
+    hint = "Does every client that requests the lock eventually get it? Does Unlock release it?"
     return None if euros == EUROS else Finding(f"the piggy bank has {euros} of the {EUROS} euros", ["bank"], hint)
 
 
 def saved(trace: Trace) -> str:
     last = max(event.time for event in trace.select("deliver"))
-    return f"All {EUROS} euros are there. It took them {last:.1f} seconds: one of them was always waiting."
+    return f"All {EUROS} euros are there. It took them {last:.1f} seconds, because one client always had to wait."
 
 
 def collide(find: Callable[[str], Any]) -> str:
-    """With the learner's rule, one doctor stays, on every Friday; and the other one can go, whoever that is."""
+    """Check that exactly one doctor goes home in every run, and not always the same one."""
     friday, rule = find("friday"), find("careful")
     lucky = set[str]()
     for seed in FRIDAYS:
         gone = [who for who in ("ann", "bob") if who in friday(rule, seed).nodes["roster"].at_home]
         if len(gone) == 2:
-            raise AssertionError("Both are at home, and nobody is in the hospital. Did both change the same line?")
+            raise AssertionError("Both went home, so nobody is in the hospital. Did they write the same row?")
         if not gone:
-            raise AssertionError("Nobody may go home, although one of them could. A rule returns {me: ...} for that.")
+            raise AssertionError("Neither doctor goes home, although one could. To go home, return {me: ...}.")
         lucky.update(gone)
     if len(lucky) == 1:
         raise AssertionError(f"It's always {lucky.pop()} who goes home. Let the first one go, whoever that is.")
-    return f"On {len(FRIDAYS)} Fridays, one doctor went home, and the other one stayed."
+    return (
+        f"On each of {len(FRIDAYS)} Fridays, one doctor went home and the other stayed. Forcing two transactions to "
+        "write the same row is called materializing the conflict."
+    )
 
 
 STEPS = (

@@ -1,4 +1,4 @@
-"""The transactions of a run, for the checker of isolation."""
+"""Extracts the transactions of a run for the serializability checker."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from labkit.check import History, Past
 
 
 def transactions(trace: Trace) -> History:
-    """What each node read from its last snapshot, and what it changed: a transaction for each Change that was made."""
+    """One transaction for each committed Change: the reads from the node's last snapshot, and its writes."""
     seen: dict[str, tuple[float, dict[str, str]]] = {}  # node: when it had its snapshot, and what was in it
     asked: dict[str, dict[str, str]] = {}
     past = Past.of(trace)

@@ -1,4 +1,4 @@
-"""What learners write in the unit "Everything at once": seats for couples, and a very small act of sabotage."""
+"""The tasks of the unit "A theatre on twelve servers": an atomic booking, and an outage caused by two crashes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ SERVERS = [f"{group}{number}" for group in "abc" for number in (1, 2, 3)]
 CONTROLLERS = ("ctl1", "ctl2", "ctl3")
 COUPLES = ["ann", "bob", "cho", "dora", "eve", "finn", "gil", "hana", "ida", "joe"]  # one name for both is enough
 SEATS = [f"seat{number}" for number in range(1, 13)]
-PATIENCE = 2.0  # seconds, after which a customer goes home
+PATIENCE = 2.0  # seconds, after which a client gives up
 
 Order = Callable[[str, list[str]], list[list[Command]]]
 
@@ -48,8 +48,8 @@ def theatre(seed: int = 1) -> Cluster:
 
 
 def evening(order: Order, seed: int = 1, trouble: Callable[[Cluster], Any] = lambda cluster: None) -> Cluster:
-    """Ten couples want two seats next to each other, all at the same time. `order(couple, seats)` says what they ask
-    for: transactions, one after the other, each with its commands. Meanwhile, there is `trouble(cluster)`."""
+    """Ten couples want two seats next to each other, all at the same time. `order(couple, seats)` returns a
+    couple's transactions, each a list of commands. Meanwhile, `trouble(cluster)` injects faults."""
     s = Scenario(theatre(seed), "evening")
 
     def couple(name: str) -> Process:
@@ -75,7 +75,7 @@ def sold(trace: Trace) -> dict[str, list[str]]:
 
 
 def alone(trace: Trace) -> int:
-    """How many couples have one seat for the two of them."""
+    """How many couples got only one seat."""
     return sum(len(seats) == 1 for seats in sold(trace).values())
 
 
@@ -86,30 +86,30 @@ def together(find: Callable[[str], Any]) -> tuple[str, Trace]:
         seats = sold(trace)
         if single := [couple for couple in COUPLES if len(seats[couple]) == 1]:
             raise AssertionError(
-                f"{single[0]} has {seats[single[0]][0]}, and the seat beside it is somebody else's. A transaction is a "
-                "list of commands, and is done as a whole or not at all"
+                f"{single[0]} has {seats[single[0]][0]}, but another couple has the seat beside it. Only the "
+                "commands within one transaction are applied atomically"
             )
         taken = [seat for found in seats.values() for seat in found]
         if double := [seat for seat in taken if taken.count(seat) > 1]:
-            raise AssertionError(f"{double[0]} was sold twice. Take it only if nobody has it: old=None")
+            raise AssertionError(f"{double[0]} was sold twice. Claim a seat only if it is free: old=None")
         if not taken:
-            raise AssertionError("Nobody has a seat. Each couple should ask for its two seats")
+            raise AssertionError("No seat was sold. Each couple should ask for its two seats")
     happy = sum(len(found) == 2 for found in seats.values())
     return (
-        f"{happy} couples sit side by side, and nobody sits alone. The others know that they have to come back.",
+        f"{happy} couples sit side by side, and nobody sits alone. The other transactions aborted.",
         trace,
     )
 
 
 def buys(cluster: Cluster, user: str, seat: str) -> bool:
-    """Whether somebody gets an answer in time."""
+    """Whether a client that orders this seat gets a reply in time."""
     commands: list[Command] = [Cas(key=seat, old=None, new=user)]
     s = Scenario(cluster, "buys")
     return s.join(s.spawn(ask(s, user, s.running("Server"), [Transact(commands=commands, serial=1)])), PATIENCE)
 
 
 def closed(find: Callable[[str], Any]) -> tuple[str, Trace]:
-    """Two crashes, and nobody can buy this seat; but others are still sold."""
+    """Check that two crashes make this seat unavailable, while seats in other groups are still sold."""
     for seat in ("seat1", "seat7"):
         cluster = theatre()
         victims = find("victims")(cluster, seat)
@@ -122,13 +122,13 @@ def closed(find: Callable[[str], Any]) -> tuple[str, Trace]:
         cluster.run(0.5)
         if buys(cluster, "ann", seat):
             raise AssertionError(
-                f"{' and '.join(sorted(victims))} are down, and Ann still gets {seat}. Whose majority does it need?"
+                f"{' and '.join(sorted(victims))} are down, but Ann still gets {seat}. Which group owns it?"
             )
         owners = cluster.nodes["ctl1"].configurations[-1].owners  # type: ignore[attr-defined]
         other = next(each for each in SEATS if owners[shard_of(each)] != owners[shard_of(seat)])
         if not buys(cluster, "bob", other):
-            raise AssertionError("Now nobody can buy any seat")
-    return f"Ten of twelve servers run, and Ann can't have {seat}. Bob has no trouble with {other}.", cluster.trace
+            raise AssertionError("Now the seats of another group are unavailable too")
+    return f"Ten of twelve servers are up, but Ann cannot buy {seat}. Bob can still buy {other}.", cluster.trace
 
 
 STEPS = (StepCheck("together", ("together",), together), StepCheck("close a seat", ("victims",), closed))

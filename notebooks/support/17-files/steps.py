@@ -1,4 +1,4 @@
-"""What learners write in the unit "Files larger than any disk": where copies go, a reader, and some work to do."""
+"""The tasks of the unit "Files larger than any disk": replica placement, and a MapReduce job."""
 
 from __future__ import annotations
 
@@ -20,37 +20,25 @@ PAGES = [(book, page) for book in range(10) for page in range(10)]
 
 
 def three_copies(find: Callable[[str], Any]) -> str:
-    """Whichever two disks die, every page is still there; and no disk has much more to hold than another."""
+    """Check that every page survives the loss of any two disks, and that the disks are evenly loaded."""
     place = find("place")
     places = {(book, page): list(place(book, page)) for book, page in PAGES}
     for (book, page), servers in places.items():
         if strange := [server for server in servers if server not in SERVERS]:
-            raise AssertionError(f"place({book}, {page}) returned {strange[0]!r}, and that's none of the servers")
+            raise AssertionError(f"place({book}, {page}) returned {strange[0]!r}, which is not one of the servers")
         if len(servers) > 3:
-            raise AssertionError(f"Page {page} of book {book} is on {len(servers)} servers. Three copies are enough")
+            raise AssertionError(f"Page {page} of book {book} is on {len(servers)} servers. Three replicas are enough")
         for dead in combinations(SERVERS, 2):
             if set(servers) <= set(dead):
                 raise AssertionError(
-                    f"Page {page} of book {book} is on {' and '.join(servers)}. If {' and '.join(dead)} die, it's gone"
+                    f"Page {page} of book {book} is on {' and '.join(servers)}. "
+                    f"If {' and '.join(dead)} fail, it is lost"
                 )
     load = Counter(server for servers in places.values() for server in servers)
     full, empty = max(SERVERS, key=lambda server: load[server]), min(SERVERS, key=lambda server: load[server])
     if load[full] > 2 * load[empty]:
-        raise AssertionError(f"{full} has to hold {load[full]} pages, and {empty} {load[empty]}. Share them evenly")
-    return "Any two of the five disks may die, and you can still read every book."
-
-
-def each_once(find: Callable[[str], Any]) -> str:
-    """The reader keeps one of each order, in the order in which they came."""
-    once = find("each_once")
-    lines = [f"order {number}" for number in (1, 2, 2, 4, 1, 3, 5, 4, 7, 6)]
-    found = list(once(list(lines)))
-    if found != list(dict.fromkeys(lines)):
-        raise AssertionError(
-            f"The file says {', '.join(lines)}. You return {', '.join(map(str, found))}. Keep the first of each, in "
-            "the order of the file"
-        )
-    return "Every order is made once, however often it's in the file."
+        raise AssertionError(f"{full} holds {load[full]} pages, but {empty} only {load[empty]}. Share them evenly")
+    return "Every book survives the failure of any two disks."
 
 
 def count(cluster: Cluster) -> None:
@@ -58,7 +46,7 @@ def count(cluster: Cluster) -> None:
     files = Files(cluster)
     cluster.run(0.2)
     files.write("jabberwocky.txt", POEM)
-    with suppress(TimeoutError):  # a mistake in map or reduce: what it was is in the trace
+    with suppress(TimeoutError):  # a bug in map or reduce, which the trace records
         files.mapreduce("jabberwocky.txt", seconds=5.0)
 
 
@@ -78,9 +66,9 @@ def _miscounted(past: Past) -> Finding | None:
     truth = Counter(re.findall(r"[\w'-]+", POEM.lower()))
     for word, number in truth.most_common():
         if found.get(word) != number:
-            says = f"you say {found[word]}" if word in found else "you don't have it"
+            says = f"your count is {found[word]}" if word in found else "your result omits it"
             hint = "map gets a piece of the text, and yields a pair for each word: yield word, 1"
-            return Finding(f"“{word}” is {number} times in the poem, and {says}", hint=hint)
+            return Finding(f"“{word}” occurs {number} times in the poem, but {says}", hint=hint)
     if more := sorted(set(found) - set(truth)):
         text = f"you have counted {show(more[0])}, which is not a word of the poem"
         return Finding(text, hint="words(text) gives you the words")
@@ -96,6 +84,5 @@ WORKERS = {"master": "Master", "coordinator": "Coordinator"} | dict.fromkeys(SER
 COUNT = Part("count the words", "Every word is counted", 1, count, (words_counted,), roles=WORKERS)
 STEPS = (
     StepCheck("three copies", ("place",), three_copies),
-    StepCheck("each once", ("each_once",), each_once),
     StepCheck("count the words", ("Counting",), COUNT, counted, seeds=(1,), shrinking=0),
 )

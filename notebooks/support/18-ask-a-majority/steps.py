@@ -1,4 +1,4 @@
-"""What learners write in the unit "Ask a majority"."""
+"""The tasks of the unit "Ask a majority": a read quorum, and the write-back of the ABD algorithm."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from labkit.authoring import Call, Finding, Part, Past, Rule, Scenario, StepChec
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 PHONES = {"Dora": "phone1", "Ann": "phone2", "Bob": "phone3"}
-CHANGES = 20  # of the gate, in an evening
-PATIENCE = 10.0  # seconds that somebody looks at a phone that says nothing
+CHANGES = 20  # gate changes in one run
+PATIENCE = 10.0  # seconds that a client waits for its phone
 SLOW = 1.0  # seconds that a message of Ann's phone takes
 
 
 def ask(s: Scenario, who: str, kind: str, to: str | None = None, **fields: int) -> None:
-    """Somebody asks their phone, and waits for its answer."""
+    """A client sends a request to its phone, and waits for the reply."""
     s.call(who, to or PHONES[who], kind, timeout=PATIENCE, **fields)
 
 
@@ -32,7 +32,7 @@ def announced(s: Scenario) -> None:
 
 @scenario
 def half_told(s: Scenario) -> None:
-    """One server alone hears of each change. Ann looks at her phone, which is slow, and then Bob looks at his."""
+    """Each write reaches only one server. Ann looks at her phone, which is slow, and then Bob looks at his."""
     s.cluster.start()
     for server in SERVERS:
         s.cluster.link(PHONES["Ann"], server, latency=SLOW)
@@ -48,7 +48,7 @@ says_a_gate = Rule("Progress", "A phone answers every request with a gate.", "li
 @says_a_gate.on_request()
 def _asked(past: Past, call: Call) -> None:
     hint = "`newest` has to return a Gate. Does it, or does it wait for something that never comes?"
-    silent = Finding(f"{call.client}'s phone says nothing", [call.client], hint, "no-reply")
+    silent = Finding(f"{call.client}'s phone does not reply", [call.client], hint, "no-reply")
     past.after(PATIENCE, lambda: None if call.reply else silent)
 
 
@@ -72,18 +72,18 @@ def _stale(past: Past, call: Call) -> Finding | None:
         if not past.memory or call.reply["version"] > newest["version"]:
             past.memory["newest"] = call.client, call.reply
         return None
-    news = "Dora has announced" if who == "Dora" else f"{who}'s phone has said"
-    text = f"{news} gate {newest['number']}, and then {call.client}'s phone says gate {call.reply['number']}"
+    news = "Dora has announced" if who == "Dora" else f"{who}'s phone has shown"
+    text = f"{news} gate {newest['number']}, and then {call.client}'s phone shows gate {call.reply['number']}"
     heard = {one.sender: one["version"] for one in past.received(call.node, since=call.time) if one.sender in SERVERS}
     if newest["version"] in heard.values():
-        hint = "Your phone had heard of the newer gate, too. Every `Gate` has a `version`: which of them is the newest?"
+        hint = "Your phone also received the newer gate. Every `Gate` has a `version`: which reply is the newest?"
         return Finding(text, [call.client, who], hint, "not-newest")
     if len(heard) < 3:
         hint = (
             f"Your phone heard from {len(heard)} of 5 servers. If any three have the newer gate, how many must it ask?"
         )
         return Finding(text, [call.client, who], hint, "small-quorum")
-    hint = f"When {who} was told, fewer than three servers knew. What must be true before a phone answers?"
+    hint = f"When {who} saw the new gate, fewer than three servers had it. What must be true before a phone replies?"
     return Finding(text, [call.client, who], hint, "no-write-back")
 
 
@@ -91,17 +91,17 @@ def asked_enough(trace: Trace) -> str:
     reads = [message for message in Past.of(trace).sent(PHONES["Bob"]) if message.receiver in SERVERS]
     number = len(reads) // CHANGES
     return (
-        f"{CHANGES} changes, and Bob's phone knew of each. It asked {number} servers every time, and any {number} of "
-        "the five include one that Dora's phone had told."
+        f"Bob's phone saw all {CHANGES} changes. It asked {number} servers every time, and any {number} of "
+        "the five include one that has Dora's write."
     )
 
 
 def written_back(trace: Trace) -> str:
     waits = [call.ended - call.time for call in Past.of(trace).calls if call.client == "Ann" and call.ended]
     return (
-        f"Whatever Ann was told, Bob found too. Her phone is slow, and now it takes {max(waits):.1f} s instead of "
-        f"{2 * SLOW:.1f}: first it asks, then it makes sure. A reader that writes! Hagit Attiya, Amotz Bar-Noy and "
-        "Danny Dolev thought of it, and after them it's called ABD."
+        f"Bob never read an older gate than Ann. Her reads now take {max(waits):.1f} s instead of {2 * SLOW:.1f} s, "
+        "because her phone writes the value back to a quorum before it replies. This is the ABD algorithm, named after "
+        "Hagit Attiya, Amotz Bar-Noy and Danny Dolev."
     )
 
 
@@ -121,7 +121,7 @@ STEPS = (
     StepCheck(
         "write back",
         ("Honest",),
-        Part("write back", "What one phone says, the next one knows", 1, half_told,
+        Part("write back", "No read returns an older gate than an earlier read", 1, half_told,
              (says_a_gate, never_goes_back), roles=_evening("Honest")),
         written_back,
         seeds=range(1, 9),
