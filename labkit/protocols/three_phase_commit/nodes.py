@@ -7,7 +7,8 @@ Between the votes and the decision, the coordinator tells everybody that all hav
 another is still uncertain, and the participants can settle it among themselves when the coordinator has crashed.
 
 Limitations: a silent node counts as crashed. If the network splits, or a message takes longer than the
-timeout, both sides decide by themselves, and not always alike.
+timeout, both sides decide by themselves, and not always alike. The termination protocol has a single round, so it
+does not tolerate the crash of a participant while it runs.
 """
 
 from labkit import Message, Node, on

@@ -91,22 +91,13 @@ def _after(luck: Callable[[Cluster], Any], agency: Any, company: Any) -> tuple[T
 
 
 def crashes(cluster: Cluster) -> None:
-    """The coordinator crashes after one of its sends. The seed selects that send, and whether a participant crashes
-    too: none, the first one to decide, or the hotel before it can decide."""
+    """The coordinator crashes after one of its sends. The seed selects that send, and which participant, if any,
+    crashes before the termination protocol starts."""
     variant, send = divmod(cluster.seed, SENDS)
-    nodes: Any = cluster.nodes
-
-    def have_decided(cluster: Cluster) -> list[str]:
-        return [company for company in COMPANIES if nodes[company].state in DECISIONS]
-
     cluster.do(Fault(cluster.now, "crash", "agency", when=("send", "agency", send + 1)))
-    if variant % 3 == 1:
-        cluster.run(until=have_decided, limit=1.0)
-        for company in have_decided(cluster):
-            cluster.crash(company)
-    if variant % 3 == 2:
-        cluster.run(0.3)
-        cluster.crash("hotel")
+    cluster.run(0.3)
+    if victim := (None, *COMPANIES)[variant % 3]:
+        cluster.crash(victim)
     cluster.run(1.0)
 
 
@@ -143,7 +134,7 @@ def _blocked(past: Past) -> Finding | None:
 
 
 def terminated(trace: Trace) -> str:
-    return "Whenever the coordinator crashes, the participants agree and neither is blocked, even if one crashes too."
+    return "Whenever the coordinator crashes, the participants reach the same decision, and neither is blocked."
 
 
 STEPS = (
@@ -161,7 +152,7 @@ STEPS = (
         Part("three phases", "The participants agree without the coordinator", 1, crashes, (one_decision, all_decide),
              roles={"agency": "ThreePhaseAgency", "airline": "Cooperative", "hotel": "Cooperative"}),
         terminated,
-        seeds=range(9 * SENDS),
+        seeds=range(6 * SENDS),
         shrinking=0,
     ),
 )  # fmt: skip

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
+import random
 import subprocess
 import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from labkit import Cluster, Faults
+from labkit import Cluster, Fault, Faults
 from labkit.protocols.three_phase_commit import Coordinator, Participant
 
 COURSE = Path(__file__).parents[3]
@@ -31,6 +32,11 @@ def three(seed: int = 1, faults: Faults | None = None, participant: type[Partici
 def deciding_alone(seed: int = 1, faults: Faults | None = None) -> Cluster:
     """The same cluster, with `Alone` as both participants."""
     return three(seed, faults, Alone)
+
+
+def crash_agency(seed: int) -> Faults:
+    """A crash of the coordinator at a random moment during the transaction."""
+    return Faults([Fault(round(random.Random(seed).uniform(0, 0.15), 3), "crash", "agency")])
 
 
 def two_seconds(cluster: Cluster) -> None:
