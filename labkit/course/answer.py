@@ -13,7 +13,6 @@ from typing import Any
 
 from labkit.authoring.labs import load
 from labkit.catalog import CourseError, Lab, cells, current_course
-from labkit.course.given import given_source
 from labkit.course.imports import refuse_unavailable_imports
 from labkit.course.kernel import changed_since, executed_cells, failed_cell
 from labkit.course.prerequisites import is_available, not_passed
@@ -95,33 +94,31 @@ def _finder(namespace: Mapping[str, Any]) -> Find:
 
 
 def answer(
-    lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], *, own_earlier_labs: bool = True
+    lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], *, as_graded: bool = False
 ) -> tuple[Find, Program]:
     """The classes and the program that the globals `notebook` hold for `names`. Raises `CourseError`.
 
+    as_graded: build on the course's answers to earlier labs, as the referee does when it marks a defence.
     Outside IPython there are no cells, so the classes are taken as they are and the program is empty.
     """
     program = executed_program(lab, names, notebook) if "_ih" in notebook else Program()
-    find = run_program(program, own_earlier_labs=own_earlier_labs) if program.cells else _finder(notebook)
+    if as_graded and (lacking := unreleased(program)):
+        raise CourseError(
+            f"A defence in class is marked with the course's answer to {lacking[0]}, which your copy of the course "
+            f"does not include. Ask your instructor to release it. You can practise with defend({lab.name!r})."
+        )
+    find = run_program(program, own_earlier_labs=not as_graded) if program.cells else _finder(notebook)
     for name in names:
         find(name)
     return find, program
 
 
 def classes(notebook: Mapping[str, Any], lab: Lab, *, as_graded: bool = False) -> Find:
-    """A function that finds the classes of the learner's whole answer by name. Raises `CourseError`.
-
-    as_graded: build on the course's answers to earlier labs, as the referee does when it marks a defence.
-    """
-    if as_graded and (lacking := unreleased(lab)):
-        raise CourseError(
-            f"A defence in class is marked with the course's answer to {lacking[0]}, which your copy of the course "
-            f"does not include. Ask your instructor to release it. You can practise with defend({lab.name!r})."
-        )
-    return answer(lab, load(lab.name).nodes, notebook, own_earlier_labs=not as_graded)[0]
+    """The classes of the learner's whole `answer`."""
+    return answer(lab, load(lab.name).nodes, notebook, as_graded=as_graded)[0]
 
 
-def unreleased(lab: Lab) -> list[str]:
-    """The labs whose answers the lab's given code imports, but which this copy of the course does not have."""
-    imported = re.findall(r"""\bearlier\(\s*["']([^"']+)""", given_source(lab))
+def unreleased(program: Program) -> list[str]:
+    """The earlier labs that a program builds on, and whose answers this copy of the course does not have."""
+    imported = re.findall(r"""\bearlier\(\s*["']([^"']+)""", "\n".join(source for _, source in program.cells))
     return [name for name in dict.fromkeys(imported) if not is_available(current_course().lab(name))]

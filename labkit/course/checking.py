@@ -70,7 +70,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     executed, _ = assemble(lab, exercise.nodes, executed_cells(notebook), saved=False)
     if file is None and executed.own and _code(executed) != _code(program):
         notes.append("the saved file differs from the cells as you last ran them: save it, and run this cell again")
-    if lacking := unreleased(lab):
+    if lacking := unreleased(program):
         notes.append(f"this used your own {' and '.join(lacking)}, where the grader uses the course's answer")
     result = _judged(exercise, run_program(program, own_earlier_labs=bool(lacking)), program, None)
     shown = path.relative_to(course.root).as_posix() if path.is_relative_to(course.root) else path

@@ -5,11 +5,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from labkit.course.defence.program import as_marked
 
 from labkit import LabkitError
 from labkit.catalog import Course, cells, use_course
-from labkit.course import load
+from labkit.course.answer import classes
 from tests.harness.courses import Notebook, labkit, notebook, replace_in
 
 IMPORTS = "from labkit.course import check, continue_from, earlier"
@@ -148,7 +147,7 @@ def test_a_defence_in_class_builds_on_the_courses_answer_as_marking_does(source,
     session.run("class Replica(Earlier): pass")
     names = session.run("globals()")
     assert names["Replica"].mine == 7
-    assert not hasattr(as_marked(load("second"), names, names.__getitem__)("Replica"), "mine")
+    assert not hasattr(classes(names, source.lab("second"), as_graded=True)("Replica"), "mine")
     source.lab("first").solved.unlink()
     with pytest.raises(LabkitError, match="Ask your instructor to release it"):
-        as_marked(load("second"), names, names.__getitem__)
+        classes(names, source.lab("second"), as_graded=True)
