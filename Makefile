@@ -6,7 +6,7 @@ VENV := .venv
 RUN := $(VENV)/bin/python -m
 PYTEST := $(RUN) pytest -n 2 --dist loadgroup
 PIP := $(RUN) pip install --quiet --disable-pip-version-check
-WELCOME := notebooks/01-welcome.ipynb
+START := notebooks/00-start.ipynb
 
 # A stamp holds for this folder only: a virtual environment does not survive being moved.
 HERE := $(shell pwd | cksum | cut -d ' ' -f 1)
@@ -29,10 +29,10 @@ deno = if [ -x $(VENV)/bin/deno ]; then DENO_DIR=$(VENV)/deno DENO_NO_UPDATE_CHE
 help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1\t\2/p' Makefile | awk -F '\t' '{printf "  make %-16s %s\n", $$1, $$2}'
 
-lab: $(LAB) ## Open JupyterLab on the first notebook
-	@echo "Opening JupyterLab on $(WELCOME). Ctrl-C here ends it."
+lab: $(LAB) ## Open JupyterLab on the start notebook
+	@echo "Opening JupyterLab on $(START). Ctrl-C here ends it."
 	@$(RUN) jupyter_core trust notebooks/*.ipynb >/dev/null
-	@$(RUN) jupyterlab --ServerApp.root_dir=. --LabApp.default_url=/lab/tree/$(WELCOME) --Application.log_level=WARN \
+	@$(RUN) jupyterlab --ServerApp.root_dir=. --LabApp.default_url=/lab/tree/$(START) --Application.log_level=WARN \
 	  $$(test "$$(id -u)" != 0 || echo --allow-root) $(LAB_ARGS)
 
 install: $(LAB) ## Install labkit into .venv

@@ -4,7 +4,9 @@ The browser and the server last for the session and are shared, so the tests tha
 """
 
 import os
+import shutil
 import signal
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -49,6 +51,12 @@ def _stock_course_afterwards() -> Iterator[None]:
     """`--course` and `use_course` set the variable for the whole process."""
     yield
     os.environ["LABKIT_COURSE"] = STOCK_COURSE
+
+
+@pytest.fixture(autouse=True)
+def _own_progress(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Each test starts without a learner's progress, and leaves none in the checkout."""
+    os.environ["LABKIT_PROGRESS"] = str(tmp_path_factory.getbasetemp() / "progress" / uuid.uuid4().hex)
 
 
 @pytest.fixture(autouse=True)
@@ -117,3 +125,4 @@ def lab(lab_server: LabServer, browser: Browser, guard: PageGuard) -> Iterator[L
     yield Lab(lab_server, context, guard)
     context.close()
     lab_server.end_kernels()
+    shutil.rmtree(lab_server.progress, ignore_errors=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 import re
 import tomllib
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Annotated, Any, TypeVar
 
@@ -26,12 +26,14 @@ class CourseError(LabkitError):
 
 @dataclass(frozen=True)
 class Unit:
-    """A walk-through notebook. `root` is the course's folder, and `week` is when the unit is handed out."""
+    """A walk-through notebook. `root` is the course's folder, `week` is when the unit is handed out, and `question`
+    is what it answers, for the map of the course."""
 
     root: Path
     name: str
     number: int
     week: int
+    question: str = ""
 
     @property
     def notebook(self) -> Path:
@@ -93,13 +95,15 @@ class Lab:
 
 @dataclass(frozen=True)
 class Course:
-    """The contents of a `course.toml`. `include` lists further files and folders that belong in a handout."""
+    """The contents of a `course.toml`. `include` lists further files and folders that belong in a handout, and
+    `paths` names selections of units, by their numbers."""
 
     root: Path
     title: str
     units: tuple[Unit, ...]
     labs: tuple[Lab, ...]
     include: tuple[str, ...]
+    paths: dict[str, tuple[int, ...]] = field(default_factory=dict, hash=False)
 
     @property
     def file(self) -> Path:
@@ -160,6 +164,7 @@ class _UnitTable(msgspec.Struct):
     number: Number
     name: str
     week: Week = 1
+    question: str = ""
 
 
 class _LabTable(msgspec.Struct):
@@ -176,6 +181,7 @@ class _CourseTable(msgspec.Struct):
     include: tuple[str, ...] = ()
     units: list[dict[str, Any]] = []
     labs: list[dict[str, Any]] = []
+    paths: dict[str, tuple[Number, ...]] = {}
 
 
 Table = TypeVar("Table", bound=msgspec.Struct)
@@ -208,7 +214,7 @@ def _course(root: Path, table: _CourseTable) -> Course:
         _check_name("unit", unit.name, units)
         if any(other.number == unit.number for other in units.values()):
             raise ValueError(f"two units have the number {unit.number}. Renumber {unit.name!r}.")
-        units[unit.name] = Unit(root, unit.name, unit.number, unit.week)
+        units[unit.name] = Unit(root, unit.name, unit.number, unit.week, unit.question)
     weeks = {unit.number: unit.week for unit in units.values()}
     labs: dict[str, Lab] = {}
     for place, entry in enumerate(table.labs, 1):
@@ -221,7 +227,11 @@ def _course(root: Path, table: _CourseTable) -> Course:
             )
         week = lab.week or weeks.get(lab.unit, 1)
         labs[lab.name] = Lab(root, lab.name, lab.unit, week, lab.points, lab.builds_on, lab.released)
-    return Course(root, table.title or root.name, tuple(units.values()), tuple(labs.values()), table.include)
+    for path, numbers in table.paths.items():
+        if missing := set(numbers) - {*weeks, *(lab.unit for lab in labs.values())}:
+            raise ValueError(f"the path {path!r} includes unit {min(missing)}, which does not exist. Remove it.")
+    title = table.title or root.name
+    return Course(root, title, tuple(units.values()), tuple(labs.values()), table.include, table.paths)
 
 
 def _table(data: dict[str, Any], kind: type[Table], where: str) -> Table:

@@ -6,6 +6,7 @@ from labkit.course.defence.session import defend
 from labkit.course.histories import draw_history
 from labkit.course.listing import source
 from labkit.course.load_testing.live import load_test
+from labkit.course.overview import overview, reset_progress
 from labkit.course.predictions import predict
 from labkit.course.prerequisites import continue_from, earlier
 from labkit.course.processes import Processes
@@ -13,6 +14,6 @@ from labkit.course.statement import system_model
 from labkit.course.steps import step
 
 __all__ = [
-    "Processes", "check", "continue_from", "defend", "draw_history", "earlier", "load", "load_test", "predict",
-    "source", "step", "system_model",
+    "Processes", "check", "continue_from", "defend", "draw_history", "earlier", "load", "load_test", "overview",
+    "predict", "reset_progress", "source", "step", "system_model",
 ]  # fmt: skip

@@ -22,6 +22,7 @@ from labkit.check import Violation
 from labkit.course.given import check_given
 from labkit.course.imports import refuse_imported_answer
 from labkit.course.prerequisites import keep, not_passed
+from labkit.course.progress import record_lab
 from labkit.errors import LabkitError
 from labkit.node import Node, as_node
 
@@ -55,6 +56,7 @@ def check(name: str, *, part: str | None = None, seeds: int | None = None, seed:
         )
         if part is None and chosen is None and result.score == result.max:
             result = replace(result, kept=keep(lab, exercise.nodes, namespace))
+        record_lab(result, namespace, all_runs=chosen is None)
         return result
     finally:
         progress.show("")

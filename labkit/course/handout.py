@@ -7,11 +7,13 @@ from pathlib import Path
 
 from labkit.catalog import Course, CourseError, Lab, cells
 from labkit.catalog.course import public_files, source_files
+from labkit.course import progress
 from labkit.course.generated import Changes, Files, update
-from labkit.course.release import generated_files
+from labkit.course.release import generated_files, start_notebook
 
 MANIFEST = ".labkit-handout.json"
 FOLDERS = ("solutions", "exercises", "notebooks")
+PRIVATE = (*FOLDERS, progress.FOLDER)  # what `include` must not name
 
 
 def write(
@@ -23,7 +25,7 @@ def write(
     Raises `CourseError`, before anything is written, if `target` holds other files or an answer would be revealed.
     """
     _check_target(course, target.resolve())
-    files = _contents(course, [course.file, *included_files(course)])
+    files = _contents(course, [course.file, *included_files(course)]) | start_notebook(course)
     for owner in course.entries:
         if week is None or owner.week <= week:
             files |= _contents(course, public_files(owner)) | generated_files(course, owner)
@@ -55,10 +57,10 @@ def included_files(course: Course) -> list[Path]:
     files: list[Path] = []
     for entry in course.include:
         path = course.root / entry
-        if Path(entry).is_absolute() or ".." in Path(entry).parts or Path(entry).parts[:1] in [(), *zip(FOLDERS)]:
+        if Path(entry).is_absolute() or ".." in Path(entry).parts or Path(entry).parts[:1] in [(), *zip(PRIVATE)]:
             raise CourseError(
                 f"{course.file}: `include` cannot name {entry!r}. List only paths inside the course's folder and "
-                f"outside {', '.join(FOLDERS)}."
+                f"outside {', '.join(PRIVATE)}."
             )
         if not path.exists():
             raise CourseError(f"{course.file}: `include` names {entry!r}, which does not exist. Remove that entry.")

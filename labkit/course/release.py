@@ -7,6 +7,7 @@ explanations, hints and code that learners see only after trying for themselves.
 import ast
 import json
 import re
+from pathlib import Path
 from typing import Any
 
 import nbformat
@@ -19,15 +20,27 @@ from labkit.course.steps import find_step
 from labkit.course.walkthrough import for_learners
 
 MANIFEST = ".labkit-release.json"
+START = "notebooks/00-start.ipynb"
 GRADED_MODULES = re.compile(r"labkit(\.course|\.shared_memory(\..*)?)?")  # what the grader's sandbox provides
 
 
 def release(course: Course, dry_run: bool = False) -> Changes:
     """Update the generated files of the current course in place. Raises `CourseError` if a notebook is unusable."""
-    files: Files = {}
+    files = start_notebook(course)
     for owner in course.entries:
         files |= generated_files(course, owner)
     return update(course.root, files, MANIFEST, dry_run=dry_run)
+
+
+def start_notebook(course: Course) -> Files:
+    """The notebook that shows the map of the course, unless a unit has the same file name.
+
+    It computes the map when it is run, so it needs no update when a handout grows.
+    """
+    if any(unit.notebook == course.root / START for unit in course.units):
+        return {}
+    template = (Path(__file__).parent / "template" / "start.ipynb").read_text("utf-8")
+    return {START: template.replace("COURSE_TITLE", json.dumps(course.title, ensure_ascii=False)[1:-1]).encode()}
 
 
 def generated_files(course: Course, owner: Unit | Lab) -> Files:

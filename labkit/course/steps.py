@@ -18,6 +18,7 @@ from labkit.authoring.step_check import StepCheck
 from labkit.catalog import CourseError, current_course, import_file
 from labkit.catalog.cells import python_only, unwritten
 from labkit.course import sealed
+from labkit.course.progress import record_step
 from labkit.display import STYLE, Card
 from labkit.engine.trace import Trace
 from labkit.view import Replay
@@ -66,6 +67,7 @@ def check_step(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
         found = StepVerdict(f"Your turn: write {names} in the cell above, then run this cell again.")
     else:
         found = _judged(wanted, notebook)
+    record_step(wanted.name, found.passed, notebook)
     if not found.passed:
         _lend(wanted, notebook, help.code)
     then = "" if found.passed else f"<p>Until it works, the cells below use our {escape(names)}.</p>"

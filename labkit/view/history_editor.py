@@ -12,8 +12,10 @@ from labkit.check import History
 from labkit.check.diagram import figure, picture
 from labkit.check.litmus import classify
 from labkit.check.verdict import SIGNS, UNKNOWN
+from labkit.display import Card
 from labkit.errors import LabkitError
 from labkit.view import assets
+from labkit.view.fallback import NOTICE, Fallback
 
 STYLE = """
 .labkit-editor{font:14px/1.5 system-ui,sans-serif;max-width:60rem;margin:.4em 0;--b:#0072b2;--f:#d55e00}
@@ -75,6 +77,14 @@ class HistoryEditor(anywidget.AnyWidget):
                 self.verdicts, self.wrong = verdicts(self.text), ""
         except LabkitError as error:
             self.wrong = str(error)
+
+    def _ipython_display_(self) -> None:
+        try:
+            picture = still(self.text)
+        except LabkitError as error:
+            picture = f"<p>{escape(str(error))}</p>"
+        advice = "To try another history, pass its text to <code>draw_history</code>. This one is:"
+        Fallback(self, Card(f"{picture}<p>{advice}</p><pre>{escape(self.text)}</pre>{NOTICE}", self.text))
 
 
 def verdicts(text: str) -> list[dict[str, Any]]:

@@ -1,17 +1,21 @@
-"""Questions in a cell: the reader answers by a button, a number, or a click on a node of a picture."""
+"""Questions in a cell, which the learner answers with a button, a number, or a click on a node."""
 
 from __future__ import annotations
 
+import asyncio
+import math
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 import anywidget
 import traitlets
 
+from labkit.display import Card
 from labkit.view import assets
-from labkit.view.kernel import main_loop
+from labkit.view.fallback import NOTICE, Fallback
 
-STYLE = """
+_STYLE = """
 .labkit-question{font:14px/1.5 system-ui,sans-serif;max-width:44rem;border-left:4px solid #0072b2;padding:.2em .9em;
   margin:.4em 0}
 .labkit-question .asked>p{margin:.2em 0 .6em;font-weight:600}
@@ -19,53 +23,89 @@ STYLE = """
 .labkit-question .note p{margin:.4em 0 .6em;font-size:12.5px}
 .labkit-question .answers{display:flex;flex-wrap:wrap;gap:8px;align-items:center;margin:.2em 0 .4em}
 .labkit-question .picture svg{display:block;width:100%;max-width:520px;border-radius:8px}
-.labkit-question .picture [data-node]{cursor:pointer}
-.labkit-question :is(button,input){font:inherit;color:inherit;background:transparent;border:1px solid #8888;
-  border-radius:6px;padding:4px 12px;min-height:32px}
-.labkit-question button:not(:disabled){cursor:pointer}
-.labkit-question button:not(:disabled):hover{border-color:#0072b2;background:#0072b222}
+.labkit-questions .picture [data-node]{cursor:pointer}
+.labkit-question :is(button,input,.answers summary){font:inherit;color:inherit;background:transparent;
+  border:1px solid #8888;border-radius:6px;padding:4px 12px;min-height:32px;box-sizing:border-box}
+.labkit-question :is(button:enabled,summary){cursor:pointer}
+.labkit-question :is(button:enabled,.answers summary):hover{border-color:#0072b2;background:#0072b222}
 .labkit-question :focus-visible{outline:2px solid #0072b2;outline-offset:1px}
 .labkit-question :disabled{opacity:.55}
+.labkit-question .answers summary{list-style:none;width:fit-content}
+.labkit-question .answers details[open]{order:1;flex-basis:100%}
+.labkit-question .answers details[open] summary{border-color:#0072b2;background:#0072b222;margin-bottom:.4em}
+.labkit-question .answers:not(:has([open])) + .explanation{display:none}
+.labkit-questions .reset{font:12px system-ui,sans-serif;color:inherit;opacity:.8;background:none;border:0;
+  padding:4px 0;margin-left:15px;text-decoration:underline;cursor:pointer}
+.labkit-questions [role=status]:empty{display:none}
+.labkit-questions [data-rendered]{padding:0;overflow:visible}
 """
+STYLE = " ".join(_STYLE.split())
 
 
-class Question(anywidget.AnyWidget):
-    """A question that waits for one answer, and hands it to `answered` on the kernel's main loop."""
+@dataclass(frozen=True)
+class Question:
+    """An open question.
+
+    html: its text. options: the answers to choose from; none if the answer is a number. static: takes the place of the
+    buttons where there are no widgets. picture: an SVG whose nodes can be clicked.
+    """
+
+    html: str
+    options: Sequence[str]
+    static: Card
+    picture: str = ""
+
+    def accepts(self, answer: str) -> bool:
+        """Whether `answer` is one of the options or, if there are none, a number."""
+        if self.options:
+            return answer in self.options
+        try:
+            return math.isfinite(float(answer))
+        except ValueError:
+            return False
+
+
+class QuestionPanel(anywidget.AnyWidget):
+    """The answered questions of a cell, followed by the open one. It displays itself in the cell that creates it.
+
+    All state is in the kernel, so the panel continues after a page reload. `on_answer` is called with a valid answer to
+    the open question, and `on_reset` when the learner wants to start again; both on `loop`, the kernel's main loop.
+    """
 
     _esm = traitlets.Unicode().tag(sync=True)
     _css = traitlets.Unicode().tag(sync=True)
-    question = traitlets.Unicode().tag(sync=True)
-    options = traitlets.List(traitlets.Unicode()).tag(sync=True)
-    picture = traitlets.Unicode().tag(sync=True)
+    content = traitlets.Dict().tag(sync=True)
 
-    def __init__(self, question: str, options: Sequence[str], picture: str, answered: Callable[[str], None], loop: Any):
-        frontend = {"_esm": assets.script("ask.js"), "_css": " ".join(STYLE.split())}
-        super().__init__(question=question, options=list(options), picture=picture, **frontend)
-        self.on_msg(lambda _, said, buffers: loop.call_soon_threadsafe(answered, str(said.get("answer", ""))))
+    def __init__(self, loop: asyncio.AbstractEventLoop, on_answer: Callable[[str], None], on_reset: Callable[[], None]):
+        super().__init__(_esm=assets.script("ask.js"), _css=STYLE, content={"version": 0, "cards": []})
+        self._on_answer, self._on_reset = on_answer, on_reset
+        self._question: Question | None = None
+        self._fallback = Fallback(self, Card("", ""))
+        self.on_msg(lambda _, message, buffers: loop.call_soon_threadsafe(self._receive, message))
+
+    def show(self, cards: Sequence[Card], question: Question | None = None, *, reset: str = "") -> None:
+        """Show `cards`, then the open `question` if there is one, then a button labelled `reset` if that is given."""
+        self._question = question
+        static = [*cards] if question is None else [*cards, _static(question)]
+        saved = Card("".join(card.html for card in static), "\n".join(card.text for card in static))
+        self.content = {
+            "version": self.content["version"] + 1,
+            "cards": [card.html for card in cards],
+            "question": question and {"html": question.html, "options": question.options, "picture": question.picture},
+            "reset": reset,
+            "fallback": self._fallback.update(saved),
+        }
+
+    def _receive(self, message: dict[str, Any]) -> None:
+        if message.get("version") != self.content["version"]:
+            return  # a repeated click, or one on an earlier question
+        if message.get("reset"):
+            self._on_reset()
+        elif self._question is not None and self._question.accepts(answer := str(message.get("answer"))):
+            self._on_answer(answer)
 
 
-def ask(
-    question: str, options: Sequence[str], then: Callable[[str], Any], picture: str = "", place: Any = None
-) -> bool:
-    """Ask in this cell's output; what `then(answer)` returns takes the question's place there.
-
-    question: HTML. options: the answers to choose from; none for a number. picture: an SVG whose nodes can be clicked.
-    place: the handle of a display that the question is to replace, if it comes after the cell has run.
-    Returns False outside a notebook, where nobody can answer.
-    """
-    loop = main_loop()
-    if loop is None:
-        return False
-    from IPython.display import display
-
-    handle: Any = place
-
-    def answered(answer: str) -> None:
-        handle.update(then(answer))
-
-    asked = Question(question, options, picture, answered, loop)
-    if place is None:
-        handle = display(asked, display_id=True)  # type: ignore[no-untyped-call]
-    else:
-        place.update(asked)
-    return True
+def _static(question: Question) -> Card:
+    body = f'<div class="asked">{question.html}</div><div class="picture">{question.picture}</div>'
+    html = f'<div class="labkit-question"><style>{STYLE}</style>{body}{question.static.html}{NOTICE}</div>'
+    return Card(html, question.static.text)

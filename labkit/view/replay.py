@@ -13,6 +13,7 @@ from labkit.view import assets
 from labkit.view.director import story
 from labkit.view.evidence import evidence as verdict_evidence
 from labkit.view.evidence import violation
+from labkit.view.fallback import NOTICE
 from labkit.view.languages import chosen_language
 from labkit.view.layout import positions
 from labkit.view.poster import poster, poster_svg
@@ -96,6 +97,7 @@ class Replay:
         note = "<p>This is a still of a recording. Where scripts may run, it plays here.</p>"
         return (
             f'<div class="labkit-replay"{live}><style>{STYLE}{_flat(FRAME_STYLE)}</style>'
+            f"{NOTICE if self.live else ''}"
             f'<div class="labkit-hold" style="--high:{self._height()}px">{poster(self.document, self.moment, note)}'
             f'<iframe sandbox="allow-scripts" loading="lazy" title="{escape(self._name())}: a recording of the run"'
             f' srcdoc="{escape(self._page(still=False))}"></iframe></div></div>'

@@ -57,7 +57,8 @@ def test_a_handout_grows_by_week_and_follows_what_is_released(course: Course, tm
     course.file.write_text(course.file.read_text() + 'week = 2\nbuilds_on = ["first"]\n')
     out = tmp_path / "out"
     result = labkit("release", "--handout", out, "--week", 1)
-    assert [path.name for path in out.rglob("*.ipynb")] == ["first.ipynb"] and "Warning" not in result.output
+    assert {path.name for path in out.rglob("*.ipynb")} == {"00-start.ipynb", "first.ipynb"}
+    assert "Warning" not in result.output
     assert "Warning: second builds on unreleased answers (first)" in labkit("release", "--handout", out).output
 
     replace_in(course.file, "\nreleased = false", "\nreleased = true")

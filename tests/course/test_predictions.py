@@ -22,13 +22,14 @@ def notebook(*sources: str):
 @pytest.mark.parametrize(
     ("options", "truth", "given", "said"),
     [
-        ((100, 80, 65, 50), 66, "80", "You said 80. It is 66."),
-        ((100, 80, 65, 50), 66, "65", "You said 65. It is 66: close enough."),
-        ((5, 10, 20), 20, "20", "You said 20, and 20 it is."),
-        ((), 300, "290", "You said 290. It is 300: close enough."),
-        ((), 300, "3", "You said 3. It is 300."),
-        (("yes", "no"), "no", "no", "Right: no."),
-        (("yes", "no"), "no", "yes", "You said yes. The answer is no."),
+        ((100, 80, 65, 50), 66, "80", "You predicted 80. The answer is 66."),
+        ((100, 80, 65, 50), 66, "65", "You predicted 65. The answer is 66, so you chose the closest option."),
+        ((5, 10, 20), 20, "20", "Correct: 20."),
+        ((), 300, "290", "You predicted 290. The answer is 300, so you were close."),
+        ((), 300, "3", "You predicted 3. The answer is 300."),
+        (("yes", "no"), "no", "no", "Correct: no."),
+        ((True, False), False, "False", "Correct: False."),
+        (("yes", "no"), "no", "yes", "You predicted “yes”. The answer is “no”."),
     ],
 )
 def test_the_learners_answer_stands_next_to_the_truth(options, truth, given, said):

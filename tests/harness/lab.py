@@ -10,6 +10,7 @@ import sys
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -48,9 +49,16 @@ CELLS = """() => {
 
 
 class LabServer:
-    """A JupyterLab server of its own: free loopback port, token, temporary root folder and configuration."""
+    """A JupyterLab server of its own: free loopback port, token, temporary root folder and configuration.
 
-    def __init__(self, home: Path) -> None:
+    disabled: the names of extensions that it runs without.
+    """
+
+    def __init__(self, home: Path, disabled: Sequence[str] = ()) -> None:
+        self.progress = home / "progress"
+        config = home / "jupyter_config_dir" / "labconfig" / "page_config.json"
+        config.parent.mkdir(parents=True)
+        config.write_text(json.dumps({"disabledExtensions": dict.fromkeys(disabled, True)}))
         self.root = home / "root"
         self.root.mkdir()
         self.token = secrets.token_hex(16)
@@ -105,7 +113,7 @@ class LabServer:
             ]
         }
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST")}
-        return inherited | folders | {"PYTHONPATH": str(REPOSITORY)}
+        return inherited | folders | {"PYTHONPATH": str(REPOSITORY), "LABKIT_PROGRESS": str(self.progress)}
 
     def wait(self, seconds: float = 60) -> None:
         """Return once the server answers; raise with its log if it ends or keeps silent."""
@@ -185,16 +193,26 @@ class Lab:
         # A workspace of its own: Lab would otherwise bring back the notebooks of the test before.
         place = f"lab/workspaces/{secrets.token_hex(4)}/tree" if host == "lab" else host
         page.goto(f"{self.url}/{place}/{path.as_posix()}?token={self.server.token}")
+        self._wait_open(page, path.as_posix(), kernel)
+        return page
+
+    def reload(self, page: Page) -> None:
+        """Reload the page, discarding unsaved changes. The kernel keeps running."""
+        path = page.evaluate("() => window.jupyterapp.shell.currentWidget.context.path")
+        page.once("dialog", lambda dialog: dialog.accept())
+        page.reload()
+        self._wait_open(page, path, kernel=True)
+
+    def _wait_open(self, page: Page, path: str, kernel: bool) -> None:
         page.wait_for_function(
             """([path, kernel]) => {
               const panel = window.jupyterapp?.shell?.currentWidget;
               if (panel?.context?.path !== path || !panel.context.isReady) return false;
               return !kernel || panel.sessionContext?.session?.kernel?.status === 'idle';
             }""",
-            arg=[path.as_posix(), kernel],
+            arg=[path, kernel],
             timeout=60_000,
         )
-        return page
 
     def run_all(self, page: Page) -> None:
         """Run All Cells, as the menu does. Returns at once: the promise of the command is left alone."""

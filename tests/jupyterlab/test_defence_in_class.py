@@ -15,7 +15,7 @@ from tests.harness.suites import COURSE, lab_suite
 
 
 @pytest.mark.slow
-def test_the_sandbox_marks_the_questions_that_the_notebook_asked(lab: Lab, tmp_path: Path) -> None:
+def test_a_defence_continues_after_a_reload_and_the_sandbox_marks_the_saved_code(lab: Lab, tmp_path: Path) -> None:
     notebook = nbformat.read(COURSE.lab("rpc").solved, as_version=4)
     program = [cell for cell in notebook.cells if cell.metadata.get("labkit", {}).get("role") in ("given", "solution")]
     notebook.cells = [*program, nbformat.v4.new_code_cell("from labkit.course import defend\ndefend('rpc', 'Tuesday')")]
@@ -24,9 +24,14 @@ def test_the_sandbox_marks_the_questions_that_the_notebook_asked(lab: Lab, tmp_p
     lab.run_all(page)
     trial = lab_suite("rpc")
     for number, question in enumerate(islice(questions(trial.exercise, trial.build(trial.solution), "tuesday"), 5), 1):
-        asked = page.locator(".labkit-question", has_text=f"{number} of 5.")
+        asked = page.locator(".labkit-widget .labkit-question", has_text=f"{number} of 5.")
         asked.get_by_role("button", name=question.answer, exact=True).click(timeout=90_000)
-    page.get_by_text("Save the notebook, and hand it in.").wait_for()
+        if number == 1:
+            lab.save(page)
+        if number == 2:  # the file is now one answer behind the kernel
+            page.locator(".labkit-widget", has_text="3 of 5.").wait_for(timeout=90_000)
+            lab.reload(page)
+    page.locator(".labkit-widget").get_by_text("Save the notebook, and hand it in.").wait_for()
     lab.save(page)
     shutil.copy(lab.root / "alice.ipynb", tmp_path)
     ran = CliRunner().invoke(main, ["defence", str(tmp_path), "tuesday"])

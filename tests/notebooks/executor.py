@@ -9,6 +9,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -54,9 +55,9 @@ def execute(path: Path) -> NotebookNode:
         resources={"metadata": {"path": str(path.parent)}},
         record_timing=False,
     )
-    return client.execute(
-        env=environment, stderr=subprocess.DEVNULL
-    )  # where the kernel process complains; cells write elsewhere
+    with tempfile.TemporaryDirectory() as progress:
+        environment["LABKIT_PROGRESS"] = progress
+        return client.execute(env=environment, stderr=subprocess.DEVNULL)  # the kernel's own stderr, not the cells'
 
 
 def tidy(notebook: NotebookNode) -> NotebookNode:
@@ -80,7 +81,7 @@ def _tidy_outputs(outputs: list[NotebookNode]) -> Iterator[NotebookNode]:
         if "data" not in output:
             yield output
             continue
-        if any("widget-view" in kind for kind in output.data):
+        if any("widget-view" in kind for kind in output.data) or "labkit-fallback" in output.data.get("text/html", ""):
             continue
         output.metadata = NotebookNode()
         output.data = NotebookNode({kind: output.data[kind] for kind in KEPT if kind in output.data})

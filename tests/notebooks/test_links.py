@@ -22,13 +22,3 @@ def test_every_link_to_a_file_arrives(path: Path) -> None:
     text = "\n".join(cell.source for cell in nbformat.read(path, as_version=4).cells if cell.cell_type == "markdown")
     missing = [target for target in LINK.findall(text) if not (path.parent / target).exists()]
     assert not missing, f"{path.name} links to what is not there"
-
-
-def test_every_notebook_is_on_the_map_of_the_first() -> None:
-    welcome = (REPOSITORY / "notebooks" / "01-welcome.ipynb").read_text(encoding="utf-8")
-    off_the_map = [
-        path.name
-        for path in NOTEBOOKS
-        if "solutions" not in path.relative_to(REPOSITORY).parts and path.name not in welcome
-    ]
-    assert [name for name in off_the_map if name != "01-welcome.ipynb"] == []

@@ -5,11 +5,12 @@ from pathlib import Path
 import nbformat
 import pytest
 
+from labkit.catalog import read_course
 from tests.harness.lab import Lab
 from tests.notebooks.executor import REPOSITORY, SOLVED, complaints, differences, execute, tidy
 
 QUICK = ("01-welcome", "rpc")  # these run in `make test`
-LEARNERS = sorted((REPOSITORY / "notebooks").glob("*.ipynb"))
+LEARNERS = [unit.notebook for unit in read_course(REPOSITORY).units]
 
 
 def each(paths: list[Path]) -> list[object]:

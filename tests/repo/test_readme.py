@@ -35,7 +35,7 @@ def test_every_make_target_and_command_that_it_names_exists() -> None:
     sorted(
         set(re.findall(r"`((?:labkit|notebooks|exercises|solutions|tests|bench|\.ci)/[\w./-]*)`", README))
         | set(re.findall(r"(?:src|srcset)=\"([^\"]+)\"", README))
-        | {"LICENSE", "environment.yml", "notebooks/01-welcome.ipynb"}
+        | {"LICENSE", "environment.yml", "notebooks/00-start.ipynb"}
     ),
 )
 def test_every_file_that_it_names_is_there(path: str) -> None:

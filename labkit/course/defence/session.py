@@ -6,19 +6,20 @@ the questions are reproducible, and the answers are encoded in a code that `labk
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
+import json
 import secrets
 import sys
 from collections.abc import Sequence
 from html import escape
 from itertools import islice
-from typing import Any
 
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.labs import load
 from labkit.authoring.parts import Build
-from labkit.catalog import current_course
-from labkit.course import sealed
+from labkit.catalog import CourseError, current_course
+from labkit.course import progress, sealed
 from labkit.course.checking import classes
 from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion
@@ -27,7 +28,7 @@ from labkit.display import STYLE, Card
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.kernel import main_loop
-from labkit.view.question import ask
+from labkit.view.question import Question, QuestionPanel
 
 NUMBER = 5  # questions
 LETTERS = "ABCD"
@@ -37,12 +38,18 @@ NOTHING = (
 )
 
 
-def defend(name: str, word: str | None = None) -> None:
+def defend(name: str, word: str | None = None, *, answers: str = "") -> None:
     """Ask up to five multiple-choice questions about how this notebook's program for the lab `name` behaves.
 
     word: announced by the instructor. It fixes the runs, hides the answers, and yields a code to hand in.
-    Raises `LabkitError` if there is no such lab, or the notebook does not define its classes.
+    answers: one letter for each question answered so far, such as "BA", for a notebook that shows no buttons.
+
+    Answers are recorded, so running the cell again continues the defence. Without a word, a finished defence is
+    replaced by a new one. Raises `LabkitError` if there is no such lab, the notebook does not define its classes, or
+    `answers` has a letter that is not an option.
     """
+    if not isinstance(answers, str) or len(answers) > NUMBER or set(answers.upper()) - set(LETTERS):
+        raise CourseError(f'answers={answers!r}: give one letter from A to D for each question, such as answers="BA".')
     exercise, find = load(name), classes(sys._getframe(1).f_globals, current_course().lab(name))
     for node in exercise.nodes:
         find(node)
@@ -52,50 +59,101 @@ def defend(name: str, word: str | None = None) -> None:
 
         example = next(questions(exercise, build, "an example"), None)
         display(_nothing(exercise) if example is None else revealed(example, None))  # type: ignore[no-untyped-call]
+    elif (loop := main_loop()) is None:
+        print(f"Run defend({name!r}) in a notebook: it is interactive.")
     else:
-        Defence(exercise, build, word).begin()
+        Defence(exercise, build, word, loop).resume(answers.upper())
 
 
 class Defence:
-    """One interactive session, which asks its questions in sequence."""
+    """One interactive session in the current cell, which asks its questions in sequence and records the answers."""
 
-    def __init__(self, exercise: Exercise, build: Build, word: str | None):
-        self.exercise, self.word = exercise, None if word is None else normalize_word(word)
-        self._left = islice(questions(exercise, build, self.word or secrets.token_hex(8)), NUMBER)
+    def __init__(self, exercise: Exercise, build: Build, word: str | None, loop: asyncio.AbstractEventLoop):
+        self.exercise, self.word = exercise, normalize_word(word or "") or None
+        self._build, self._loop = build, loop
+        self._panel = QuestionPanel(loop, self._on_answer, self._on_reset)
         self._asked: list[DefenceQuestion] = []
         self._answers: list[str] = []
-        self._places: list[Any] = []
+        self._cards: list[Card] = []
 
-    def begin(self) -> None:
-        """Make room in the cell for every question and the result, and ask the first."""
-        from IPython.display import display
+    def resume(self, letters: str = "") -> None:
+        """Go on to the first question that neither `letters` nor a recorded answer covers.
 
-        if main_loop() is None:
-            print(f"Run this in a notebook: defend({self.exercise.name!r}) asks, and you answer with a click.")
-            return
-        self._places = [display(Card("", ""), display_id=True) for _ in range(NUMBER + 1)]  # type: ignore[no-untyped-call]
-        self._go_on()
+        A recorded answer counts only for the same question, which a changed program may no longer produce.
+        """
+        saved = progress.load(progress.DefenceState, self.exercise.name, self.word or "")
+        if saved is None or (saved.finished and self.word is None and not letters):
+            saved = progress.DefenceState(secrets.token_hex(8), name=self.exercise.name)
+        self._seed = self.word or saved.seed
+        self._remaining = islice(questions(self.exercise, self._build, self._seed), NUMBER)
+        self._asked, self._answers, self._cards = [], [], []
+        self._show_waiting()
+        for index, question in enumerate(self._remaining):
+            self._asked.append(question)
+            if index < len(letters):
+                answer = dict(zip(LETTERS, question.options, strict=False)).get(letters[index])
+            else:
+                recorded = saved.codes[index : index + 1]
+                answer = next((one for one in question.options if answer_code([question], [one]) in recorded), None)
+            if answer is None:
+                break
+            self._accept(answer)
+        self._show()
+        if len(self._answers) < min(len(letters), len(self._asked)):
+            raise CourseError(f"Question {len(self._asked)} has no option {letters[len(self._answers)]}.")
 
-    def _go_on(self) -> None:
-        place = self._places[len(self._asked)]
-        if len(self._asked) < NUMBER:
-            place.update(_card(f"<p><em>{LOOKING}</em></p>", LOOKING))
-        question = next(self._left, None)
-        if question is None:
-            place.update(self.result() if self._asked else _nothing(self.exercise))
-            return
-        self._asked.append(question)
-        ask(_asked(question, len(self._asked)), question.options, self._answered, place=place)
-
-    def _answered(self, answer: str) -> Card:
-        self._answers.append(answer)
-        loop = main_loop()
-        assert loop is not None
-        loop.call_soon(self._go_on)  # first the truth, then the next question
+    def _accept(self, answer: str) -> None:
         question = self._asked[-1]
+        self._answers.append(answer)
         if self.word is None:
-            return revealed(question, answer)
-        return _card(f"{sealed.rendered(question.text)}<p>You said: {escape(answer)}.</p>", f"You said: {answer}.")
+            self._cards.append(revealed(question, answer))
+        else:
+            text = f"Your answer: {answer}."
+            self._cards.append(_card(f"{sealed.rendered(question.text)}<p>{escape(text)}</p>", text))
+
+    def _on_answer(self, answer: str) -> None:
+        self._accept(answer)
+        self._show_waiting()
+        self._loop.call_soon(self._ask_next)
+
+    def _ask_next(self) -> None:
+        self._asked += islice(self._remaining, 1)
+        self._show()
+
+    def _on_reset(self) -> None:
+        progress.delete(progress.DefenceState, self.exercise.name, self.word or "")
+        self.resume()
+
+    def _show_waiting(self) -> None:
+        if len(self._answers) < NUMBER:
+            self._panel.show([*self._cards, _card(f"<p><em>{LOOKING}</em></p>", LOOKING)])
+
+    def _show(self) -> None:
+        """Record the answers so far, and show them with the open question or the result."""
+        if not self._asked:
+            self._panel.show([_nothing(self.exercise)])
+            return
+        finished = len(self._answers) == len(self._asked)
+        codes = tuple(answer_code([one], [given]) for one, given in zip(self._asked, self._answers, strict=False))
+        state = progress.DefenceState(self._seed, codes, finished, name=self.exercise.name, key=self.word or "")
+        if warning := progress.save(state):
+            self._cards.append(_card(f"<p>{escape(warning)}</p>", warning))
+        reset = "Start again with new questions" if self.word is None else "Discard my answers and start again"
+        if finished:
+            self._panel.show([*self._cards, self.result()], reset=reset)
+        else:
+            self._panel.show(self._cards, self._open_question(), reset=reset if self._answers else "")
+
+    def _open_question(self) -> Question:
+        question = self._asked[-1]
+        letters = answer_code(self._asked[:-1], self._answers).partition("-")[0]
+        arguments = ", ".join(json.dumps(one, ensure_ascii=False) for one in (self.exercise.name, self.word) if one)
+        call = f'defend({arguments}, answers="{letters}?")'
+        options = [f"{letter}. {option}" for letter, option in zip(LETTERS, question.options, strict=False)]
+        advice = "To answer, put your letter in place of the question mark, and run this cell as"
+        html = f"<p>{'<br>'.join(map(escape, options))}</p><p>{advice} <code>{escape(call)}</code></p>"
+        static = Card(html, "\n".join([question.text, *options, f"{advice} {call}"]))
+        return Question(_asked(question, len(self._asked)), question.options, static)
 
     def result(self) -> Card:
         """The score or, if there is a word, the code to hand in."""
@@ -104,10 +162,10 @@ class Defence:
             said = f"Defence of {self.exercise.name}, {self.word}: {code}"
             return _card(f"<p><strong>{escape(said)}</strong></p><p>Save the notebook, and hand it in.</p>", said)
         wrong = [one.about for one, said in zip(self._asked, self._answers, strict=True) if one.answer != said]
-        said = f"{len(self._asked) - len(wrong)} of {len(self._asked)}."
+        said = f"{len(self._asked) - len(wrong)} of {len(self._asked)} answers are correct."
         again = "".join(f"<li>{sealed.rendered(about)}</li>" for about in dict.fromkeys(wrong))
-        look = f"<p>Look again at what your program does about this:</p><ul>{again}</ul>" if wrong else ""
-        return _card(f"<p><strong>{said}</strong></p>{look}<p>Run the cell again for new questions.</p>", said)
+        look = f"<p>Review how your program handles these cases:</p><ul>{again}</ul>" if wrong else ""
+        return _card(f"<p><strong>{said}</strong></p>{look}", said)
 
 
 def normalize_word(word: str) -> str:

@@ -11,9 +11,10 @@ from html import escape
 from labkit.course.load_testing import service as services
 from labkit.course.load_testing.result import LoadResult
 from labkit.course.load_testing.runner import BACK, RATE, SECONDS, LoadTest
-from labkit.display import bundle
+from labkit.display import Card, bundle
 from labkit.errors import LabkitError
 from labkit.node import Node
+from labkit.view.fallback import NOTICE, Fallback
 from labkit.view.kernel import shell
 
 DRAWN = 0.5  # seconds between two pictures
@@ -76,8 +77,6 @@ class LiveLoadTest:
 
     def _show(self) -> None:
         """The picture, and a button for each server."""
-        from IPython.core.formatters import format_display_data
-        from IPython.display import display
         from ipywidgets import HTML, Button, HBox, Layout, VBox
 
         self._picture = HTML("<em>Starting the processes …</em>")
@@ -87,9 +86,8 @@ class LiveLoadTest:
             button.on_click(lambda _, id=id: self.test.planned_kills.insert(0, (id, 0.0)))  # the test's thread kills
         if shell() is None:
             return  # a plain script, which wants the result alone
-        data, _ = format_display_data(VBox([HBox([*self._buttons.values()]), self._picture]))  # type: ignore[no-untyped-call]
-        saved = f"A load test of {self.test.service.name} ran here. Run the cell to see another one."
-        display(data | {"text/plain": saved, "text/html": f"<em>{saved}</em>"}, raw=True)  # type: ignore[no-untyped-call]
+        static = f"A load test of {self.test.service.name} was started here. Its method result() returns the outcome."
+        Fallback(VBox([HBox([*self._buttons.values()]), self._picture]), Card(f"<p>{static}</p>{NOTICE}", static))
 
     def _run(self) -> None:
         try:

@@ -1,0 +1,51 @@
+"""A static version of a widget, for a notebook without its kernel or a server without the widget extension.
+
+It is a second output below the widget, because a notebook's file stores no widget state, and because JupyterLab shows
+an error instead of a widget's own HTML when it cannot load the widget. Style rules show exactly one of the two outputs.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from labkit.display import Card
+
+NOTICE = (
+    '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">Static version. For the interactive one, '
+    "run this cell. If this line remains, run <code>pip install anywidget</code> where the Jupyter server is "
+    "installed, and reload the page.</p>"
+)
+_RENDERED = "> :not(.jupyter-widgets-error-widget)"  # a widget that fails to load has its classes, too
+_STYLE = (
+    f".jp-OutputArea-child:not(:has(.labkit-widget {_RENDERED})):has(+ .jp-OutputArea-child .labkit-fallback),"
+    f".jp-OutputArea-child:has(.labkit-widget {_RENDERED}) + .jp-OutputArea-child:has(.labkit-fallback){{display:none}}"
+)
+
+
+class Fallback:
+    """Displays `widget` in the current cell, followed by its static version `card`."""
+
+    def __init__(self, widget: Any, card: Card):
+        from IPython.display import display
+
+        self._name = f"labkit-{widget.model_id}"
+        widget.add_class("labkit-widget").add_class(self._name)
+        bundle = widget._repr_mimebundle_()
+        data, metadata = bundle if isinstance(bundle, tuple) else (bundle, {})
+        display(data | {"text/plain": ""}, metadata=metadata, raw=True)  # type: ignore[no-untyped-call]
+        self._handle = display(self._bundle(card), raw=True, display_id=True)  # type: ignore[no-untyped-call]
+
+    def update(self, card: Card) -> dict[str, Any]:
+        """Replace the static version, and return it with the `marker` by which a frontend can find its output.
+
+        After a page reload JupyterLab ignores this update, so a widget that depends on it must repeat it there.
+        """
+        data = self._bundle(card)
+        self._handle.update(data, raw=True)
+        return {"marker": self._name, "data": data}
+
+    def _bundle(self, card: Card) -> dict[str, str]:
+        other_hosts = f'body:has(.{self._name} {_RENDERED}) [data-widget="{self._name}"]{{display:none}}'
+        style = _STYLE + other_hosts
+        html = f'<div class="labkit-fallback" data-widget="{self._name}"><style>{style}</style>{card.html}</div>'
+        return {"text/html": html, "text/plain": card.text}

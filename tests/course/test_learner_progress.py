@@ -1,0 +1,151 @@
+"""The learner's progress: what is recorded, how it is stored, and how the start notebook shows it."""
+
+import asyncio
+import os
+import re
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from labkit.catalog import Course, CourseError, read_course, use_course
+from labkit.course import load, overview, progress, reset_progress
+from labkit.course.defence.session import Defence
+from labkit.course.progress import Answer, PartScore, PassedStep
+from tests.course.test_defence import EXERCISE, Lucky, Oracle, program
+from tests.harness.courses import labkit, notebook, replace_in, snapshot
+from tests.harness.suites import COURSE
+
+
+def check_solution(course: Course, *calls: str) -> None:
+    with notebook() as session:
+        session.run_cells(course.lab("first").solved, "given", "solution")
+        for call in calls:
+            assert session.run(call).score > 0
+
+
+def test_the_points_of_each_part_are_recorded_unless_the_seeds_were_chosen(course: Course) -> None:
+    check_solution(course, "check('first', seeds=1)")
+    assert "Start here → Lab: The largest number" in overview().text and "0 of 10 points" in overview().text
+    check_solution(course, "check('first', part='quiet')")
+    assert "Continue →" in overview().text and "4.5 of 10 points" in overview().text
+    check_solution(course, "check('first')")
+    assert "1 of 1 labs complete · 10 of 10 points" in overview().text
+    reset_progress("first")
+    assert "0 of 1 labs complete · 0 of 10 points" in overview().text
+
+
+def test_audits_and_solved_notebooks_record_nothing(course: Course, monkeypatch: pytest.MonkeyPatch) -> None:
+    progress.record_step("task", True, {})
+    monkeypatch.chdir(course.root / "solutions")
+    progress.record_step("task", True, {"_ih"})
+    monkeypatch.chdir(course.root)
+    monkeypatch.setenv("LABKIT_SOLVED", "1")
+    progress.record_step("task", True, {"_ih"})
+    assert not Path(os.environ["LABKIT_PROGRESS"]).exists()
+
+
+def test_progress_is_in_the_course_folder_but_not_in_git_or_a_handout(course: Course, tmp_path, monkeypatch) -> None:
+    monkeypatch.delenv("LABKIT_PROGRESS")
+    progress.save(PassedStep(name="secret-task"))
+    assert (course.root / ".progress" / ".gitignore").read_text() == "*\n"
+    labkit("release", "--handout", tmp_path / "out")
+    assert not any(b"secret-task" in content for content in snapshot(tmp_path / "out").values())
+    replace_in(course.file, "include = []", 'include = [".progress"]')
+    assert "cannot name '.progress'" in labkit("release", "--handout", tmp_path / "out").output
+
+
+@pytest.mark.parametrize("damage", [b"", b"{", b"[]", b'{"name": 1}', b'{"name": "\xff"}'])
+def test_a_damaged_file_loses_only_its_own_record(damage: bytes) -> None:
+    progress.save(Answer("yes", name="Why?"))
+    (file,) = Path(os.environ["LABKIT_PROGRESS"]).glob("*.json")
+    progress.save(Answer("no", name="How?"))
+    file.write_bytes(damage)
+    assert [answer.given for answer in progress.load_all(Answer)] == ["no"]
+    progress.save(Answer("again", name="Why?"))
+    assert len(progress.load_all(Answer)) == 2
+
+
+def test_concurrent_writers_lose_no_record() -> None:
+    with ThreadPoolExecutor(4) as pool:
+        assert not any(pool.map(progress.save, [PassedStep(name=str(number)) for number in range(40)]))
+    assert len(list(Path(os.environ["LABKIT_PROGRESS"]).glob("*.json"))) == 40
+
+
+def test_a_folder_that_cannot_be_written_is_reported_once(course: Course, monkeypatch, capsys) -> None:
+    monkeypatch.setenv("LABKIT_PROGRESS", str(course.file / "progress"))  # permissions would not stop root
+    check_solution(course, "check('first', part='quiet')", "check('first', part='quiet')")
+    assert capsys.readouterr().out.count("Your progress is not being saved") == 1
+    assert "4.5 of 10 points" in overview().text
+
+
+def test_the_next_entry_follows_the_latest_work() -> None:
+    assert overview().text.startswith("Start here → Unit 1:")
+    progress.save(PassedStep(name="retry"))
+    assert overview().text.startswith("Continue → Unit 2:")
+    for part in load("rpc").parts:
+        progress.save(PartScore(1, name="rpc", key=part.name))
+    assert overview().text.startswith("Next → Unit 3:")
+    assert overview("Build a store").text.startswith("Next → Unit 4:")
+    reset_progress(2)
+    assert not progress.load_all(PassedStep) and progress.load_all(PartScore)
+
+
+def test_the_map_links_to_every_notebook(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(COURSE.root / "notebooks")
+    links = {Path(link).resolve() for link in re.findall(r'href="(.*?)"', overview().html)}
+    assert links == {entry.notebook for entry in COURSE.entries}
+
+
+def test_the_map_of_a_handout_shows_only_what_it_contains(course: Course, tmp_path: Path) -> None:
+    labkit("lab", "new", "second")
+    course.file.write_text(course.file.read_text() + "week = 2\n")
+    labkit("release", "--handout", tmp_path / "out", "--week", 1)
+    use_course(tmp_path / "out")
+    assert "0 of 1 labs" in overview().text and "from week 2" in overview().text
+
+
+def test_an_unknown_path_or_unit_is_an_error(tmp_path: Path) -> None:
+    with pytest.raises(CourseError, match="Its paths are: Survey"):
+        overview("Tour")
+    with pytest.raises(CourseError, match="There is no unit 77"):
+        reset_progress(77)
+    with pytest.raises(CourseError, match="includes unit 3, which does not exist"):
+        read_course(tmp_path, "paths = {Short = [3]}")
+
+
+Defend = Callable[..., str]
+
+
+@pytest.fixture
+def defend(monkeypatch: pytest.MonkeyPatch) -> Iterator[Defend]:
+    """Runs a defence's cell, and returns the text that the notebook would store."""
+    outputs: list[dict[str, str]] = []
+    handle = SimpleNamespace(update=lambda data, raw: outputs.append(data))
+    monkeypatch.setattr("IPython.display.display", lambda *_, **__: handle)
+
+    def run(word: str | None, letters: str = "", node: type[Oracle] = Oracle) -> str:
+        Defence(EXERCISE, program(node), word, loop).resume(letters)
+        return outputs[-1]["text/plain"]
+
+    with closing(asyncio.new_event_loop()) as loop:
+        yield run
+
+
+@pytest.mark.slow
+def test_a_defence_is_answered_with_letters_and_keeps_its_code_for_the_same_program(defend: Defend) -> None:
+    assert defend("monday", "AB").endswith('defend("oracle", "monday", answers="AB?")')
+    assert defend("monday").endswith('answers="AB?")')
+    finished = defend("monday", "ABABA")
+    assert "Defence of oracle, monday: ABABA-" in finished and defend("monday") == finished
+    assert "Defence of" not in defend("monday", node=Lucky)
+
+
+@pytest.mark.slow
+def test_a_practice_defence_keeps_its_questions_until_it_is_finished(defend: Defend) -> None:
+    assert defend(None, "A") == defend(None)
+    assert defend(None, "AAAAA").endswith("answers are correct.")
+    assert defend(None).endswith('defend("oracle", answers="?")')
