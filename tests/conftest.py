@@ -125,4 +125,5 @@ def lab(lab_server: LabServer, browser: Browser, guard: PageGuard) -> Iterator[L
     yield Lab(lab_server, context, guard)
     context.close()
     lab_server.end_kernels()
+    lab_server.disable_extensions([])
     shutil.rmtree(lab_server.progress, ignore_errors=True)

@@ -22,7 +22,7 @@ _STYLE = """
 .labkit-overview{font:14px/1.45 system-ui,sans-serif;max-width:62rem}
 .labkit-overview .next{border-left:4px solid #0072b2;background:#0072b21f;padding:.6em .9em;margin:.3em 0 .8em;
   font-size:16px}
-.labkit-overview progress{width:10em;margin-right:.6em;vertical-align:middle;accent-color:#009e73}
+.labkit-overview progress{width:10em;margin-right:.6em;vertical-align:middle}
 .labkit-overview[class] table{border-collapse:collapse;table-layout:auto;width:100%;margin:.6em 0;font-size:14px}
 .labkit-overview[class] table :is(th,td){text-align:left;vertical-align:top;padding:6px 12px 6px 6px;max-width:none}
 .labkit-overview[class] table tbody tr:nth-child(n){background:none;border-top:1px solid #8884}

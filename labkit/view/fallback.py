@@ -12,8 +12,8 @@ from labkit.display import Card
 
 NOTICE = (
     '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">Static version. For the interactive one, '
-    "run this cell. If this line remains, run <code>pip install anywidget</code> where the Jupyter server is "
-    "installed, and reload the page.</p>"
+    "run the notebook up to here. If this line remains, run <code>pip install anywidget</code> in the Jupyter server's "
+    "environment and reload the page.</p>"
 )
 _RENDERED = "> :not(.jupyter-widgets-error-widget)"  # a widget that fails to load has its classes, too
 _STYLE = (

@@ -11,7 +11,7 @@ from typing import Any
 import anywidget
 import traitlets
 
-from labkit.display import Card
+from labkit.display import COLOURS, Card
 from labkit.view import assets
 from labkit.view.fallback import NOTICE, Fallback
 
@@ -31,7 +31,8 @@ _STYLE = """
 .labkit-question :focus-visible{outline:2px solid #0072b2;outline-offset:1px}
 .labkit-question :disabled{opacity:.55}
 .labkit-question .answers summary{list-style:none;width:fit-content}
-.labkit-question .answers details[open]{order:1;flex-basis:100%}
+.labkit-question .answers:has(details){flex-direction:column;align-items:start}
+.labkit-question .asked table{margin-left:0}
 .labkit-question .answers details[open] summary{border-color:#0072b2;background:#0072b222;margin-bottom:.4em}
 .labkit-question .answers:not(:has([open])) + .explanation{display:none}
 .labkit-questions .reset{font:12px system-ui,sans-serif;color:inherit;opacity:.8;background:none;border:0;
@@ -39,7 +40,12 @@ _STYLE = """
 .labkit-questions [role=status]:empty{display:none}
 .labkit-questions [data-rendered]{padding:0;overflow:visible}
 """
-STYLE = " ".join(_STYLE.split())
+STYLE = " ".join(_STYLE.split()) + "".join(
+    f'body[data-jp-theme-light="{light}"] .labkit-question svg{{'
+    + "".join(f"--{colour[0]}:{colour[index]};" for colour in COLOURS.values())
+    + "}"
+    for index, light in ((1, "true"), (2, "false"))
+)  # a picture follows JupyterLab's theme instead of the system's
 
 
 @dataclass(frozen=True)

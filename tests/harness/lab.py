@@ -49,16 +49,11 @@ CELLS = """() => {
 
 
 class LabServer:
-    """A JupyterLab server of its own: free loopback port, token, temporary root folder and configuration.
+    """A JupyterLab server of its own: free loopback port, token, temporary root folder and configuration."""
 
-    disabled: the names of extensions that it runs without.
-    """
-
-    def __init__(self, home: Path, disabled: Sequence[str] = ()) -> None:
+    def __init__(self, home: Path) -> None:
         self.progress = home / "progress"
-        config = home / "jupyter_config_dir" / "labconfig" / "page_config.json"
-        config.parent.mkdir(parents=True)
-        config.write_text(json.dumps({"disabledExtensions": dict.fromkeys(disabled, True)}))
+        self._page_config = home / "jupyter_config_dir" / "labconfig" / "page_config.json"
         self.root = home / "root"
         self.root.mkdir()
         self.token = secrets.token_hex(16)
@@ -133,6 +128,11 @@ class LabServer:
         with urllib.request.urlopen(request, timeout=10) as response:
             body = response.read()
         return json.loads(body) if body else None
+
+    def disable_extensions(self, names: Sequence[str]) -> None:
+        """Serve the pages that are opened from now on without these extensions, and with all others."""
+        self._page_config.parent.mkdir(parents=True, exist_ok=True)
+        self._page_config.write_text(json.dumps({"disabledExtensions": dict.fromkeys(names, True)}))
 
     def end_kernels(self) -> None:
         """Shut every kernel down, so that a test never meets the kernel of another."""

@@ -1,14 +1,11 @@
 """Questions, animations and the history editor after a reload, without a kernel, and without the widget extension."""
 
 import re
-from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Locator, Page, expect
+from playwright.sync_api import Locator, Page, expect
 
-from tests.harness.browser import PageGuard
-from tests.harness.lab import LAB_NOISE, Lab, LabServer
+from tests.harness.lab import Lab
 
 pytestmark = pytest.mark.slow
 
@@ -57,12 +54,14 @@ def test_predictions_survive_a_reload_and_a_restart_and_work_when_reopened_witho
     expect(visible(page, "Correct: 3.")).to_have_count(1)
     expect(visible(page, "Static version.")).to_have_count(0)
     lab.save(page)
-    page.close()
-    lab.server.end_kernels()
+    assert "Correct: 3." in (lab.root / path).read_text()
 
-    page = lab.open(path, height=2000)
-    expect(visible(page, "Correct: 3.")).to_have_count(1)
+    page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
+    page.get_by_role("button", name="Reset this prediction").first.click()
+    expect(visible(page, "The kernel has not replied")).to_have_count(1)
     lab.run_all(page)
+    expect(visible(page, "The kernel has not replied")).to_have_count(0)
+    lab.wait_idle(page)
     resets = page.get_by_role("button", name="Reset this prediction")
     expect(resets).to_have_count(2)
     expect(visible(page, "You predicted 10.")).to_have_count(1)
@@ -71,7 +70,6 @@ def test_predictions_survive_a_reload_and_a_restart_and_work_when_reopened_witho
     resets.click()
     expect(resets).to_have_count(0)
     assert not list(lab.server.progress.glob("*.json"))
-    lab.wait_idle(page)
     lab.save(page)
     page.close()
     lab.server.end_kernels()
@@ -79,23 +77,12 @@ def test_predictions_survive_a_reload_and_a_restart_and_work_when_reopened_witho
     expect_working_static_versions(lab.open(path, height=2000, kernel=False))
 
 
-@pytest.fixture(params=[["anywidget"], ["anywidget", "@jupyter-widgets/jupyterlab-manager"]], ids=["anywidget", "all"])
-def bare_lab(request: pytest.FixtureRequest, browser: Browser, guard: PageGuard, tmp_path: Path) -> Iterator[Lab]:
-    """A JupyterLab that lacks anywidget's extension, or all widget extensions."""
-    for pattern in (*LAB_NOISE, "anywidget", "jupyter.widget", "Exception opening new comm"):
-        guard.allow(pattern)
-    server, context = LabServer(tmp_path, disabled=request.param), browser.new_context()
-    guard.watch(context)
-    try:
-        server.wait()
-        yield Lab(server, context, guard)
-    finally:
-        context.close()
-        server.stop()
-
-
-def test_without_the_widget_extension_the_static_versions_work(bare_lab: Lab) -> None:
-    page = bare_lab.open(bare_lab.write("bare.ipynb", *CELLS), height=2000)
-    bare_lab.run_all(page)
-    bare_lab.wait_idle(page)
+@pytest.mark.parametrize("missing", ["anywidget", "anywidget @jupyter-widgets/jupyterlab-manager"])
+def test_without_the_widget_extension_the_static_versions_work(lab: Lab, missing: str) -> None:
+    for pattern in ("anywidget", "jupyter.widget", "Exception opening new comm"):
+        lab.guard.allow(pattern)
+    lab.server.disable_extensions(missing.split())
+    page = lab.open(lab.write("bare.ipynb", *CELLS), height=2000)
+    lab.run_all(page)
+    lab.wait_idle(page)
     expect_working_static_versions(page)
