@@ -11,11 +11,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from labkit import on
+from labkit.authoring.exercise import builder
 from labkit.catalog import Course, CourseError, read_course, use_course
 from labkit.course import load, overview, progress, reset_progress
 from labkit.course.defence.session import Defence
 from labkit.course.progress import Answer, PartScore, PassedStep
-from tests.course.test_defence import EXERCISE, Lucky, Oracle, program
+from tests.course.test_defence import EXERCISE, Ask, Oracle, Reply
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE
 
@@ -117,6 +119,13 @@ def test_an_unknown_path_or_unit_is_an_error(tmp_path: Path) -> None:
         read_course(tmp_path, "paths = {Short = [3]}")
 
 
+class Lucky(Oracle):
+    @on(Ask)
+    def ask(self, msg: Ask, sender: str) -> Reply | None:
+        self.asked += 1
+        return None if msg.number % 10 == 1 else Reply(lucky=msg.number % 10 != 2)
+
+
 Defend = Callable[..., str]
 
 
@@ -128,7 +137,7 @@ def defend(monkeypatch: pytest.MonkeyPatch) -> Iterator[Defend]:
     monkeypatch.setattr("IPython.display.display", lambda *_, **__: handle)
 
     def run(word: str | None, letters: str = "", node: type[Oracle] = Oracle) -> str:
-        Defence(EXERCISE, program(node), word, loop).resume(letters)
+        Defence(EXERCISE, builder(lambda _: node, "Oracle"), word, loop).resume(letters)
         return outputs[-1]["text/plain"]
 
     with closing(asyncio.new_event_loop()) as loop:

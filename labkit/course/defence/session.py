@@ -125,8 +125,8 @@ class Defence:
         self.resume()
 
     def _show_waiting(self) -> None:
-        if len(self._answers) < NUMBER:
-            self._panel.show([*self._cards, _card(f"<p><em>{LOOKING}</em></p>", LOOKING)])
+        waiting = [_card(f"<p><em>{LOOKING}</em></p>", LOOKING)] if len(self._answers) < NUMBER else []
+        self._panel.show([*self._cards, *waiting])
 
     def _show(self) -> None:
         """Record the answers so far, and show them with the open question or the result."""
