@@ -58,7 +58,11 @@ class Panel {
     this.controls.querySelectorAll("button, input").forEach((control) => control.setAttribute("disabled", ""));
     clearTimeout(this.timer);
     this.timer = setTimeout(() => (this.status.textContent = NO_REPLY), PATIENCE);
-    this.model.send({ version: this.model.get("content").version, ...message });
+    try {
+      this.model.send({ version: this.model.get("content").version, ...message });
+    } catch {
+      this.status.textContent = NO_REPLY; /* a restart has closed the connection */
+    }
   }
 
   /** An element with this HTML. JupyterLab's own renderer also typesets formulas and resolves links to files.
