@@ -27,6 +27,7 @@ from labkit.course.answer import Find, answer, run_program, unreleased
 from labkit.course.kernel import executed_cells
 from labkit.course.prerequisites import keep
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
+from labkit.course.progress import record_lab
 from labkit.errors import LabkitError
 
 
@@ -47,6 +48,7 @@ def check(name: str, *, part: str | None = None, seeds: int | None = None, seed:
     notebook = sys._getframe(1).f_globals
     find, program = answer(lab, _needed(exercise, notebook), notebook)
     result = _judged(exercise, find, program, chosen)
+    record_lab(result, notebook, all_runs=chosen is None)
     if part is None and chosen is None and result.score == result.max:
         result = replace(result, notes=(*result.notes, *filter(None, [keep(lab, exercise.nodes, notebook)])))
     return result

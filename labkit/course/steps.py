@@ -21,6 +21,7 @@ from labkit.catalog.cells import unwritten
 from labkit.course import sealed
 from labkit.course.definitions import Cell, Definitions
 from labkit.course.kernel import built_from_replaced, executed_cells, failed_cell
+from labkit.course.progress import record_step
 from labkit.display import STYLE, Card
 from labkit.engine.trace import Trace
 from labkit.view import Replay
@@ -70,6 +71,7 @@ def check_step(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
     if before != cells or not ours or any(notebook.get(name) is not ours[name] for name in ours):
         is_ours = any(notebook.get(name) is ours[name] for name in ours)
         found = _verdict(wanted, notebook, is_ours)
+        record_step(wanted.name, found.passed, notebook)
         if found.passed:
             return _card(wanted, found, "")
         ours = _lend(wanted, notebook)

@@ -10,6 +10,7 @@ import sys
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -51,6 +52,8 @@ class LabServer:
     """A JupyterLab server of its own: free loopback port, token, temporary root folder and configuration."""
 
     def __init__(self, home: Path) -> None:
+        self.progress = home / "progress"
+        self._page_config = home / "jupyter_config_dir" / "labconfig" / "page_config.json"
         self.root = home / "root"
         self.root.mkdir()
         self.token = secrets.token_hex(16)
@@ -105,7 +108,7 @@ class LabServer:
             ]
         }
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST")}
-        return inherited | folders | {"PYTHONPATH": str(REPOSITORY)}
+        return inherited | folders | {"PYTHONPATH": str(REPOSITORY), "LABKIT_PROGRESS": str(self.progress)}
 
     def wait(self, seconds: float = 60) -> None:
         """Return once the server answers; raise with its log if it ends or keeps silent."""
@@ -125,6 +128,11 @@ class LabServer:
         with urllib.request.urlopen(request, timeout=10) as response:
             body = response.read()
         return json.loads(body) if body else None
+
+    def disable_extensions(self, names: Sequence[str]) -> None:
+        """Serve the pages that are opened from now on without these extensions, and with all others."""
+        self._page_config.parent.mkdir(parents=True, exist_ok=True)
+        self._page_config.write_text(json.dumps({"disabledExtensions": dict.fromkeys(names, True)}))
 
     def end_kernels(self) -> None:
         """Shut every kernel down, so that a test never meets the kernel of another."""
@@ -185,16 +193,36 @@ class Lab:
         # A workspace of its own: Lab would otherwise bring back the notebooks of the test before.
         place = f"lab/workspaces/{secrets.token_hex(4)}/tree" if host == "lab" else host
         page.goto(f"{self.url}/{place}/{path.as_posix()}?token={self.server.token}")
+        self._wait_open(page, path.as_posix(), kernel)
+        return page
+
+    def reload(self, page: Page) -> None:
+        """Reload a page with a widget, discarding unsaved changes. The kernel keeps running.
+
+        On a busy machine JupyterLab sometimes fails to restore any widget, and then the page is reloaded again.
+        """
+        path = page.evaluate("() => window.jupyterapp.shell.currentWidget.context.path")
+        self.guard.allow("widget model not found")
+        page.on("dialog", lambda dialog: dialog.accept())
+        restored, lost = page.locator(".labkit-widget"), page.get_by_text("model not found")
+        for _ in range(4):
+            page.reload()
+            self._wait_open(page, path, kernel=True)
+            restored.or_(lost).first.wait_for(state="attached", timeout=60_000)
+            if not lost.count():
+                return
+        raise AssertionError("JupyterLab did not restore the widgets")
+
+    def _wait_open(self, page: Page, path: str, kernel: bool) -> None:
         page.wait_for_function(
             """([path, kernel]) => {
               const panel = window.jupyterapp?.shell?.currentWidget;
               if (panel?.context?.path !== path || !panel.context.isReady) return false;
               return !kernel || panel.sessionContext?.session?.kernel?.status === 'idle';
             }""",
-            arg=[path.as_posix(), kernel],
+            arg=[path, kernel],
             timeout=60_000,
         )
-        return page
 
     def run_all(self, page: Page) -> None:
         """Run All Cells, as the menu does. Returns at once: the promise of the command is left alone."""
