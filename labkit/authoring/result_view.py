@@ -88,7 +88,7 @@ def stopped(failure: Failure) -> str:
     from labkit.view import Replay
 
     marks = [mark | {"label": failure.message} for mark in failure.document["marks"]]
-    return Replay(failure.document, marks=marks).fragment()
+    return Replay(failure.document, marks=marks, layout="compact").fragment()
 
 
 def failure_html(failure: Failure, slip: str = "") -> str:

@@ -18,19 +18,20 @@ import traitlets
 
 from labkit.errors import LabkitError
 from labkit.view import assets
-from labkit.view.director import Director
+from labkit.view.director import Director, Focus
 from labkit.view.kernel import main_loop, shell
 from labkit.view.languages import LANGUAGES, chosen_language
 from labkit.view.layout import READ, Place, positions
 from labkit.view.replay import Replay
 from labkit.view.runs import Branches
-from labkit.view.views import chosen
+from labkit.view.views import chosen, chosen_layout
 from labkit.view.window import last
 
 WINDOW = 5_000  # events in one message
 SLICE = 0.05  # real seconds that one request may run the cluster
 NOTICE = 1 / 30  # real seconds between two notices that the trace has grown
 KEPT_EVENTS = 30_000  # in a saved recording, at most: about half a megabyte
+HOLD = 0.02  # virtual seconds between the last event of a cluster that has come to rest and its outcome
 KEEP = 0.4  # real seconds of quiet before the saved recording is made anew
 
 
@@ -53,7 +54,12 @@ class LiveView(anywidget.AnyWidget):
         views: Iterable[str] | None = None,
         at: float | None = None,
         language: str | None = None,
+        layout: str = "full",
+        focus: Focus | None = None,
     ):
+        self._focus = focus or Focus()
+        self._stop = cluster.now if self._focus.outcome and cluster.now else None  # when the outcome is stated
+        self._outcomes: dict[int, dict[str, Any]] = {}  # by run, at that time
         self._cluster = cluster
         self._loop = loop
         self._handle: Any = None
@@ -72,7 +78,8 @@ class LiveView(anywidget.AnyWidget):
         self._directors: dict[int, Director] = {}  # by run
         header = cluster.trace.header()
         header.pop("marks", None)
-        header |= {"positions": self._positions(), "run": uuid.uuid4().hex[:12]}
+        header |= {"positions": self._positions(), "run": uuid.uuid4().hex[:12], "layout": chosen_layout(layout)}
+        header["title"] = self._focus.title or header["title"]
         frontend = {"_esm": assets.script("widget.js"), "_css": assets.style()}
         super().__init__(
             **frontend,
@@ -101,7 +108,9 @@ class LiveView(anywidget.AnyWidget):
         story, since = self._story(self._shown), kept_events.get("left_out", {"until": -1.0})["until"]
         captions = [caption for caption in story["captions"] if caption["to"] > since]
         kept_events |= {"story": story | {"captions": captions}, "positions": self._positions()}
-        replay = Replay(kept_events, speed=self.speed, at=at, views=self.views, language=self.language or self._spoken)
+        kept_events["title"], layout = self.header["title"], self.header["layout"]
+        language = self.language or self._spoken
+        replay = Replay(kept_events, speed=self.speed, at=at, views=self.views, language=language, layout=layout)
         missing = replay.document.get("left_out", {"events": 0})["events"]
         kept = [mark | {"count": mark["count"] - missing} for mark in self._bookmarks if mark["count"] > missing]
         if kept:
@@ -155,8 +164,18 @@ class LiveView(anywidget.AnyWidget):
     def _story(self, run: int, have: int = 0) -> dict[str, Any]:
         """The story of a run, for a player that already has its first `have` captions."""
         if run not in self._directors:
-            self._directors[run] = Director(self._runs[run].cluster.trace)
-        return self._directors[run].since(have)
+            self._directors[run] = Director(self._runs[run].cluster.trace, self._focus)
+        return self._directors[run].since(have) | {"outcome": self._outcome(run)}
+
+    def _outcome(self, run: int) -> dict[str, Any] | None:
+        """The outcome of a run in which nothing more can happen, or else the one at the time when the view was made."""
+        cluster = self._runs[run].cluster
+        if cluster.started and not cluster.loop.heap and len(cluster.trace):
+            phrases = self._focus.outcome_of(cluster) or self._directors[run].summary() or [["Nothing more happens."]]
+            return {"from": cluster.trace[-1].time + HOLD, "phrases": phrases}
+        if cluster.now == self._stop and run not in self._outcomes:
+            self._outcomes[run] = {"from": cluster.now, "to": cluster.now, "phrases": self._focus.outcome_of(cluster)}
+        return self._outcomes.get(run)
 
     def _fork(self, run: int, time: float, count: int, message: dict[str, Any]) -> None:
         error = self._try(self._runs.fork, run, time, count, *_deed(message))
@@ -181,6 +200,8 @@ class LiveView(anywidget.AnyWidget):
     def _advance(self, run: int, to: float) -> None:
         """Run towards `to`, in parts, for as long as one slice of real time lasts."""
         cluster = self._runs[run].cluster
+        if self._stop is not None and cluster.now < self._stop:
+            to = min(to, self._stop)
         end = time.perf_counter() + SLICE
         part = (to - cluster.now) / 8
         while cluster.now < to and time.perf_counter() < end:
@@ -276,19 +297,26 @@ def show(
     speed: float | None = None,
     at: float | None = None,
     language: str | None = None,
+    layout: str = "full",
+    **focus: Any,
 ) -> None:
     """Show a cluster live, with its controls.
 
     views: what is shown, in this order, by name: `show(cluster, "cluster", "logs")`; by default the cluster. The page
     opens and closes views at any time.
     speed: virtual seconds in one real second, always the same. By default time goes slower where something happens.
-    at: where the view opens, in virtual seconds; at now if not given.
+    at: where the view opens, in virtual seconds; by default at `start`, or else at now.
     language: "en" or "zh"; by default what `labkit.view.language` chose, else the page's.
+    layout: "full", "compact" or "minimal", as for `Replay`.
+    focus: title, watch, says, start, end and outcome, as `labkit.view.director.Focus` describes them. The animation
+    stops and states its outcome when nothing more can happen, and with `outcome` also where the run stands now.
 
     Outside a notebook it prints where the cluster stands. Raises LabkitError for a name that no view has, for an
     unknown language, and for a time that the run has not reached.
     """
-    shown = chosen(views)
+    shown, about = chosen(views), Focus(**focus)
+    about.check(cluster.trace)
+    at = focus.get("start") if at is None else at
     if at is not None and not 0 <= at <= cluster.now:
         raise LabkitError(f"at={at:g}: the run has come to {cluster.now:g} s; run the cluster on, or open it earlier")
     loop = main_loop()
@@ -299,7 +327,7 @@ def show(
 
     opens = None if at is None else float(at)
     pace = None if speed is None else float(speed)
-    view = LiveView(cluster, loop, views=shown, speed=pace, at=opens, language=language)
+    view = LiveView(cluster, loop, views=shown, speed=pace, at=opens, language=language, layout=layout, focus=about)
     display(view)
     handle = display(view.recording(at), display_id=True)
     view.keep_in(handle)

@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from dataclasses import replace
 from html import escape
 from pathlib import Path
 from typing import Any
 
 from labkit.display import STYLE
+from labkit.engine.trace import Trace
 from labkit.view import assets
-from labkit.view.director import story
+from labkit.view.director import Focus, say, story
 from labkit.view.evidence import evidence as verdict_evidence
 from labkit.view.evidence import violation
 from labkit.view.languages import chosen_language
 from labkit.view.layout import positions
 from labkit.view.poster import poster, poster_svg
 from labkit.view.scene import Scene, moment
-from labkit.view.views import chosen, height
+from labkit.view.views import COMPACT, chosen, chosen_layout, height
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last digit of the height
 # tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
@@ -32,6 +34,8 @@ color-scheme:light}
 @container (max-width:880px){.labkit-replay .labkit-hold{--more:30px}}
 @container (max-width:760px){.labkit-replay .labkit-hold{--more:60px}}
 @container (max-width:480px){.labkit-replay .labkit-hold{--more:120px}}
+.labkit-replay .labkit-hold.labkit-small{--more:0px}
+@container (max-width:580px){.labkit-replay .labkit-hold.labkit-small{--more:130px}}
 body[data-jp-theme-light="true"] .labkit-hold,body.vscode-light .labkit-hold{--theme:0px}
 body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--theme:4px}
 .jp-OutputArea-child:not(:has(.labkit-live)):has(+ .jp-OutputArea-child .labkit-replay[data-live]){display:none}
@@ -52,6 +56,8 @@ class Replay:
     evidence: a checker's verdict on the history of this trace's clients, for the view "history": the instant at which
         each operation takes effect, or the one that has no place. A verdict on another run is a LabkitError.
     language: of the player: "en" or "zh"; by default what `labkit.view.language` chose, else the page's.
+    layout: "full"; "compact", a small picture of the cluster alone; or "minimal", with no controls but Play.
+    focus: title, watch, says, start, end and outcome, as `labkit.view.director.Focus` describes them.
     """
 
     def __init__(
@@ -64,10 +70,20 @@ class Replay:
         views: Iterable[str] | None = None,
         evidence: Any = None,
         language: str | None = None,
+        layout: str = "full",
+        **focus: Any,
     ):
+        self.layout = chosen_layout(layout)
         self.language = chosen_language(language)
         document = dict(trace if isinstance(trace, dict) else getattr(trace, "trace", trace).document())
-        self.views = chosen(document.pop("views", None) if views is None else views)
+        own = document.pop("views", None)
+        self.views = chosen(own if views is None and layout == "full" else views)
+        self._focus = Focus(**focus)
+        if callable(self._focus.outcome):  # now, since the cluster may run on
+            self._focus = replace(self._focus, outcome=self._focus.outcome(trace))
+        if focus:
+            self._focus.check(Trace.from_document(document))
+            document["title"] = self._focus.title or document["title"]
         if evidence is not None:
             document["evidence"] = verdict_evidence(evidence, document)
             document["marks"] = [*(document.get("marks") or []), *violation(document["evidence"], document)]
@@ -76,7 +92,7 @@ class Replay:
         self.document = document
         self.speed = speed
         marks = document.get("marks") or []
-        self.at: int | float = at if at is not None else marks[0]["seq"] if marks else 0.0
+        self.at: int | float = at if at is not None else marks[0]["seq"] if marks else float(self._focus.start)
         self.live: str | None = None
 
     @property
@@ -94,9 +110,12 @@ class Replay:
         """HTML for a place in a page: the player in a frame of its own, over a still for where scripts do not run."""
         live = f' data-live="{self.live}"' if self.live else ""
         note = "<p>This is a still of a recording. Where scripts may run, it plays here.</p>"
+        if phrases := self._focus.outcome_of(None):
+            note = f"<p><b>Outcome:</b> {escape(' '.join(map(say, phrases)))}</p>{note}"
+        hold = "labkit-hold" if self.layout == "full" else "labkit-hold labkit-small"
         return (
             f'<div class="labkit-replay"{live}><style>{STYLE}{_flat(FRAME_STYLE)}</style>'
-            f'<div class="labkit-hold" style="--high:{self._height()}px">{poster(self.document, self.moment, note)}'
+            f'<div class="{hold}" style="--high:{self._height()}px">{poster(self.document, self.moment, note)}'
             f'<iframe sandbox="allow-scripts" loading="lazy" title="{escape(self._name())}: a recording of the run"'
             f' srcdoc="{escape(self._page(still=False))}"></iframe></div></div>'
         )
@@ -119,6 +138,8 @@ class Replay:
 
     def _height(self) -> int:
         """Pixels that the player needs."""
+        if self.layout != "full":
+            return COMPACT[self.layout]
         longest = max((len(str(mark.get("label", ""))) for mark in self.document.get("marks") or []), default=-1)
         banner = 0 if longest < 0 else 40 + 20 * (longest // 80)  # its text may take several lines
         runs = min(150, 14 + 25 * len(self.document["runs"])) if "runs" in self.document else 0
@@ -149,9 +170,13 @@ class Replay:
         if "runs" in document:
             runs = [run | {"events": _rounded(run["events"])} if "events" in run else run for run in document["runs"]]
             document = document | {"runs": runs}
-        document = document | {"events": _rounded(document["events"])}
+        if self._focus == Focus():  # the functions of a focus compare times with those of the trace
+            document = document | {"events": _rounded(document["events"])}
+        told = document.get("story") or story(document, self._focus)  # of the times that the player has
         whole = document | {
-            "story": document.get("story") or story(document),  # of the rounded times: its captions begin with an event
+            "story": told,
+            "now": max(document["now"], (told.get("outcome") or {"from": 0.0})["from"]),
+            "layout": self.layout,
             "positions": document.get("positions")
             or positions(document["nodes"], document.get("edges"), document["events"]),
             "at": at,

@@ -15,6 +15,14 @@ GAP = 8  # pixels between two views
 FRAME = 140  # pixels of the header, of Play and the chapters, and of the buttons below them
 CAPTION = 115  # pixels of the sentence where there is no picture beside it
 LEGEND = 26  # pixels of the signs of messages, below other views than the cluster
+COMPACT = {"compact": 400, "minimal": 320}  # pixels of a whole page with one of the small layouts
+
+
+def chosen_layout(layout: str) -> str:
+    """The name of a layout. Raises LabkitError if there is no such layout."""
+    if layout not in ("full", *COMPACT):
+        raise LabkitError(f"there is no layout {layout!r}; the layouts are full, {', '.join(COMPACT)}")
+    return layout
 
 
 def names() -> tuple[str, ...]:

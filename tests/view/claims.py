@@ -141,11 +141,11 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{}, the coordinator, crashes.": lambda facts, node: facts.happened("crash", node),
     "{} crashes.": lambda facts, node: facts.happened("crash", node),
     "{} crash.": lambda facts, nodes: all(facts.happened("crash", node) for node in nodes),
-    "{} starts again.": lambda facts, node: facts.happened("start", node),
+    "{} restarts.": lambda facts, node: facts.happened("start", node),
     "{} joins the cluster.": lambda facts, node: facts.happened("add", node),
     "{} is removed from the cluster.": lambda facts, node: facts.happened("remove", node),
     "{} pauses.": lambda facts, node: facts.happened("pause", node),
-    "{} goes on.": lambda facts, node: facts.happened("resume", node),
+    "{} resumes.": lambda facts, node: facts.happened("resume", node),
     "{} writes {} into its log.": lambda facts, node, said: any(holds(entry, said) for entry in facts.of(node, "log")),
     "{} is committed.": _committed,
     "{} entries are committed, up to {}.": lambda facts, _, said: _committed(facts, said),
@@ -246,8 +246,11 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
 
 REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answer, or what was done to the cluster
     "{}'s transaction is committed.", "{}'s transaction is off.",
-    "Nothing new: {}.", "Nothing new for {}.", "Meanwhile: {}.", "{} pass.", "{} of silence.",
-    "{} sends {} to {}.", "{} has its answer: {}.", "{} gets no answer.", "{} asks {} to store {}.",
+    "In {}, the nodes exchange {} message(s) ({}).", "For {}, nothing changes. The nodes exchange {} message(s) ({}).",
+    "Nothing changes for {}.", "Time advances by {}.", "Nothing happens for {}.", "{} receives {} from {}.",
+    "{}'s timer “{}” expires.", "{} updates its state.", "{} from {} to {} is lost.",
+    "The messages from {} to {} are lost.", "The animation skips ahead by {}.",
+    "{} sends {} to {}.", "{} receives the reply {}.", "{} receives no reply.", "{} asks {} to store {}.",
     "{} asks {} to write {}.", "{} asks {} to read {}.", "{} asks {} for the time.", "{} asks {}: {}.",
     "{} asks for promises, with number {}.", "{} proposes {}.", "{} asks the others what they have.",
     "{} tells all: {}.", "{} knows that it is written.", "{} reads {}.", "{} reads {}: {}.", "{} does {}.{}({}): {}.",
@@ -260,6 +263,9 @@ REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answe
 }  # fmt: skip
 
 WHYS: dict[str, Callable[..., bool]] = {
+    "Its variable “{}” is now {}.": lambda facts, name, value: CAPTIONS["{} sets {} to {}."](
+        facts, facts.node, name, value
+    ),
     "{} of {} voted for it: {}.": lambda facts, count, size, voters: (
         count == len(voters) >= facts.majority and facts.granted(facts.node) >= set(voters)
     ),

@@ -17,9 +17,10 @@ from labkit.view.director.caption import (
     Step,
     labels_only,
 )
+from labkit.view.director.focus import Focus, Label
 from labkit.view.director.narrator_set import narrators
 from labkit.view.director.stories import Director, story, transcript
-from labkit.view.director.templates import Phrase, duration, say, short
+from labkit.view.director.templates import Phrase, duration, join_names, say, short
 
 __all__ = [
     "DETAIL",
@@ -29,12 +30,15 @@ __all__ = [
     "Caption",
     "CaptionWarning",
     "Director",
+    "Focus",
+    "Label",
     "Narrator",
     "Phrase",
     "RunState",
     "SendRecord",
     "Step",
     "duration",
+    "join_names",
     "labels_only",
     "narrators",
     "say",

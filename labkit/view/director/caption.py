@@ -75,6 +75,16 @@ class Step(NamedTuple):
     sent: Sequence[SendRecord]
     notes: Sequence[str]
 
+    @property
+    def message(self) -> dict[str, Any]:
+        """The message that arrived, as JSON data; empty if none did."""
+        return self.flight.message if self.flight else {}
+
+    @property
+    def sender(self) -> str:
+        """The sender of the message that arrived; empty if none did."""
+        return self.flight.sender if self.flight else ""
+
 
 class RunState:
     """The state of the cluster after the latest step."""

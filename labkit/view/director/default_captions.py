@@ -26,17 +26,15 @@ class DefaultNarrator(Narrator):
         if fault is not None:
             return fault(step)
         if step.notes:
-            because = self.because(step)
+            because = cause(step) if step.flight or step.kind == "timer" else ()
             return [Caption(("{}: {}", step.node, _ended(note)), because, [step.node]) for note in step.notes]
         if not step.changed or step.kind == "start":
             return ()
         name = self.main_attribute(step)
         if name is None:
             return ()
-        words = change(step.node, name, step.before.get(name), step.changed[name])
-        return [
-            self.with_cause(step, Caption(words, self.because(step), [step.node], DETAIL, key=f"{name} {words[0]}"))
-        ]
+        effect = change(name, step.before.get(name), step.changed[name])
+        return [with_cause(step, Caption(cause(step), effect, [step.node], DETAIL, key=f"{name} {effect[0]}"))]
 
     def has_own_caption(self, step: Step) -> bool:
         """Whether the program has a template for this step: `drawn = {"says": {"rallies": "{} won {} rallies."}}`."""
@@ -49,15 +47,8 @@ class DefaultNarrator(Narrator):
         captions = []
         for name in [name for name in step.changed if name in own]:
             words = (own[name], *(step.node, short(step.changed[name]))[: own[name].count("{}")])
-            captions.append(self.with_cause(step, Caption(words, (), [step.node])))
+            captions.append(with_cause(step, Caption(words, (), [step.node])))
         return captions
-
-    def carried(self, node: str) -> dict[str, Any] | None:
-        """The attribute that the class names as its label or badge, or else the first one."""
-        state = self.run.state.get(node, {})
-        shown = [name for what, name in self.run.drawn.get(node, {}).items() if what in ("label", "badge")]
-        name = next((name for name in [*shown, *state] if name in state and name != "role"), None)
-        return {"kind": "text", "of": name} if name else None
 
     def main_attribute(self, step: Step) -> str | None:
         """The changed attribute to caption: one that the class names in `drawn`, else the first that is not a number,
@@ -70,20 +61,23 @@ class DefaultNarrator(Narrator):
         names = [name for name in step.changed if name not in minor]
         return next((name for name in names if not is_number(step.changed[name])), names[0] if names else None)
 
-    def because(self, step: Step) -> Phrase:
-        """The cause of a step: a message or a timer."""
-        if step.flight is not None:
-            return "{} sent it {}.", step.flight.sender, says(step.flight.message)
-        if step.kind == "timer" and isinstance(step.data, str):
-            return "Its timer {} went off.", step.data
-        return ()
 
-    def with_cause(self, step: Step, caption: Caption) -> Caption:
-        """Make the caption begin when the message that caused the step was sent, and label that message."""
-        if step.flight is not None:
-            caption.since = step.flight.time
-            caption.labels = {step.flight.id: says(step.flight.message)}
-        return caption
+def cause(step: Step) -> Phrase:
+    """What made a node take a step."""
+    if step.flight is not None:
+        return "{} receives {} from {}.", step.node, says(step.flight.message), step.flight.sender
+    if step.kind == "timer" and isinstance(step.data, str):
+        return "{}'s timer “{}” expires.", step.node, step.data
+    return "{} updates its state.", step.node
+
+
+def with_cause(step: Step, caption: Caption) -> Caption:
+    """Make the caption begin when the message that caused the step was sent, or those that are lost, and label them."""
+    flights = step.sent if step.kind == "drop" else [step.flight] if step.flight else []
+    if flights:
+        caption.since = flights[0].time
+        caption.labels |= {flight.id: says(flight.message) for flight in flights}
+    return caption
 
 
 def is_number(value: Any) -> bool:
@@ -91,21 +85,21 @@ def is_number(value: Any) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool)
 
 
-def change(node: str, name: str, old: Any, new: Any) -> Phrase:
+def change(name: str, old: Any, new: Any) -> Phrase:
     """A change of a public attribute in words."""
     if isinstance(old, list) and isinstance(new, list):
         longer, shorter = (new, old) if len(new) > len(old) else (old, new)
         first = next((i for i, item in enumerate(shorter) if item != longer[i]), len(shorter))
         if len(longer) == len(shorter) + 1 and longer[first + 1 :] == shorter[first:]:
-            words = "{} adds {} to {}." if longer is new else "{} removes {} from {}."
-            return words, node, short(longer[first]), name
+            words = "It adds {} to “{}”." if longer is new else "It removes {} from “{}”."
+            return words, short(longer[first]), name
         if first < len(longer) == len(shorter) and longer[first + 1 :] == shorter[first + 1 :]:
-            return "{} sets {}[{}] to {}.", node, name, first, short(new[first])
+            return "It stores {} in {}[{}].", short(new[first]), name, first
     if isinstance(old, Mapping) and isinstance(new, Mapping) and "$" not in new:
         other = [key for key in new if key not in old or old[key] != new[key]]
         if len(other) == 1:
-            return "{} sets {}[{}] to {}.", node, name, other[0], short(new[other[0]])
-    return "{} sets {} to {}.", node, name, short(new)
+            return "It stores {} in {}[{}].", short(new[other[0]]), name, other[0]
+    return "Its variable “{}” is now {}.", name, short(new)
 
 
 def says(message: Mapping[str, Any]) -> str:
@@ -119,7 +113,8 @@ def says(message: Mapping[str, Any]) -> str:
     field = fields[0] if len(fields) == 1 else next((field for field in _SAYING if field in message), None)
     if field is None or isinstance(message[field], list | dict) or message[field] in ("", None):
         return name
-    return f"{name} {short(message[field], 14)}"
+    value = short(message[field], 14)
+    return f"{name} “{value}”" if isinstance(message[field], str) else f"{name} {value}"
 
 
 def _ended(text: str) -> str:
@@ -133,8 +128,8 @@ def _ended(text: str) -> str:
 def _start(step: Step) -> Sequence[Caption]:
     if step.data is None or step.data <= 1:
         return ()
-    words = ("{} starts again.", step.node)
-    return [Caption(words, ("It knows only what is on its disk.",), [step.node], HEADLINE, "fault", chapter=words)]
+    words = ("{} restarts.", step.node)
+    return [Caption(words, ("Only the data on its disk has survived.",), [step.node], HEADLINE, "fault", chapter=words)]
 
 
 def _crash(step: Step) -> Sequence[Caption]:
@@ -148,22 +143,43 @@ def _crash(step: Step) -> Sequence[Caption]:
     return [Caption(words, why, [step.node], HEADLINE, "fault", chapter=words, many="{} crash.")]
 
 
+_DROPPED = {
+    "loss": "The sender is not notified.",
+    "corrupt": "It was corrupted in transit.",
+    "queue": "The link's queue is full.",
+    "down": "The receiver is down.",
+    "partition": "No message crosses the partition.",
+    "cut": "The link is cut.",
+}
+UNPREDICTABLE = ("loss", "corrupt", "queue")  # the other reasons follow from a fault that has its own caption
+
+
+def _drop(step: Step) -> Sequence[Caption]:
+    receivers = list(dict.fromkeys(flight.receiver for flight in step.sent))
+    words: Phrase = "{} from {} to {} is lost.", says(step.sent[0].message), step.node, receivers[0]
+    if len(step.sent) > 1:
+        words = "The messages from {} to {} are lost.", step.node, receivers
+    why = (_DROPPED[step.data],) if step.data in _DROPPED else ()
+    weight = STEP if step.data in UNPREDICTABLE else DETAIL
+    return [with_cause(step, Caption(words, why, [step.node, *receivers], weight, "loss", key=f"drop {step.data}"))]
+
+
 def _partition(step: Step) -> Sequence[Caption]:
     groups = step.data[3]
-    words = ("The network splits: {}.", sides(groups))
-    why = ("No message gets from one side to the other.",)
+    words = ("The network is partitioned: {}.", sides(groups))
+    why = ("No message crosses the partition.",)
     nodes = [node for group in groups for node in group]
-    return [Caption(words, why, nodes, HEADLINE, "fault", chapter=("The network splits",))]
+    return [Caption(words, why, nodes, HEADLINE, "fault", chapter=("Network partition",))]
 
 
 _LINKS = {
-    "loss": "{} of the messages get lost",
-    "duplicate": "{} of the messages come twice",
-    "corrupt": "{} of the messages are altered on their way",
-    "reorder": "{} of the messages overtake others",
+    "loss": "{} of the messages are lost",
+    "duplicate": "{} of the messages are duplicated",
+    "corrupt": "{} of the messages are corrupted",
+    "reorder": "{} of the messages are reordered",
     "latency": "messages take {}",
     "cut": "no message gets through",
-    "clog": "messages wait on their way",
+    "clog": "messages are held back",
 }
 
 
@@ -209,7 +225,7 @@ def _slow(step: Step) -> Sequence[Caption]:
     return [
         Caption(
             ("{} becomes slow.", step.node),
-            ("Each message takes it {}.", duration(seconds)),
+            ("It needs {} to handle each message.", duration(seconds)),
             [step.node],
             STEP,
             "fault",
@@ -219,7 +235,7 @@ def _slow(step: Step) -> Sequence[Caption]:
 
 def _clock(step: Step) -> Sequence[Caption]:
     node, jump, rate = step.node, float(step.data.get("jump") or 0.0), step.data.get("rate", 1)
-    words: Phrase = ("{}'s clock is right again.", node)
+    words: Phrase = ("{}'s clock is correct again.", node)
     if rate != 1:
         words = "{}'s clock runs {} times as fast.", node, short(rate)
     elif offset := float(step.data.get("offset") or 0.0):
@@ -239,14 +255,14 @@ def _ok(step: Step) -> Sequence[Caption]:
     if step.flight is None:
         return ()
     answer = says(step.flight.message)
-    words = ("{} has its answer: {}.", step.node, answer)
+    words = ("{} receives the reply {}.", step.node, answer)
     nodes = [step.node, step.flight.sender]
     return [Caption(words, (), nodes, DETAIL, labels={step.flight.id: answer}, since=step.flight.time)]
 
 
 def _info(step: Step) -> Sequence[Caption]:
-    why = ("It may have been done, or not: {}.", short(step.data, 60))
-    return [Caption(("{} gets no answer.", step.node), why, [step.node])]
+    why = ("The request may or may not have taken effect: {}.", short(step.data, 60))
+    return [Caption(("{} receives no reply.", step.node), why, [step.node])]
 
 
 def _nothing(step: Step) -> Sequence[Caption]:
@@ -257,12 +273,13 @@ _SETTINGS = ("link", "clock", "slow", "faulty")  # at the very beginning they se
 _FAULTS: dict[str, Callable[[Step], Sequence[Caption]]] = {
     "start": _start,
     "crash": _crash,
-    "add": _plain("{} joins the cluster.", "The others know nothing of it until they are told.", HEADLINE),
-    "remove": _plain("{} is removed from the cluster.", "It is gone for good, and its disk with it.", HEADLINE),
+    "add": _plain("{} joins the cluster.", "The other nodes do not know about it yet.", HEADLINE),
+    "remove": _plain("{} is removed from the cluster.", "Its disk is removed with it.", HEADLINE),
+    "drop": _drop,
     "partition": _partition,
-    "heal": _plain("The network is whole again.", "Messages get everywhere.", HEADLINE),
-    "pause": _plain("{} pauses.", "It does nothing, and what is sent to it waits."),
-    "resume": _plain("{} goes on.", "Now it handles what has waited."),
+    "heal": _plain("The network heals.", "All nodes can reach each other again.", HEADLINE),
+    "pause": _plain("{} pauses.", "Messages to it wait until it resumes."),
+    "resume": _plain("{} resumes.", "It now handles the messages that were waiting."),
     "link": _link,
     "slow": _slow,
     "clock": _clock,

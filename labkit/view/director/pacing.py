@@ -7,7 +7,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from labkit.view.director.caption import LABELS_ONLY, Caption
+from labkit.view.director.caption import DETAIL, LABELS_ONLY, Caption
 from labkit.view.director.step_reader import Arrivals
 from labkit.view.director.templates import Phrase, duration, say
 
@@ -15,14 +15,17 @@ SHORTEST = 1.2  # real seconds that a caption stays, at least
 LONGEST = 3.7  # and at most
 READ = 0.003  # real seconds added per character when a template is shown for the first time
 FLIGHT = 0.8  # real seconds that an important message is on the screen, at least
+LEAD = 0.6  # real seconds for the flight of the message that causes a caption, before its words appear
 QUIET = 0.7  # real seconds that a quiet period takes, at most
 MOMENT = 1e-5  # virtual seconds between two captions of the same instant
 HELD = 0.1  # virtual seconds that a caption waits, at most, for the messages of its step to arrive
 FRESH_FAULTS = 4  # the first so many faults of a kind reset the repetition counts
 AT_ONCE = {1: 2, 2: 4, 3: 8}  # by weight: how often a caption is repeated without a break
 BREAK = {1: 15.0, 2: 2.0, 3: 3.0}  # by weight: real seconds of the first break; each further one is that much longer
+OUTDATED = 3  # changes in a gap after which the previous caption gives way to a summary
 LABELS = 12  # labelled messages in one caption, at most
 FOLDED = 8  # skipped captions in the first summary; each further one holds that many more
+IDLE_TRAFFIC = "For {}, nothing changes. The nodes exchange {} message(s) ({})."
 
 CaptionData = dict[str, Any]  # a caption as the frontend reads it
 Votes = dict[str, tuple[list[str], int]]  # for each node that collects votes, whose it has, and how many it needs
@@ -56,13 +59,15 @@ class RepetitionLimit:
 class Pacing:
     """Turns the narrators' captions into a sequence that covers the run without gaps, as JSON data.
 
-    A caption that repeats is skipped for longer and longer, and each skipped period gets one summary.
+    A caption that repeats is skipped for longer and longer, and each skipped period gets one summary. The
+    sequence begins at the virtual time `start`.
     """
 
-    def __init__(self, arrivals: Arrivals, names: dict[Any, str], votes: Callable[[], Votes]) -> None:
+    def __init__(self, arrivals: Arrivals, names: dict[Any, str], votes: Callable[[], Votes], start: float) -> None:
         self.captions: list[CaptionData] = []  # they cover the run up to `_edge`
         self.last_change = -1.0  # when a public attribute changed last
-        self._edge = 0.0
+        self.untold = deque([-1.0] * OUTDATED, OUTDATED)  # the times of the latest visible changes without a caption
+        self._edge = start
         self._open: CaptionData | None = None  # the caption that begins there, if one does
         self._latest = "", -1.0  # what the open caption is of, and when it happened
         self._new = False  # whether its template is shown for the first time
@@ -93,7 +98,11 @@ class Pacing:
             self._merge(caption)
             return
         if self._repetitions.reached(key, caption.weight, self._playing_time):
-            self._join(caption, time, rest)
+            if caption.weight == DETAIL and caption.kind == "step":
+                self.untold += [time] * OUTDATED
+                self._rest = min(self._rest, time - MOMENT)
+            else:
+                self._join(caption, time, rest)
             self._leave_out(time)
             return
         since = self._begin(caption, time, sent)
@@ -183,11 +192,19 @@ class Pacing:
             rest = min(max(self._rest, self._earliest()), end)
             if end - rest <= max((rest - start) / 2, 3 * self._typical_latency):
                 rest = end
-            segments.append(self._open | {"to": rest, "seconds": self._seconds(self._open, start, rest)})
+            segments.append(self._open | {"to": rest} | self._timing(self._open, rest))
             start = rest
         if start < end:
             segments.append(self._gap(start, end))
         return segments
+
+    def _timing(self, caption: CaptionData, end: float) -> dict[str, float]:
+        """A caption's real "seconds", and the "lead": those of them that pass before its event."""
+        if "at" not in caption:
+            return {"seconds": self._seconds(caption, caption["from"], end)}
+        ahead = caption["at"] - caption["from"]
+        lead = round(LEAD * ahead / max(ahead, self._typical_latency / 2), 2)
+        return {"lead": lead, "seconds": round(lead + self._seconds(caption, caption["at"], end), 2)}
 
     def _seconds(self, caption: CaptionData, start: float, end: float) -> float:
         """How long a caption stays: long enough to read it, and to see its messages travel."""
@@ -213,7 +230,7 @@ class Pacing:
         for message_type, count in arrived.items():
             counts[self._names.get(message_type, "message")] += count
         del counts[""]
-        common = [f"{name} ×{count}" for name, count in counts.most_common(2)]
+        common = [name for name, _ in counts.most_common(2)] + ["others"] * (len(counts) > 2)
         changed, span = self.last_change > start, duration(end - start)
         seconds = min(QUIET, 0.2 + end - start)
         if self._skipped:
@@ -223,13 +240,17 @@ class Pacing:
             shown = {"from": start, "to": end, "at": time, "weight": 1, "kind": "same", "words": list(summary)}
             return shown | {"seconds": round(max(seconds, SHORTEST), 2)}
         if common:
-            words = ["Meanwhile: {}." if changed else "Nothing new: {}.", common]
+            template = "In {}, the nodes exchange {} message(s) ({})." if changed else IDLE_TRAFFIC
+            words = [template, span, counts.total(), common]
         elif changed:
-            words = ["{} pass.", span]
+            words = ["Time advances by {}.", span]
         else:
-            words = ["Nothing new for {}." if arrived else "{} of silence.", span]
-        kind = "same" if changed or common else "quiet"
-        return {"from": start, "to": end, "weight": 1, "kind": kind, "seconds": round(seconds, 2), "words": words}
+            words = ["Nothing changes for {}." if arrived else "Nothing happens for {}.", span]
+        gap = {"from": start, "to": end, "weight": 1, "kind": "same" if changed or common else "quiet", "words": words}
+        if changed and self.untold[0] > start and end - start > 4 * self._typical_latency > 0:
+            gap |= {"headline": True, "words": ["The animation skips ahead by {}.", span], "why": words * bool(common)}
+            seconds = max(seconds, SHORTEST)
+        return gap | {"seconds": round(seconds, 2)}
 
     def _as_data(self, caption: Caption, since: float, time: float, gap: bool) -> CaptionData:
         """A caption as the frontend reads it. It begins a chapter if it says so, or after a gap."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterator
+from heapq import heappop, heappush
 from itertools import chain
 from typing import Any
 
@@ -40,6 +41,34 @@ class Arrivals:
         self._counted = (-1.0, 0, Counter())
 
 
+class Losses:
+    """The dropped messages, as steps of the kind "drop" at their sender: `sent` is what was lost, and `data` is why.
+
+    A message that is dropped when it is sent is drawn half of its way, so that is the time of its step. Those that a
+    node sends at one instant form one step.
+    """
+
+    def __init__(self) -> None:
+        self.count = 0
+        self._due: list[tuple[float, int, tuple[Any, ...]]] = []  # a heap: time, message id, key of the group
+        self._groups: dict[tuple[Any, ...], list[tuple[float, SendRecord]]] = {}
+
+    def add(self, flight: SendRecord, time: float, reason: str) -> None:
+        self.count += 1
+        key = flight.sender, reason, time, flight.name
+        seen = (time + flight.due) / 2 if time == flight.time and flight.due else time
+        self._groups.setdefault(key, []).append((seen, flight))
+        heappush(self._due, (seen, flight.id, key))
+
+    def until(self, time: float) -> Iterator[Step]:
+        """The steps up to a time that were not given yet."""
+        while self._due and self._due[0][0] <= time:
+            seen, id, key = heappop(self._due)
+            if (seen, id) == max((seen, flight.id) for seen, flight in self._groups[key]):
+                flights = [flight for _, flight in self._groups.pop(key)]
+                yield Step(seen, "drop", key[0], None, key[1], {}, {}, flights, ())
+
+
 class StepReader:
     """Yields each relevant step of a growing trace once.
 
@@ -54,6 +83,7 @@ class StepReader:
         self._flights: dict[Any, tuple[Any, ...]] = {}
         self._wants: dict[Any, bool] = {}  # by class of message
         self.arrivals = Arrivals()
+        self.losses = Losses()
 
     def steps(self) -> Iterator[Step]:
         """The steps since the last call. The run's state is that after the step that was given last."""
@@ -112,7 +142,8 @@ class StepReader:
                     flights[id] = (*flights[id][:5], data)  # as it will arrive
                 continue
             if kind == "drop":
-                flights.pop(id, None)
+                if id in flights:
+                    self.losses.add(self._flight(flights.pop(id)), time, data)
                 continue
             if kind == "ok" and node == who and time == at:  # a client has its answer
                 cause, about, matters = kind, data, True

@@ -45,7 +45,9 @@ def join_names(names: Sequence[str]) -> str:
 
 
 def duration(seconds: float) -> str:
-    """A span of virtual time: "163 ms", "1.2 s"."""
+    """A span of virtual time: "163 ms", "1.2 s", "58 min"."""
+    if seconds >= 999.5:
+        return f"{seconds / 60:.0f} min"
     return f"{seconds * 1000:.0f} ms" if seconds < 0.9995 else f"{seconds:.3g} s"
 
 

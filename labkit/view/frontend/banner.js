@@ -2,18 +2,25 @@
 import { html, refill } from "./dom.js";
 import { seconds } from "./words.js";
 
-/** The nodes and messages that the violation of this moment is about. @param {import("./trace.js").Trace} trace
+/** The nodes and clients that a sentence names. @param {import("./trace.js").Trace} trace @param {string} sentence */
+function namedIn(trace, sentence) {
+  const words = new Set(sentence.toLowerCase().match(/\w+(?:[.-]\w+)*/g));
+  return [...trace.nodes, ...trace.clients].filter((id) => words.has(id.toLowerCase()));
+}
+
+/** The nodes and messages that the violation or the outcome of this moment is about.
+ * @param {import("./trace.js").Trace} trace
  * @param {import("./scene.js").Scene} shown */
 export function marked(trace, shown) {
   /** @type {{nodes: Set<string>, flights: Set<number>}} */
   const about = { nodes: new Set(), flights: new Set() };
+  const [template, headline] = trace.film.outcomeAt(shown.time)?.phrases[0] ?? [];
+  if (template === "{}") about.nodes = new Set(namedIn(trace, headline));
   if (!shown.mark) return about;
-  const { seq, label } = shown.mark;
-  const named = new Set(label.split(/[^\w.-]+/));
-  for (const id of [trace.node[seq], trace.peer[seq], ...trace.nodes.filter((one) => named.has(one))]) {
-    if (id) about.nodes.add(id);
-  }
+  const { seq, label, nodes = [] } = shown.mark;
+  about.nodes = new Set([namedIn(trace, label), nodes, [trace.node[seq], trace.peer[seq]]].find((ids) => ids.length));
   for (let i = shown.step[0]; i < shown.count; i += 1) {
+    if (!about.nodes.has(trace.node[i])) continue;
     if (trace.kind[i] === "send") about.flights.add(i);
     else if (trace.match[i] >= 0) about.flights.add(trace.match[i]);
   }

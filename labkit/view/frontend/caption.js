@@ -3,8 +3,10 @@ import { causesOf, eventOf, TOGETHER } from "./causes.js";
 import { lightUp, relation } from "./causality.js";
 import { isGap } from "./film.js";
 import { button, html, refill, setText } from "./dom.js";
-import { label, say } from "./language.js";
+import { label, say, t } from "./language.js";
 import { seconds } from "./words.js";
+
+const LONG = 70; /* letters of a sentence that is set in smaller type */
 
 export class CaptionPanel {
   /** @param {import("./player.js").Player} player */
@@ -39,12 +41,16 @@ export class CaptionPanel {
     );
   }
 
-  /** What is told at the cursor. While nothing new happens, what was told last stays. @returns
+  /** What is told at the cursor: a violation there, or else the latest caption. @returns
    * {import("./film.js").Caption | undefined} */
   get caption() {
-    const { film, time } = this.player;
-    const index = film.indexAt(time);
-    return film.captions.slice(0, index + 1).findLast((caption) => !isGap(caption)) ?? film.captions[index];
+    const { film, time, scene } = this.player;
+    if (scene?.mark?.kind !== "violation") return film.toldAt(time);
+    const { label, nodes } = scene.mark;
+    if (this.violation?.words[1] !== label || this.violation.from !== time) {
+      this.violation = { kind: "violation", words: ["{}", label], nodes, from: time, to: time, seconds: 0, weight: 3 };
+    }
+    return /** @type {import("./film.js").Caption} */ (this.violation);
   }
 
   /** The message that brings about what is told next, or else the first to arrive of those that the story is about;
@@ -62,19 +68,22 @@ export class CaptionPanel {
   draw() {
     const { film, time, trace, waiting } = this.player;
     const here = film.captions[film.indexAt(time)];
-    const message = this._message();
-    const key = [film.version, film.indexAt(time), message, waiting].join();
-    if (key === this.key) return;
-    this.key = key;
     const { caption } = this;
-    setText(this.when, this._when(here));
-    this.element.classList.toggle("lk-violated", caption?.kind === "violation");
-    const [words, why] = caption
-      ? [say(caption.words), caption.why ? say(caption.why) : ""]
-      : ["Nothing has happened yet", this._hint()];
+    const violated = caption?.kind === "violation";
+    const outcome = violated ? null : film.outcomeAt(time);
+    const message = violated || outcome ? -1 : this._message();
+    const key = [film.version, film.indexAt(time), message, waiting, Boolean(outcome)].join();
+    if (key === this.key && caption === this.told) return;
+    this.key = key;
+    setText(this.when, outcome ? t("Outcome") : violated ? "" : this._when(here));
+    this.element.classList.toggle("lk-violated", violated);
+    this.element.classList.toggle("lk-outcome", Boolean(outcome));
+    const [words, ...details] = outcome?.phrases.map(say) ?? this._sentences(caption, here);
+    const why = details.join(" ");
+    this.words.classList.toggle("lk-long", words.length > LONG);
     setText(this.words, words.replaceAll(" = ", "\u00a0=\u00a0")); /* no line breaks within "x = 7" */
     setText(this.why, waiting ? "The cluster is slower than the picture, which waits for it." : why);
-    this.because.hidden = !caption || eventOf(trace, caption) < 0;
+    this.because.hidden = !caption || Boolean(outcome) || eventOf(trace, caption) < 0;
     this.problems.hidden = !film.problems.length;
     setText(this.problems, film.problems.join("\n"));
     this.lost.hidden = message < 0;
@@ -91,16 +100,24 @@ export class CaptionPanel {
     this.told = caption;
   }
 
-  _hint() {
-    return this.player.port ? "Press play, or run the cluster in a cell: cluster.run(5)." : "This trace is empty.";
+  /** The headline and its reason. @param {import("./film.js").Caption | undefined} caption
+   * @param {import("./film.js").Caption | undefined} here */
+  _sentences(caption, here) {
+    const { film, port, trace } = this.player;
+    if (caption) return [say(caption.words), say(caption.why ?? [])];
+    if (here && trace.title.endsWith("?")) return [trace.title];
+    if (here) return [film.start ? trace.title : say(["The run begins."])];
+    const hint = port ? "Press play, or run the cluster in a cell: cluster.run(5)." : "This trace is empty.";
+    return ["Nothing has happened yet", hint];
   }
 
   /** The line above the sentence: that nothing new happens, or the chapter.
    * @param {import("./film.js").Caption | undefined} here */
   _when(here) {
     const { film, time } = this.player;
-    if (!here) return "";
+    if (!here || (!this.caption && time <= film.start)) return "";
     if (isGap(here)) return here === this.caption ? "" : say(here.words);
+    if (here !== this.caption) return "";
     const name = say(film.chapters(time).findLast(({ from }) => from <= time)?.name ?? [""]);
     return name === say(here.words).replace(/[.。]$/, "") ? "" : name;
   }

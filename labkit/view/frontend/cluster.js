@@ -1,4 +1,5 @@
 /* The picture of the cluster at one moment: nodes, links, messages in flight, partition. SVG, reusing its elements. */
+import { coloured } from "./colours.js";
 import { set, setText, svg } from "./dom.js";
 import { votesAt } from "./film.js";
 import { Flights } from "./flights.js";
@@ -84,11 +85,13 @@ export class Picture {
     }
     this.layers.clients.replaceChildren(...this.trace.clients.map((id) => {
       const { x, y } = this.at.get(id);
+      const roomy = height / (this.clientCount + 1) > 56;
       return svg(
         "g",
         { class: "lk-client", transform: `translate(${x} ${y})` },
         svg("rect", { x: -27, y: -15, width: 54, height: 30, rx: 7 }),
         svg("text", { dy: "0.35em", translate: "no" }, shortName(id, 7)),
+        svg("text", { class: "lk-state", x: roomy ? -27 : 32, y: roomy ? 28 : 0, dy: "0.35em", translate: "no" }),
       );
     }));
     const ids = this.trace.nodes;
@@ -148,6 +151,7 @@ export class Picture {
         voted: voted.get(node.id),
         voters: scene.counts.nodes,
         carry: emphasis.film.carries[node.id],
+        state: node.up ? coloured(emphasis.film, node.id, scene.time, node) : {},
         lit: lit.has(node.id),
         selected: emphasis.selected?.type === "node" && emphasis.selected.id === node.id,
         ticked: emphasis.ticked.has(node.id),
@@ -156,6 +160,7 @@ export class Picture {
         side: crossing && node.group >= 0 ? String.fromCharCode(65 + node.group) : "",
       });
     }
+    this._clients(scene, emphasis);
     for (const node of scene.nodes) {
       if (!node.note && this.shapes.get(node.id).bubble.style.display) continue;
       this.shapes.get(node.id).say(
@@ -190,6 +195,17 @@ export class Picture {
       );
     }
     this._flights(scene, emphasis);
+  }
+
+  /** @param {import("./scene.js").Scene} scene @param {Emphasis} emphasis */
+  _clients({ time }, { film, markedNodes }) {
+    this.trace.clients.forEach((id, i) => {
+      const { text = "", colour } = coloured(film, id, time);
+      const shape = this.layers.clients.children[i];
+      set(shape, "class", markedNodes.has(id) ? "lk-client lk-marked" : "lk-client");
+      set(shape, "data-colour", colour ?? "");
+      setText(shape.lastChild, text);
+    });
   }
 
   /** Encloses each side of a partition. @param {import("./scene.js").Scene} scene @returns {boolean} whether

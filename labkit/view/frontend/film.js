@@ -6,10 +6,12 @@
  * @property {number} from  virtual seconds
  * @property {number} to
  * @property {number} seconds  real ones, at normal pace
- * @property {"step" | "fault" | "violation" | "quiet" | "same"} kind
+ * @property {"step" | "loss" | "fault" | "violation" | "quiet" | "same"} kind
  * @property {any[]} words  a template and its values
  * @property {any[]} [why]
  * @property {number} [at]  when it happens, if not at `from`
+ * @property {number} [lead]  those of its real seconds that pass before `at`
+ * @property {boolean} [headline]  of a gap: the state changes so much that the previous caption no longer fits it
  * @property {string[]} [nodes]
  * @property {[number, string][]} [messages]  id of a message, and what it says
  * @property {Object<string, {from: string[], need: number, later?: [string, number][]}>} [votes]  later: who, and when
@@ -18,7 +20,10 @@
  * @property {any[]} [title]
  */
 /** @typedef {{kind: "log" | "queue" | "cells" | "fill" | "text", of: any, upto?: string, discarded?: string, open?: string,
- * keys?: boolean, has?: any}} Carry */
+ * keys?: boolean, has?: any, values?: any[]}} Carry */
+/** @typedef {{from: number, to?: number, phrases: any[][]}} Outcome  the headline and the details of the last frame */
+/** @typedef {{captions?: Caption[], carries?: Object<string, Carry>, problems?: string[], outcome?: Outcome | null,
+ * watched?: Object<string, [number, string, string | null][]>}} Story  `watched`: by node, time, label and colour */
 /** @typedef {{first: number, last: number, name: any[], from: number, to: number, start: number, seconds: number}}
  * Chapter */
 
@@ -38,8 +43,10 @@ export function votesAt(caption, time) {
 const CRUISE = 0.25; /* virtual seconds in a real one, while a running cluster does nothing new */
 
 export class Film {
-  /** @param {{captions?: Caption[], carries?: Object<string, Carry>, problems?: string[]}} [story] */
-  constructor({ captions = [], carries = {}, problems = [] } = {}) {
+  /** @param {Story} [story] */
+  constructor({ captions = [], carries = {}, problems = [], outcome = null, watched } = {}) {
+    this.outcome = outcome;
+    this.watched = watched;
     this.captions = captions;
     this.carries = carries;
     this.problems = problems;
@@ -57,8 +64,10 @@ export class Film {
   }
 
   /** What a running cluster tells: captions from `start` on take the place of those that were there.
-   * @param {{start: number, captions: Caption[], carries: Object<string, Carry>, problems?: string[]}} more */
-  take({ start, captions, carries, problems = [] }) {
+   * @param {Story & {start: number}} more */
+  take({ start, captions, carries, problems = [], outcome = null, watched }) {
+    this.outcome = outcome;
+    this.watched = watched;
     this.captions = [...this.captions.slice(0, start), ...captions];
     this.carries = carries;
     this.problems = problems;
@@ -85,6 +94,32 @@ export class Film {
     return open ? Math.max(seconds, (to - from) / CRUISE) : seconds;
   }
 
+  /** The virtual time at which it begins. */
+  get start() {
+    return this.captions[0]?.from ?? 0;
+  }
+
+  /** The outcome, if it is shown at a time. @param {number} time */
+  outcomeAt(time) {
+    const { outcome } = this;
+    return outcome && time >= outcome.from - 1e-9 && time <= (outcome.to ?? Infinity) + 1e-9 ? outcome : null;
+  }
+
+  /** The caption whose words match the picture at a time: the latest one whose event has happened. @param {number}
+   * time @returns {Caption | undefined} */
+  toldAt(time) {
+    const told = (caption) => caption.headline || (!isGap(caption) && (caption.at ?? caption.from) <= time + 1e-9);
+    return this.captions.slice(0, this.indexAt(time) + 1).findLast(told);
+  }
+
+  /** A caption's two stretches of even speed, before and after its event. @param {number} index
+   * @returns {[number[], number[]]} their bounds in virtual seconds, and in real ones from the film's start */
+  _stretches(index) {
+    const { from, to, at, lead } = this.captions[index];
+    const [start, end] = [this.starts[index], this.starts[index] + this.secondsOf(index)];
+    return lead ? [[from, Math.min(at, to), to], [start, start + lead, end]] : [[from, to], [start, end]];
+  }
+
   /** Real seconds of the whole. */
   get seconds() {
     const last = this.captions.length - 1;
@@ -100,16 +135,16 @@ export class Film {
   position(time) {
     const index = this.indexAt(time);
     if (index < 0) return 0;
-    const { from, to } = this.captions[index];
-    return this.starts[index] + this.secondsOf(index) * (to > from ? Math.min(1, (time - from) / (to - from)) : 0);
+    const [times, positions] = this._stretches(index);
+    return interpolate(time, times, positions);
   }
 
   /** @param {number} position  real seconds from the film's start @returns {number} virtual seconds */
   timeAt(position) {
     const index = before(this.starts, position, Number);
     if (index < 0) return 0;
-    const { from, to } = this.captions[index];
-    return from + (to - from) * Math.min(1, (position - this.starts[index]) / Math.max(this.secondsOf(index), 1e-9));
+    const [times, positions] = this._stretches(index);
+    return interpolate(position, positions, times);
   }
 
   /** Virtual seconds in a real one. @param {number} time */
@@ -150,6 +185,14 @@ export class Film {
     });
     return all;
   }
+}
+
+/** A piecewise linear function, constant outside its points. @param {number} x @param {number[]} xs @param {number[]}
+ * ys */
+function interpolate(x, xs, ys) {
+  const i = Math.min(before(xs, x, Number), xs.length - 2);
+  const part = xs[i + 1] > xs[i] ? (x - xs[i]) / (xs[i + 1] - xs[i]) : 0;
+  return ys[i] + (ys[i + 1] - ys[i]) * Math.min(1, Math.max(0, part));
 }
 
 /** The last index whose value is not above a bound; 0 at least, and -1 of an empty list.

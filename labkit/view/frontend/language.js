@@ -139,14 +139,12 @@ export function say([template = "", ...values]) {
 function valueOf(value) {
   const text = String(value);
   if (!tongue) return text;
-  const [, name, count] = /^(.*) (×\d+)$/.exec(text) ?? [];
-  if (name) return `${label(name)} ${count}`;
   return STORIES.get(tongue.name)[`{${text}}`] ?? (MEASURE.test(text) ? t(text) : text);
 }
 
 /** Several names: "n1, n2 and n3". @param {any[]} names */
 function together(names) {
-  const all = names.map(valueOf);
+  const all = names.map((name) => (tongue && STORIES.get(tongue.name)[name]) || valueOf(name));
   const shown = all.length > NAMED + 1 ? [...all.slice(0, NAMED), t(`${all.length - NAMED} others`)] : all;
   const [comma, and] = [", ", " and "].map((joint) => tongue?.exact[joint] ?? joint);
   return [shown.slice(0, -1).join(comma), ...shown.slice(-1)].filter(Boolean).join(and);

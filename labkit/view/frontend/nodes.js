@@ -5,6 +5,7 @@ import { t } from "./language.js";
 import { brief, clip, letters } from "./words.js";
 
 const CROWN = "M-13 0L-15 -11L-6.5 -5L0 -14L6.5 -5L15 -11L13 0Z";
+const INSIDE = 11; /* letters of a watched state that fit into a node; a longer text stands below it */
 
 /** A piece of a circle, clockwise from the top. @param {number} r @param {number} from @param {number} to parts of a
  * turn */
@@ -30,14 +31,16 @@ export function spoken(node) {
 }
 
 /** What a node does now, in a word or two. @param {import("./scene.js").SceneNode} node @param {Extra} extra */
-function statusOf(node, { ballot, voted, carry }) {
+function statusOf(node, { ballot, voted, carry, state }) {
   if (node.look === "down") return node.error ? "error" : "crashed";
   if (node.look === "new") return "";
   if (node.paused) return "paused";
+  if (state.text) return state.text.length > INSIDE ? "" : state.text;
   if (ballot) return `${ballot.from.length} of ${ballot.need} votes`;
   if (voted) return `voted ${voted}`;
   if (carry?.kind === "text" && carry.of !== "term" && ![null, undefined, ""].includes(node.attributes[carry.of])) {
-    return `${carry.of.replaceAll("_", " ")} ${brief(node.attributes[carry.of], 10)}`;
+    const [name, value] = [carry.of.replaceAll("_", " "), node.attributes[carry.of]];
+    return typeof value === "boolean" ? `${name}: ${value ? "yes" : "no"}` : `${name} ${brief(value, 10)}`;
   }
   return node.role ?? "";
 }
@@ -52,6 +55,7 @@ function statusOf(node, { ballot, voted, carry }) {
  * @property {string} side  its side of a partition, where they overlap
  * @property {{from: string[], need: number} | undefined} ballot  the votes that it has
  * @property {string | undefined} voted  for whom it voted
+ * @property {import("./colours.js").State} state
  * @property {number} voters
  * @property {import("./film.js").Carry | undefined} carry
  */
@@ -69,6 +73,7 @@ export class NodeShape {
     this.name = svg("text", { class: "lk-name", dy: "0.35em" });
     this.sub = svg("text", { class: "lk-sub", dy: "0.35em" });
     this.third = svg("text", { class: "lk-third", dy: "0.35em" });
+    this.state = svg("text", { class: "lk-state", dy: "0.35em", translate: "no" });
     this.carry = new CarryShape();
     this.badge = svg("g", { class: "lk-badge" }, svg("circle", { r: 8 }), svg("text", { dy: "0.35em" }));
     this.tick = svg("g", { class: "lk-tick" }, svg("circle", { r: 8 }), svg("path", { d: "M-4 0l3 3l5 -6" }));
@@ -92,7 +97,7 @@ export class NodeShape {
         },
       },
       [this.title, this.focus, this.arc, this.pips, this.ring, this.crown, this.cross, this.name, this.sub, this.third],
-      [this.carry.element, this.badge, this.tick],
+      [this.carry.element, this.state, this.badge, this.tick],
     );
     this.bubble = svg(
       "g",
@@ -123,7 +128,7 @@ export class NodeShape {
 
   /** @param {import("./scene.js").SceneNode} node @param {Extra} extra */
   draw(node, extra) {
-    const { selected, ticked, pending, marked, lit, side, ballot, carry } = extra;
+    const { selected, ticked, pending, marked, lit, side, ballot, carry, state } = extra;
     const { r } = this;
     const flags = [
       selected && "selected",
@@ -136,17 +141,22 @@ export class NodeShape {
       carry?.kind === "fill" && node.up && holds(node.attributes, carry) && "holding",
     ];
     set(this.body, "class", `lk-node lk-${node.look} ${flags.filter(Boolean).map((flag) => `lk-${flag}`).join(" ")}`);
+    set(this.body, "data-colour", state.colour ?? "");
     const status = pending ?? statusOf(node, extra);
-    set(this.body, "aria-label", `${spoken(node)}${pending || ballot || extra.voted ? `, ${status}` : ""}`);
+    const aloud = pending || ballot || extra.voted ? status : state.text;
+    set(this.body, "aria-label", `${spoken(node)}${aloud ? `, ${aloud}` : ""}`);
     setText(
       this.title,
       `${spoken(node)}${node.timer ? `\n${node.timer.name} in ${node.timer.left.toFixed(3)} s` : ""}`,
     );
     this._arc(ballot || r < 20 ? 0 : node.timer?.fraction ?? 0);
     this._pips(ballot, extra.voters);
-    this._words(status, node.up && node.label !== status ? node.label : "", node.short);
+    const below = state.text && (state.text.length > INSIDE || r < 2.9 * state.text.length) ? state.text : "";
+    const label = node.up && node.label !== status && (!state.text || node.label.startsWith("term")) ? node.label : "";
+    this._words(below && status === below ? "" : status, label, state.text ? "" : node.short);
+    this._line(this.state, below, below ? Math.max(10, this._size(below, 14, this.room)) : 0, r + 14);
     const y = r + (r > 26 ? 13 : 7);
-    this.carry.draw(node, carry, { y, room: this.room, deep: this.reach - y, small: r < 27 });
+    this.carry.draw(node, below ? undefined : carry, { y, room: this.room, deep: this.reach - y, small: r < 27 });
     const badge = node.error ? "!" : side || node.badge;
     this.badge.style.display = badge ? "" : "none";
     set(this.badge, "class", `lk-badge ${node.error ? "lk-alarm" : side ? "" : "lk-own"}`);

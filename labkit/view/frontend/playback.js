@@ -60,8 +60,9 @@ export class Playback extends Steps {
   /** @param {number} time @param {number} [count] events that have happened, when the cursor stops within an instant
    * @override */
   seek(time, count) {
-    this.time = Math.max(0, Math.min(time, this.trace.now));
-    this.count = count ?? this.trace.countAt(this.time);
+    const start = count ? 0 : this.film.start; /* only a step to an event leads to what precedes the film */
+    this.time = Math.min(Math.max(start, time), this.trace.now);
+    this.count = (time < start ? undefined : count) ?? this.trace.countAt(this.time);
     this.flow = this.position = undefined;
     this.seen = Math.max(this.seen, this.time);
     this.pausedLive = false;
@@ -75,7 +76,8 @@ export class Playback extends Steps {
 
   play() {
     if (this.playing || this.disposed) return;
-    if (!this.port && this.atNow) this.seek(0, 0);
+    const outcome = this.film.outcomeAt(this.time);
+    if (this.port ? outcome && outcome.to === undefined : this.atNow) this.seek(0, 0);
     this.say(null);
     this._start(Boolean(this.port));
   }
@@ -141,6 +143,12 @@ export class Playback extends Steps {
     this.flow = Math.min(wanted, trace.now);
     const time = this.still ? this._stop(this.flow) : this.flow;
     this._measure(this.asking && wanted >= trace.now - elapsed * this.supply, elapsed);
+    const end = film.outcome && this.time < film.outcome.from ? film.outcome.from : Infinity;
+    if (this.port && this.flow >= end) {
+      this.seek(end);
+      this.pause();
+      return;
+    }
     this.time = Math.max(this.time, time);
     this.count = trace.countAt(this.time);
     this.seen = Math.max(this.seen, this.time);

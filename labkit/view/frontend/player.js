@@ -139,6 +139,7 @@ export class Player extends Playback {
       this.legend,
       this.aloud,
     );
+    this.root.dataset.layout = trace.layout;
     this.root.setAttribute("role", "group");
     set(this.root, "aria-label", `${trace.title || "Cluster"}: the run, moment by moment. ${HELP}`);
     this.root.setAttribute("data-lm-suppress-shortcuts", "true");
@@ -380,17 +381,19 @@ export class Player extends Playback {
     this.legend.hidden = this.frame.names.every((name) => name === "cluster");
     if (!this.legend.hidden) legend(this.legend, trace, this.glyphs, shown);
     this.banner.draw(shown);
-    if (this.playing && turned && caption && caption !== this.told) {
-      this.told = caption;
-      this.tell(say(caption.words));
+    const words = film.outcomeAt(this.time)?.phrases[0] ?? (this.playing ? film.toldAt(this.time)?.words : null);
+    if (words && `${words}` !== this.told) {
+      this.told = `${words}`;
+      this.tell(say(words));
     }
   }
 
   _drawTimeline() {
-    this.timeline.draw(this.time, {
+    const violation = this.scene.mark && this.film.captions.find(({ kind, to }) => kind === "violation" && to > this.time);
+    this.timeline.draw(violation?.from ?? this.time, {
       now: this.trace.now,
       seen: this.port ? Math.max(this.seen, this.time) : Infinity,
-      open: Boolean(this.port),
+      open: Boolean(this.port) && !this.film.outcome,
     });
     this.timeline.flag(this.bookmarks.here);
   }

@@ -50,7 +50,8 @@ const CANDIDATES = new Set(["candidate", "precandidate", "pre-candidate", "propo
  * @property {Map<string, any>} links
  * @property {{id: string, term: number | null}[]} leaders
  * @property {{nodes: number, crashed: number, cutOff: number, flying: number}} counts
- * @property {{seq: number, time: number, label: string, kind: string} | null} mark  the violation shown at this step
+ * @property {{seq: number, time: number, label: string, kind: string, nodes?: string[]} | null} mark  the violation
+ *   shown at this step
  */
 
 /**
@@ -180,18 +181,21 @@ export function flightEnd(trace, seq) {
 
 function flightsAt(trace, world, time, count, fade) {
   const flights = [];
-  const candidates = [...world.flying];
+  const told = trace.film.outcomeAt(time) ? undefined : trace.film.toldAt(time);
+  /* The crosses of lost messages stay for as long as the caption is about them. */
+  const held = new Set(told?.kind === "loss" ? told.messages?.map(([id]) => trace.sent.get(id)) : []);
+  const candidates = [...world.flying, ...held];
   for (let i = upperBound(trace.drops, count - 1) - 1; i >= 0; i -= 1) {
     const drop = trace.drops[i];
     if (trace.time[drop] < time - trace.longest - fade || candidates.length > 4 * DRAWN_AT_MOST) break;
     if (trace.match[drop] >= 0) candidates.push(trace.match[drop]);
   }
-  for (const seq of candidates) {
+  for (const seq of new Set(candidates)) {
     const { end, stop, lost } = flightEnd(trace, seq);
     const sent = trace.time[seq];
     const there = Math.min(end, trace.landed.get(seq) ?? end);
     const flown = there > sent ? Math.min(1, Math.max(0, (time - sent) / (there - sent))) : 1;
-    const fading = lost && time >= end ? (time - end) / Math.max(fade, 1e-9) : 0;
+    const fading = lost && time >= end - 1e-6 ? Math.max(1e-3, held.has(seq) ? 0 : (time - end) / (fade || 1e-9)) : 0;
     if (fading >= 1) continue;
     const arrived = trace.match[seq] >= 0 && trace.match[seq] < count;
     flights.push({

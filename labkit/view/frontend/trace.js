@@ -73,6 +73,8 @@ export class Trace {
   /** @param {any} header the document without its events */
   constructor(header) {
     this.title = header.title ?? "";
+    /** @type {"full" | "compact" | "minimal"} */
+    this.layout = header.layout ?? "full";
     this.seed = header.seed;
     /** @type {string[]} */
     this.nodes = [...(header.nodes ?? [])];

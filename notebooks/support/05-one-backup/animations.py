@@ -1,0 +1,57 @@
+"""The animations of the unit "One backup". Each is named after the cell that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.engine.values import plain
+from labkit.view import Replay
+from labkit.view.director import Label, Step
+
+
+def fire(cluster: Cluster) -> Replay:
+    """The backup takes over without knowing what was sold."""
+    return _double_sale(cluster, "What does the backup know when the office fails?", 0.0, {})
+
+
+def cable(cluster: Cluster) -> Replay:
+    """Both offices sell, because one client cannot reach the primary."""
+    cut = max(event.time for event in cluster.trace.select("link"))
+    says = {
+        "link": "Ann's line to the office is cut. The office keeps running.",
+        "drop": "Ann's request to the office is lost.",
+    }
+    return _double_sale(cluster, "What if only Ann cannot reach the office?", cut, says)
+
+
+def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any]) -> Replay:
+    """Follows the first seat that is sold twice."""
+    seats = cluster.nodes["ann"].seats + cluster.nodes["bob"].seats
+    twice = sorted({seat for seat in seats if seats.count(seat) > 1})
+    sales = [
+        one.time
+        for one in cluster.trace.select("deliver")
+        if plain(cluster.trace.message(one)) in [{"$": "Seat", "number": seat} for seat in twice[:1]]
+    ]
+
+    def sale(step: Step) -> str | None:
+        if step.time in sales:
+            return f"The {step.sender} sells seat {twice[0]} to {step.node.title()}{'' if step.time == sales[0] else ' as well'}."
+        return None
+
+    def request(step: Step) -> str | None:
+        return "With no reply from the office, a customer turns to the backup." if step.node == "backup" else None
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        if "seats" not in state:
+            return f"sold: {state.get('sold', 0)}", "green" if node == "office" else "amber"
+        return f"seats: {len(state['seats'])}", None
+
+    outcome = (
+        f"Seats sold twice: {len(seats) - len(set(seats))}.",
+        "The office and the backup each counted on their own." * bool(twice),
+    )
+    says = says | {"Seat": sale, "Buy": request}
+    return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)

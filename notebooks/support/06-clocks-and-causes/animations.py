@@ -1,0 +1,40 @@
+"""The animations of the unit "Clocks and causes". Each is named after the cell that shows it."""
+
+from __future__ import annotations
+
+from labkit import Cluster
+from labkit.view import Replay
+from labkit.view.director import Step
+
+
+def milk(cluster: Cluster) -> Replay:
+    """A later write loses to an earlier one with a higher timestamp."""
+    return _phones(cluster, "Does the later change win?", 0.0)
+
+
+def clash(cluster: Cluster) -> Replay:
+    """Two concurrent writes get the same number."""
+    return _phones(
+        cluster, "Which of two simultaneous changes wins?", max(one.time for one in cluster.trace.select("invoke"))
+    )
+
+
+def _phones(cluster: Cluster, title: str, start: float) -> Replay:
+    def typed(step: Step) -> str | None:
+        if step.kind != "deliver" or not step.sent:
+            return None
+        return f"{step.sender} types “{step.message['text']}”. It gets the stamp {step.changed.get('stamp', 0):.0f}."
+
+    def note(step: Step) -> str | None:
+        phone, text = f"{step.node.title()}'s phone", step.message["text"]
+        if "text" in step.changed:
+            return f"{phone} accepts “{text}”."
+        own = cluster.trace.at(step.time).state[step.node]["stamp"]
+        return f"{phone} ignores “{text}”: stamp {step.message['stamp']:.0f} is not above {own:.0f}."
+
+    ann, bob = cluster.nodes["ann"].text, cluster.nodes["bob"].text
+    outcome = f"Both phones say “{ann}”." if ann == bob else f"Ann's phone says “{ann}”, but Bob's says “{bob}”."
+    return Replay(
+        cluster, title=title, watch=lambda node, state: state.get("text") or None,
+        says={"Typed": typed, "Note": note}, start=start, outcome=outcome,
+    )  # fmt: skip

@@ -1,0 +1,35 @@
+"""The animations of the unit "Raft for the long run". Each is named after the cell that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.view import Replay
+from labkit.view.director import Label, Step, join_names
+
+
+def five(cluster: Cluster) -> Replay:
+    """The old and the new configuration each have a majority."""
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        members = state["members"][-1] if state.get("members") else ()
+        return f"list of {len(members)}" if node in members else None
+
+    def adopted(step: Step) -> str | None:
+        leads = cluster.trace.at(step.time).state[step.node]["role"] == "leader"
+        return f"{step.node} switches to a list of {len(step.changed['members'][-1])} servers." if leads else None
+
+    def elected(step: Step) -> str | None:
+        size = len(cluster.trace.at(step.time).state[step.node]["members"][-1])
+        return (
+            f"{step.node} is elected by a majority of the list of {size}." if step.changed["role"] == "leader" else None
+        )
+
+    leaders = [id for id, node in cluster.nodes.items() if node.role == "leader"]
+    outcome = f"{join_names(leaders) or 'No server'} {'are both leaders' if len(leaders) == 2 else 'leads'}."
+    return Replay(
+        cluster, title="Can the membership change in one step?", watch=watch, outcome=outcome,
+        says={"add": "Two new servers start.", "members": adopted, "role": elected}, start=next(cluster.trace.select("add")).time,
+    )  # fmt: skip

@@ -1,0 +1,65 @@
+"""The animations of the unit "Paxos". Each is named after the cell that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.view import Replay
+from labkit.view.director import Label, Step, join_names
+
+COLOURS = {"left": "green", "right": "amber", "middle": "pink"}
+
+
+def stuck(cluster: Cluster) -> Replay:
+    """Each acceptor accepts a different proposal."""
+    return _morning(
+        cluster,
+        "What if each clerk keeps the first proposal?",
+        {"accepted_value": "{node} accepts “{value}” from {sender}."},
+    )
+
+
+def newest(cluster: Cluster) -> Replay:
+    """Acceptors change their minds after a value was chosen."""
+    return _morning(cluster, "What if clerks accept any higher number?", {"accepted_value": _accepted})
+
+
+def late(cluster: Cluster) -> Replay:
+    """An older proposal is accepted after the acceptors have reported to a newer one."""
+    winners = [id for id, node in cluster.nodes.items() if getattr(node, "chosen", None)]
+
+    def asked(step: Step) -> str | None:
+        if step.sender == winners[-1] and step.sent and step.sent[0].message["accepted_value"] is None:
+            return f"A clerk tells {step.sender.title()} that it has accepted nothing."
+        return None
+
+    return _morning(cluster, "Is it enough to ask first?", {"Prepare": asked, "accepted_value": _accepted})
+
+
+def _accepted(step: Step) -> str | None:
+    return f"A clerk accepts proposal {step.message['n']}: “{step.message['value']}”."
+
+
+def _morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Replay:
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        value = state.get("accepted_value") or state.get("chosen")
+        return (value, COLOURS.get(value)) if value else None
+
+    def sign(step: Step) -> str | None:
+        return (
+            f"{step.node.title()} has a majority, and puts up the sign “{step.changed['chosen']}”."
+            if step.changed["chosen"]
+            else None
+        )
+
+    signs = sorted({f"“{node.chosen}”" for node in cluster.nodes.values() if getattr(node, "chosen", None)})
+    outcome = (
+        f"The signs disagree: {join_names(signs)}."
+        if len(signs) > 1
+        else f"{signs[0]} is chosen."
+        if signs
+        else "No proposal has a majority, so nothing is chosen."
+    )
+    return Replay(cluster, title=title, watch=watch, says=says | {"chosen": sign}, outcome=outcome)

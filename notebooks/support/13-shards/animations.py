@@ -1,0 +1,36 @@
+"""The animations of the unit "Shards". Each is named after the cell that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.view import Replay
+from labkit.view.director import Label, Step
+
+
+def ann(cluster: Cluster) -> Replay:
+    """The old server goes on accepting writes after it has handed over its shard."""
+    start = next(cluster.trace.select("send", node="boss")).time
+    handed = next(event.time for event in cluster.trace.select("deliver") if event.peer == "boss")
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        basket = state.get("basket")
+        return None if basket is None else (f"{len(basket)} things", "amber" if node == "old" else "green")
+
+    def added(step: Step) -> str | None:
+        return (
+            f"Ann adds things to the basket on the {step.node} server."
+            if step.time > handed and "basket" in step.changed
+            else None
+        )
+
+    says = {
+        "HandOver": "The old server sends a copy of the basket.",
+        "Basket": lambda step: f"The new server stores the copy, with {len(step.message['things'])} things.",
+        "Add": added,
+        "crash": "The {node} server is switched off.",
+    }
+    outcome = f"The new server has {len(cluster.nodes['new'].basket or ())} of Ann's 100 things."
+    return Replay(cluster, title="Is it enough to send a copy?", watch=watch, says=says, start=start, outcome=outcome)

@@ -1,0 +1,43 @@
+"""The animations of the unit "Ask a majority". Each is named after the cell that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.view import Replay
+from labkit.view.director import Label, Step, join_names
+
+OWNERS = {"phone1": "Dora", "phone2": "Ann", "phone3": "Bob"}
+
+
+def speaker(cluster: Cluster) -> Replay:
+    """A read from one server misses a write to three."""
+    return _gate(cluster, "Is it enough to ask one server?")
+
+
+def battery(cluster: Cluster) -> Replay:
+    """Two majority reads see an incomplete write in the wrong order."""
+    return _gate(cluster, "Can a later read return an older gate?")
+
+
+def repair(cluster: Cluster) -> Replay:
+    """A read overtakes the repair that an earlier read has started."""
+    return _gate(cluster, "Does repair in the background help?")
+
+
+def _gate(cluster: Cluster, title: str) -> Replay:
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        return (f"gate {state['gate']}", "amber" if state["gate"] == 12 else "green") if "gate" in state else None
+
+    def gate(step: Step) -> str | None:
+        if step.node not in OWNERS:
+            return f"{step.node} stores gate {step.changed['gate']}."
+        asked = [one.peer for one in cluster.trace.select("send", node=step.node) if type(one.data).__name__ == "Read"]
+        repairs = " It sends that to all servers." * any(flight.receiver in cluster.ids for flight in step.sent)
+        return f"{OWNERS[step.node]}'s phone has asked {join_names(sorted(filter(None, asked)))}: gate {step.changed['gate']}.{repairs}"
+
+    reads = [f"{one.node} sees gate {one.data.number}" for one in cluster.trace.select("ok") if one.node != "Dora"]
+    outcome = f"{', and then '.join(reads)}.", "Dora had changed the gate to 40."
+    return Replay(cluster, title=title, watch=watch, says={"gate": gate}, outcome=outcome)
