@@ -249,7 +249,7 @@ REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answe
     "In {}, the nodes exchange {} message(s) ({}).", "For {}, nothing changes. The nodes exchange {} message(s) ({}).",
     "Nothing changes for {}.", "Time advances by {}.", "Nothing happens for {}.", "{} receives {} from {}.",
     "{}'s timer “{}” expires.", "{} updates its state.", "{} from {} to {} is lost.",
-    "The messages from {} to {} are lost.", "The animation skips ahead by {}.",
+    "The messages from {} to {} are lost.", "The animation skips ahead by {}.", "Similar steps follow for {}.",
     "{} sends {} to {}.", "{} receives the reply {}.", "{} receives no reply.", "{} asks {} to store {}.",
     "{} asks {} to write {}.", "{} asks {} to read {}.", "{} asks {} for the time.", "{} asks {}: {}.",
     "{} asks for promises, with number {}.", "{} proposes {}.", "{} asks the others what they have.",

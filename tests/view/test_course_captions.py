@@ -72,7 +72,7 @@ def test_a_failing_narrator_is_reported_once_and_default_captions_take_over(tmp_
     use_captions(tmp_path, monkeypatch, EXAMPLE.replace(CAPTION, wrong))
     with pytest.warns(CaptionWarning, match=reported) as warned:
         text = transcript(played().trace)
-    assert len(warned) == 1 and "n1 sets token to True." in text
+    assert len(warned) == 1 and "Its variable “token” is now True." in text
 
 
 @pytest.mark.parametrize(

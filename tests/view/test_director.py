@@ -76,16 +76,16 @@ def elections(seed: int) -> Cluster:
 
 
 def test_what_is_minor_in_one_protocol_is_told_of_other_programs():
-    assert any("sets heard to True" in sentence for sentence in sentences(played(Villager)))
+    assert any("Its variable “heard” is now True." in sentence for sentence in sentences(played(Villager)))
 
 
 def test_an_unknown_program_is_told_by_its_attributes():
-    assert "n2 sets rallies to 1. n1 sent it Ping 1." in sentences(played(Player))
+    assert "n2 receives Ping 1 from n1. Its variable “rallies” is now 1." in sentences(played(Player))
 
 
 def test_a_program_may_bring_its_own_words():
     assert "n2 has won 1 rallies." in sentences(played(Talker))
-    assert "n1: the game is over. Its timer note went off." in sentences(played(Noting))
+    assert "n1: the game is over. n1's timer “note” expires." in sentences(played(Noting))
 
 
 def test_own_words_with_too_many_gaps_are_refused():
@@ -195,7 +195,7 @@ def test_what_nodes_carry_goes_by_the_names_that_they_have_for_it():
     gossip = story(run("gossip", 1).trace)["carries"]["n5"]
     assert gossip == {"kind": "fill", "of": "rumours", "has": "fire"}
     assert story(run("paxos", 1).trace)["carries"]["n2"] == {"kind": "cells", "of": "accepted_value"}
-    assert story(played(Player).trace)["carries"]["n1"] == {"kind": "text", "of": "rallies"}
+    assert story(played(Player).trace)["carries"]["n1"] == {"kind": "text", "of": "rallies", "values": [0, 1]}
 
 
 @pytest.mark.parametrize("name", ["load balancing", "raft", pytest.param("bakery", marks=pytest.mark.slow)])

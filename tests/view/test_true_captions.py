@@ -34,8 +34,8 @@ def test_silence_is_silence_and_nothing_new_is_nothing_new(name):
     captions = tell(trace)
     for caption in captions:
         inside = [event.kind for event in trace if caption["from"] < event.time < caption["to"]]
-        if caption["words"][0].startswith("Nothing new"):
+        if caption["words"][0].startswith(("Nothing changes", "For {}, nothing changes")):
             assert "state" not in inside, say(caption["words"])
-        if caption["words"][0] == "{} of silence.":
+        if caption["words"][0] == "Nothing happens for {}.":
             assert "deliver" not in inside, say(caption["words"])
     assert any(caption["kind"] in ("quiet", "same") for caption in captions)

@@ -71,7 +71,6 @@ class Labels:
         self.changes: dict[str, list[list[Any]]] = {}
         self._run, self._watch = run, watch
         self._clients: dict[str, dict[str, list[Any]]] = defaultdict(lambda: {"requests": [], "replies": []})
-        self._texts: dict[str, int] = {}  # those without a colour of their own, numbered
 
     def read(self, step: Step) -> bool:
         """Call the function if a step changed its node. Returns whether the result has changed."""
@@ -83,18 +82,21 @@ class Labels:
             state = self._run.state[step.node]
         else:
             return False
-        label = self._coloured(self._watch(step.node, state))
+        label = self._coloured(step.node, self._watch(step.node, state))
         rows = self.changes.setdefault(step.node, [])
         if label == (rows[-1][1:] if rows else ["", None]):
             return False
         rows.append([step.time, *label])
         return True
 
-    def _coloured(self, result: Any) -> list[Any]:
+    def _coloured(self, node: str, result: Any) -> list[Any]:
         if result is None:
             return ["", None]
         if not isinstance(result, tuple):
-            return [str(result), COLOURS[self._texts.setdefault(str(result), len(self._texts)) % (len(COLOURS) - 1)]]
+            others = {rows[-1][1]: rows[-1][2] for other, rows in self.changes.items() if rows and other != node}
+            own = [row[2] for row in self.changes.get(node, [])[-1:] if row[2]]
+            free = [colour for colour in (*own, *COLOURS[:-1]) if colour not in others.values()]
+            return [str(result), others.get(str(result), free[0] if free else None)]
         text, colour = result
         if colour not in (*COLOURS, None):
             raise LabkitError(f"there is no colour {colour!r}; the colours are {', '.join(COLOURS)}")

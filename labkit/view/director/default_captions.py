@@ -50,6 +50,13 @@ class DefaultNarrator(Narrator):
             captions.append(with_cause(step, Caption(words, (), [step.node])))
         return captions
 
+    def carried(self, node: str) -> dict[str, Any] | None:
+        """For a protocol's node, which is coloured by its role: its label or badge, or else its first attribute."""
+        state = self.run.state.get(node, {})
+        shown = [name for what, name in self.run.drawn.get(node, {}).items() if what in ("label", "badge")]
+        name = next((name for name in [*shown, *state] if name in state and name != "role"), None)
+        return {"kind": "text", "of": name} if name else None
+
     def main_attribute(self, step: Step) -> str | None:
         """The changed attribute to caption: one that the class names in `drawn`, else the first that is not a number,
         else the first. None if all are minor."""
@@ -114,7 +121,7 @@ def says(message: Mapping[str, Any]) -> str:
     if field is None or isinstance(message[field], list | dict) or message[field] in ("", None):
         return name
     value = short(message[field], 14)
-    return f"{name} “{value}”" if isinstance(message[field], str) else f"{name} {value}"
+    return f"{name} ({value})" if isinstance(message[field], str) else f"{name} {value}"
 
 
 def _ended(text: str) -> str:
@@ -166,7 +173,9 @@ def _drop(step: Step) -> Sequence[Caption]:
 
 def _partition(step: Step) -> Sequence[Caption]:
     groups = step.data[3]
-    words = ("The network is partitioned: {}.", sides(groups))
+    words: Phrase = ("The network is partitioned: {}.", sides(groups))
+    if len(groups) == 2:
+        words = "A partition separates {} from {}.", list(groups[0]), list(groups[1])
     why = ("No message crosses the partition.",)
     nodes = [node for group in groups for node in group]
     return [Caption(words, why, nodes, HEADLINE, "fault", chapter=("Network partition",))]

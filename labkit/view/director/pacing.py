@@ -196,6 +196,8 @@ class Pacing:
             start = rest
         if start < end:
             segments.append(self._gap(start, end))
+            if len(segments) == 2 and "headline" in segments[1]:  # otherwise the caption stays during the gap
+                segments[0]["seconds"] = round(segments[0]["seconds"] + LEAD, 2)
         return segments
 
     def _timing(self, caption: CaptionData, end: float) -> dict[str, float]:
@@ -248,7 +250,8 @@ class Pacing:
             words = ["Nothing changes for {}." if arrived else "Nothing happens for {}.", span]
         gap = {"from": start, "to": end, "weight": 1, "kind": "same" if changed or common else "quiet", "words": words}
         if changed and self.untold[0] > start and end - start > 4 * self._typical_latency > 0:
-            gap |= {"headline": True, "words": ["The animation skips ahead by {}.", span], "why": words * bool(common)}
+            headline = "Similar steps follow for {}." if self._skipped else "The animation skips ahead by {}."
+            gap |= {"headline": True, "words": [headline, span], "why": words * bool(common)}
             seconds = max(seconds, SHORTEST)
         return gap | {"seconds": round(seconds, 2)}
 

@@ -113,7 +113,12 @@ class Director:
     def _carry(self, node: str) -> None:
         watched = self._focus.watch in self._run.state.get(node, {})
         offered = (self._narrators.call(one, one.carried, node) for one in self._narrators.of(node) if not watched)
-        self._carries[node] = next((one for one in offered if one), {}) or self._attributes.carried(node) or {}
+        usual = self._default if self._follows_protocol(node) and not watched else self._attributes
+        self._carries[node] = next((one for one in offered if one), {}) or usual.carried(node) or {}
+
+    def _follows_protocol(self, node: str) -> bool:
+        """Whether a narrator recognizes a node by its attributes. Some accept every node, and look at messages."""
+        return any(narrator.needs for narrator in self._narrators.of(node))
 
     def _wanted(self, message_type: Any, flight: SendRecord) -> bool:
         """Called once for each class of message, with its first instance."""
@@ -141,7 +146,7 @@ class Director:
 
     def _captions(self, step: Step) -> list[Caption]:
         if step.kind == "drop":  # a protocol's own captions say what a crash or a partition leads to
-            obvious = step.data not in UNPREDICTABLE and self._narrators.of(step.node)
+            obvious = step.data not in UNPREDICTABLE and self._follows_protocol(step.node)
             return [] if obvious else list(self._default.tell(step))
         if self._default.has_own_caption(step):
             return self._default.own_captions(step)

@@ -119,7 +119,7 @@ export class CaptionPanel {
     if (isGap(here)) return here === this.caption ? "" : say(here.words);
     if (here !== this.caption) return "";
     const name = say(film.chapters(time).findLast(({ from }) => from <= time)?.name ?? [""]);
-    return name === say(here.words).replace(/[.。]$/, "") ? "" : name;
+    return [name, `${name}.`, `${name}。`].includes(say(here.words)) ? "" : name;
   }
 
   /** Lists what led to this. @param {import("./causes.js").Cause[]} causes  the latest first; none: not any more */

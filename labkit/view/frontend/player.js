@@ -339,8 +339,9 @@ export class Player extends Playback {
 
   /** @param {boolean} all  draw the slower parts too @param {number} [stamp] */
   draw(all, stamp = performance.now()) {
-    const { trace, rate, selected, film } = this;
+    const { trace, selected, film } = this;
     if (!this.palette) return;
+    const rate = film.outcomeAt(this.time) ? 0 : this.rate; /* no note or cross lingers into the last frame */
     const shown = scene(trace, this.time, {
       count: this.count,
       fade: 0.4 * rate,
@@ -389,7 +390,8 @@ export class Player extends Playback {
   }
 
   _drawTimeline() {
-    const violation = this.scene.mark && this.film.captions.find(({ kind, to }) => kind === "violation" && to > this.time);
+    const violation = this.scene.mark &&
+      this.film.captions.find(({ kind, to }) => kind === "violation" && to > this.time);
     this.timeline.draw(violation?.from ?? this.time, {
       now: this.trace.now,
       seen: this.port ? Math.max(this.seen, this.time) : Infinity,

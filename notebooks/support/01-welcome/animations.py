@@ -45,7 +45,7 @@ def rumour(loss: float, seed: int = 1) -> Replay:
         messages = "message to {} is" if len(missed) == 1 else "messages to {} are"
         return f"{step.node}'s {messages.format(join_names(missed))} lost." if missed else None
 
-    return Replay(village, layout="minimal", start=0.1, **_story({"drop": lost}))
+    return Replay(village, layout="minimal", start=0.095, **_story({"drop": lost}))
 
 
 def village(cluster: Cluster) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import pairwise
 from typing import Any
 
 from labkit import Cluster
@@ -13,9 +14,7 @@ from labkit.view.director import Label, Step
 def cups(cluster: Cluster) -> Replay:
     """A lost reply and a lost request, which look the same to the client."""
     drops = list(cluster.trace.select("drop"))
-    pairs = [
-        (one, other) for one, other in zip(drops, drops[1:], strict=False) if (one.node, other.node) == ("ann", "shop")
-    ]
+    pairs = [(one, other) for one, other in pairwise(drops) if (one.node, other.node) == ("ann", "shop")]
     period = {}
     if pairs:
         reply, request = next((pair for pair in pairs if pair[1].time - pair[0].time < 0.1), pairs[0])

@@ -21,7 +21,7 @@ def cable(cluster: Cluster) -> Replay:
     cut = max(event.time for event in cluster.trace.select("link"))
     says = {
         "link": "Ann's line to the office is cut. The office keeps running.",
-        "drop": "Ann's request to the office is lost.",
+        "drop": "Messages between Ann and the office are lost.",
     }
     return _double_sale(cluster, "What if only Ann cannot reach the office?", cut, says)
 
@@ -38,7 +38,8 @@ def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any
 
     def sale(step: Step) -> str | None:
         if step.time in sales:
-            return f"The {step.sender} sells seat {twice[0]} to {step.node.title()}{'' if step.time == sales[0] else ' as well'}."
+            again = "" if step.time == sales[0] else " as well"
+            return f"The {step.sender} sells seat {twice[0]} to {step.node.title()}{again}."
         return None
 
     def request(step: Step) -> str | None:

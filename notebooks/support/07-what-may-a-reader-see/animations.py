@@ -62,7 +62,7 @@ def cut(cluster: Cluster) -> Replay:
     """A replica that asks the primary cannot answer during a partition."""
     says = {
         "drop": lambda step: (
-            f"{step.node.title()}'s {'question' if step.sent[0].name == 'Read' else 'update'} cannot cross the partition."
+            f"{step.node.title()}'s {'question' if step.sent[0].name == 'Read' else 'update'} is dropped."
         )
     }
     start = next(cluster.trace.select("partition")).time

@@ -34,7 +34,7 @@ def stuck(cluster: Cluster) -> Replay:
     votes = [node.voted_for for node in cluster.nodes.values() if node.voted_for]
     counts = ", ".join(f"{votes.count(candidate)} for {candidate}" for candidate in sorted(set(votes)))
     return Replay(
-        cluster, title="Does one vote each always give a leader?", says={"voted_for": vote}, start=_first_timer(cluster),
+        cluster, title="Does a vote always elect a leader?", says={"voted_for": vote}, start=_first_timer(cluster),
         watch=lambda node, state: state.get("voted_for") and f"for {state['voted_for']}",
         outcome=(_leaders(cluster), f"Votes: {counts}. A majority is {len(cluster.ids) // 2 + 1}."),
     )  # fmt: skip

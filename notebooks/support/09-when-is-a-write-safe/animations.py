@@ -52,7 +52,8 @@ def rosa(cluster: Cluster) -> Replay:
     outcome = f"Rosa is on {join_names(holders)}." if holders else "No running server has Rosa any more."
     return Replay(
         cluster, title="Can a new leader erase a saved name?", watch=watch, start=asked.time,
-        says={"ok": acknowledged, "role": elected, "log": overwritten, "heal": ""}, outcome=(outcome, "Ann had been told that the name was saved."),
+        says={"ok": acknowledged, "role": elected, "log": overwritten, "heal": ""},
+        outcome=(outcome, "Ann had been told that the name was saved."),
     )  # fmt: skip
 
 

@@ -79,7 +79,8 @@ def twice(cluster: Cluster) -> Replay:
         if step.node == first.node and any(
             flight.name == "Done" and flight.message["number"] == 1 for flight in step.sent
         ):
-            return f"{step.node} applies order 1{' again' * bool(step.before['place'])}: the rover is at {step.changed['place']} m."
+            again = " again" * bool(step.before["place"])
+            return f"{step.node} applies order 1{again}: the rover is at {step.changed['place']} m."
         return None
 
     outcome = _agreement(cluster), f"Ann ordered {cluster.nodes['ann'].done} m."

@@ -15,7 +15,7 @@ def five(cluster: Cluster) -> Replay:
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         members = state["members"][-1] if state.get("members") else ()
-        return f"list of {len(members)}" if node in members else None
+        return f"list of {len(members)}" if node in members and len(members) > 2 else None
 
     def adopted(step: Step) -> str | None:
         leads = cluster.trace.at(step.time).state[step.node]["role"] == "leader"
@@ -31,5 +31,6 @@ def five(cluster: Cluster) -> Replay:
     outcome = f"{join_names(leaders) or 'No server'} {'are both leaders' if len(leaders) == 2 else 'leads'}."
     return Replay(
         cluster, title="Can the membership change in one step?", watch=watch, outcome=outcome,
-        says={"add": "Two new servers start.", "members": adopted, "role": elected}, start=next(cluster.trace.select("add")).time,
+        says={"add": "Two new servers start.", "members": adopted, "role": elected},
+        start=next(cluster.trace.select("add")).time,
     )  # fmt: skip

@@ -65,7 +65,7 @@ def blocked(cluster: Cluster) -> Replay:
 
 
 def search(finding: Any) -> Replay | None:
-    """The counterexample to three-phase commit, from its beginning."""
+    """The counterexample to three-phase commit."""
     if finding is None:
         return None
 
@@ -83,7 +83,12 @@ def search(finding: Any) -> Replay | None:
         reason = "hears from the agency" if step.sender == "agency" else "stops waiting"
         return f"The {step.node} {reason}, and is now {step.changed['state']}."
 
-    replay: Replay = finding.view(
-        title="Can three-phase commit survive a partition?", watch=watch, says={"state": changed}, at=0.0
-    )
-    return replay
+    def lost(step: Step) -> str | None:
+        return f"The {step.node}'s {step.sent[0].name} message is lost." if step.node == "agency" else None
+
+    state = finding.run.trace.at(finding.run.trace.now).state
+    outcome = f"The airline has {state['airline']['state']}, and the hotel has {state['hotel']['state']}."
+    return Replay(
+        finding.run.trace, title="Can three-phase commit survive a partition?", watch=watch, marks=[],
+        says={"state": changed, "drop": lost}, outcome=outcome,
+    )  # fmt: skip

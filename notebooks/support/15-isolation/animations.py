@@ -77,7 +77,8 @@ def doctors(cluster: Cluster) -> Replay:
 
     def begin(step: Step) -> str | None:
         at_home = [name.title() for name in step.sent[0].message["at_home"]]
-        return f"{step.sender.title()}'s snapshot shows {join_names(at_home) + ' at home' if at_home else 'both doctors on call'}."
+        seen = f"{join_names(at_home)} at home" if at_home else "both doctors on call"
+        return f"{step.sender.title()}'s snapshot shows {seen}."
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         left = 2 - len(state.get("at_home", ()))

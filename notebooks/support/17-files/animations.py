@@ -50,7 +50,7 @@ def healing(cluster: Cluster) -> None:
         return (f"{short} to copy", "red") if short else ("0 to copy", "green")
 
     crashed = max(event.time for event in cluster.trace.select("crash"))
-    cluster.view(title="Do the lost copies come back?", watch=watch, start=crashed, outcome=outcome)
+    cluster.view(title="Do the lost copies come back?", watch=watch, start=crashed - 0.05, outcome=outcome)
 
 
 def word_count(cluster: Cluster, correct: bool) -> Replay:

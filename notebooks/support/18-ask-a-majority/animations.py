@@ -36,7 +36,8 @@ def _gate(cluster: Cluster, title: str) -> Replay:
             return f"{step.node} stores gate {step.changed['gate']}."
         asked = [one.peer for one in cluster.trace.select("send", node=step.node) if type(one.data).__name__ == "Read"]
         repairs = " It sends that to all servers." * any(flight.receiver in cluster.ids for flight in step.sent)
-        return f"{OWNERS[step.node]}'s phone has asked {join_names(sorted(filter(None, asked)))}: gate {step.changed['gate']}.{repairs}"
+        servers, gate = join_names(sorted(filter(None, asked))), step.changed["gate"]
+        return f"{OWNERS[step.node]}'s phone asks {servers}, and shows gate {gate}.{repairs}"
 
     reads = [f"{one.node} sees gate {one.data.number}" for one in cluster.trace.select("ok") if one.node != "Dora"]
     outcome = f"{', and then '.join(reads)}.", "Dora had changed the gate to 40."

@@ -488,6 +488,8 @@ export const STORY_ZH = {
   "In {}, the nodes exchange {} message(s) ({}).": "{} 内，节点交换了 {} 条消息（{}）。",
   "For {}, nothing changes. The nodes exchange {} message(s) ({}).": "{} 内状态没有变化。节点交换了 {} 条消息（{}）。",
   "The animation skips ahead by {}.": "动画快进 {}。",
+  "A partition separates {} from {}.": "网络分区把 {} 与 {} 隔开。",
+  "Similar steps follow for {}.": "类似的步骤持续了 {}。",
   "Time advances by {}.": "时间前进 {}。",
   "Nothing changes for {}.": "{} 内状态没有变化。",
   "Nothing happens for {}.": "{} 内无事发生。",

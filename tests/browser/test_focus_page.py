@@ -1,0 +1,74 @@
+"""The player shows what an animation is about: matching captions, colours, an outcome, and one violation."""
+
+import pytest
+from labkit.units.welcome.animations import rumour
+from playwright.sync_api import Page, expect
+
+from labkit.view import Replay
+from tests.harness.browser import drawn
+from tests.notebooks.executor import REPOSITORY
+from tests.view.test_focus import village
+
+pytestmark = pytest.mark.slow
+
+PLAY = """async () => {
+  const frames = [], due = [], play = document.querySelector('.lk-play');
+  const last = new Promise(requestAnimationFrame);
+  window.requestAnimationFrame = callback => due.push(callback);
+  let now = await last;
+  play.click();
+  do {
+    now += 50;
+    for (const callback of due.splice(0)) callback(now);
+    const green = [...document.querySelectorAll('[data-colour=green]')].map(one => one.dataset.node);
+    frames.push([document.querySelector('.lk-words').textContent, green]);
+  } while (play.ariaLabel === 'Pause' && frames.length < 1000);
+  return frames;
+}"""
+FITS = "document.documentElement.scrollHeight <= innerHeight && document.documentElement.scrollWidth <= innerWidth"
+
+
+def test_a_caption_appears_only_once_its_node_has_changed_colour(page: Page, tmp_path):
+    page.goto(Replay(village()).save(tmp_path / "village.html").as_uri())
+    page.wait_for_selector(".lk-words")
+    drawn(page)
+    frames = page.evaluate(PLAY)
+    heard = [(words, green) for words, green in frames if " receives " in words]
+    assert heard and all(words.split()[0] in green for words, green in heard)
+    assert frames[-1] == ["In the end, “heard” is True at n1, n3, n4 and n5.", ["n1", "n3", "n4", "n5"]]
+
+
+@pytest.mark.parametrize("width", [1100, 360])
+def test_the_first_animation_fits_its_frame_and_has_only_a_play_button(page: Page, width):
+    page.set_viewport_size({"width": width, "height": 700})
+    page.set_content(rumour(loss=0.6).fragment())
+    player = page.frame_locator("iframe")
+    player.locator(".lk-timeline").press("End")
+    expect(player.locator(".lk-words")).to_have_text("n2 never hears the rumour.")
+    expect(player.locator(".lk-marked")).to_have_attribute("data-node", "n2")
+    expect(player.locator("button:visible, select:visible")).to_have_count(1)
+    assert page.frames[1].evaluate(FITS)
+
+
+def test_a_compact_replay_tells_one_violation(page: Page):
+    cluster = village()
+    cluster.client("joe").invoke("n1", cluster.trace.message(next(cluster.trace.select("send"))), timeout=0.1)
+    cluster.run(0.2)
+    event = next(cluster.trace.select("invoke"))
+    label = "n1 ignores joe, and so does n2"
+    mark = {"kind": "violation", "seq": event.seq, "time": event.time, "nodes": ["n3"], "label": label}
+    page.set_content(Replay(cluster, marks=[mark], layout="compact").fragment())
+    player = page.frame_locator("iframe")
+    expect(player.locator(".lk-words")).to_have_text(label)
+    expect(player.locator(".lk-banner")).to_contain_text("Violated here")
+    expect(player.locator(".lk-marked")).to_contain_text(["n1", "n2", "joe"])
+    expect(player.locator(".lk-marked")).to_have_count(3)
+    assert page.locator("iframe").bounding_box()["height"] <= 420 and page.frames[1].evaluate(FITS)
+
+
+def test_the_first_animation_is_visible_on_a_laptop_without_scrolling(lab):
+    page = lab.open(REPOSITORY / "notebooks" / "01-welcome.ipynb", width=1366, height=680)  # 768, less the browser
+    page.locator(".jp-CodeCell .cm-content").first.click()
+    page.keyboard.press("Shift+Enter")
+    expect(page.frame_locator("iframe").locator(".lk-play")).to_be_visible(timeout=60_000)
+    expect(page.locator(".labkit-replay iframe")).to_be_in_viewport(ratio=0.98)
