@@ -5,8 +5,8 @@ from labkit.units.welcome.animations import rumour
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
+from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn
-from tests.notebooks.executor import REPOSITORY
 from tests.view.test_focus import village
 
 pytestmark = pytest.mark.slow
@@ -66,9 +66,15 @@ def test_a_compact_replay_tells_one_violation(page: Page):
     assert page.locator("iframe").bounding_box()["height"] <= 420 and page.frames[1].evaluate(FITS)
 
 
-def test_the_first_animation_is_visible_on_a_laptop_without_scrolling(lab):
-    page = lab.open(REPOSITORY / "notebooks" / "01-welcome.ipynb", width=1366, height=680)  # 768, less the browser
-    page.locator(".jp-CodeCell .cm-content").first.click()
-    page.keyboard.press("Shift+Enter")
-    expect(page.frame_locator("iframe").locator(".lk-play")).to_be_visible(timeout=60_000)
-    expect(page.locator(".labkit-replay iframe")).to_be_in_viewport(ratio=0.98)
+def test_a_live_run_stops_at_its_outcome(page: Page):
+    open_widget(page, village().trace.document(), speed=1.0)
+    page.evaluate(
+        """() => {
+          const story = view.model.story.bind(view.model);
+          view.model.story = (asked) => ({ ...story(asked), outcome: { from: 0.5, phrases: [["The end."]] } });
+        }"""
+    )
+    page.click(".lk-play")
+    expect(page.locator(".lk-words")).to_have_text("The end.")
+    expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(page.locator(".lk-clock")).to_have_text("0.500 s")

@@ -7,15 +7,15 @@ from tests.harness.lab import Lab
 from tests.harness.suites import COURSE
 
 
-def test_the_first_unit_opens_and_its_animation_plays(lab: Lab) -> None:
-    page = lab.open(COURSE.units[0].notebook)
+def test_the_first_animation_is_visible_on_a_laptop_without_scrolling_and_plays(lab: Lab) -> None:
+    page = lab.open(COURSE.units[0].notebook, width=1366, height=680)  # 768 pixels, less the browser's own
     page.locator(".jp-CodeCell .jp-InputPrompt").first.click()
     page.evaluate("() => { window.jupyterapp.commands.execute('notebook:run-cell'); }")
-    view = page.locator(".labkit-live").first
-    before = view.locator(".lk-clock").inner_text()
+    view = page.frame_locator(".labkit-replay iframe")
+    expect(view.locator(".lk-words")).to_have_text("Will everyone hear the rumour?")
+    expect(page.locator(".labkit-replay iframe")).to_be_in_viewport(ratio=0.98)
     view.locator(".lk-play").click()
-    expect(view.locator(".lk-clock")).not_to_have_text(before)
-    expect(view.locator(".lk-node")).to_have_count(5)
+    expect(view.locator(".lk-node[data-node=n3]")).to_have_attribute("data-colour", "green")
     assert not any(cell["error"] or cell["stderr"] for cell in lab.cells(page))
 
 
