@@ -54,9 +54,9 @@ class Attributes:
         for node in self._run.nodes:
             if name in self._run.state.get(node, {}):
                 groups[short(self._run.state[node][name])].append(node)
-        first, *others = sorted(groups.items(), key=lambda group: -len(group[1])) or [None]
-        if first is None:
+        if not groups:
             return []
+        first, *others = sorted(groups.items(), key=lambda group: -len(group[1]))
         rest: list[Phrase] = [("It is {} at {}.", *group) for group in others]
         return [
             ("In the end, “{}” is {} at {}.", name, *first),

@@ -15,7 +15,7 @@ def cups(cluster: Cluster) -> Replay:
     """A lost reply and a lost request, which look the same to the client."""
     drops = list(cluster.trace.select("drop"))
     pairs = [(one, other) for one, other in pairwise(drops) if (one.node, other.node) == ("ann", "shop")]
-    period = {}
+    period: dict[str, Any] = {}
     if pairs:
         reply, request = next((pair for pair in pairs if pair[1].time - pair[0].time < 0.1), pairs[0])
         period = {"start": _ordered_before(cluster, reply.time), "end": request.time + 0.02}
