@@ -142,6 +142,7 @@ export class Picture {
     const voted = new Map(
       Object.entries(votes).flatMap(([id, { from }]) => from.filter((one) => one !== id).map((one) => [one, id])),
     );
+    const violated = scene.mark?.kind === "violation"; /* then only the nodes that it is about stand out */
     const lit = new Set(emphasis.causes.map(({ node }) => node));
     const absent = new Set(scene.nodes.filter(({ record }) => !record.member).map(({ id }) => id));
     for (const node of scene.nodes) {
@@ -151,7 +152,7 @@ export class Picture {
         voted: voted.get(node.id),
         voters: scene.counts.nodes,
         carry: emphasis.film.carries[node.id],
-        state: node.up ? coloured(emphasis.film, node.id, scene.time, node) : {},
+        state: node.up && !violated ? coloured(emphasis.film, node.id, scene.time, node) : {},
         lit: lit.has(node.id),
         selected: emphasis.selected?.type === "node" && emphasis.selected.id === node.id,
         ticked: emphasis.ticked.has(node.id),
