@@ -80,15 +80,12 @@ def search(finding: Any) -> Replay | None:
     def changed(step: Step) -> str | None:
         if step.node == "agency" or step.changed["state"] == "uncertain":
             return None
-        reason = "hears from the agency" if step.sender == "agency" else "stops waiting"
+        reason = f"hears from the {step.sender}" if step.sender else "gets no answer in time"
         return f"The {step.node} {reason}, and is now {step.changed['state']}."
-
-    def lost(step: Step) -> str | None:
-        return f"The {step.node}'s {step.sent[0].name} message is lost." if step.node == "agency" else None
 
     state = finding.run.trace.at(finding.run.trace.now).state
     outcome = f"The airline has {state['airline']['state']}, and the hotel has {state['hotel']['state']}."
     return Replay(
-        finding.run.trace, title="Can three-phase commit survive a partition?", watch=watch, marks=[],
-        says={"state": changed, "drop": lost}, outcome=outcome,
+        finding.run.trace, title="What if messages stop getting through?", watch=watch, marks=[],
+        says={"state": changed}, outcome=outcome,
     )  # fmt: skip
