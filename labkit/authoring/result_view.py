@@ -133,4 +133,4 @@ def replay_of(document: dict[str, Any], message: str) -> str:
     from labkit.view import Replay
 
     marks = [mark | {"label": message} for mark in document["marks"]]
-    return Replay(document, marks=marks).fragment()
+    return Replay(document, marks=marks, layout="compact").fragment()

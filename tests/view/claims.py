@@ -141,12 +141,12 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{}, the coordinator, crashes.": lambda facts, node: facts.happened("crash", node),
     "{} crashes.": lambda facts, node: facts.happened("crash", node),
     "{} crash.": lambda facts, nodes: all(facts.happened("crash", node) for node in nodes),
-    "{} starts again.": lambda facts, node: facts.happened("start", node),
+    "{} restarts.": lambda facts, node: facts.happened("start", node),
     "{} joins the cluster.": lambda facts, node: facts.happened("add", node),
     "{} is removed from the cluster.": lambda facts, node: facts.happened("remove", node),
     "{} pauses.": lambda facts, node: facts.happened("pause", node),
-    "{} goes on.": lambda facts, node: facts.happened("resume", node),
     "{} appends {} to its log.": lambda facts, node, said: any(holds(entry, said) for entry in facts.of(node, "log")),
+    "{} resumes.": lambda facts, node: facts.happened("resume", node),
     "{} is committed.": _committed,
     "{} entries are committed, up to {}.": lambda facts, _, said: _committed(facts, said),
     "{} is chosen.": _chosen,
@@ -250,8 +250,11 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
 
 REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answer, or what was done to the cluster
     "{}'s transaction is committed.", "{}'s transaction is aborted.",
-    "Nothing new: {}.", "Nothing new for {}.", "Meanwhile: {}.", "{} pass.", "{} of silence.",
-    "{} sends {} to {}.", "{} has its answer: {}.", "{} gets no answer.", "{} asks {} to store {}.",
+    "In {}, the nodes exchange {} message(s) ({}).", "For {}, nothing changes. The nodes exchange {} message(s) ({}).",
+    "Nothing changes for {}.", "Time advances by {}.", "Nothing happens for {}.", "{} receives {} from {}.",
+    "{}'s timer “{}” expires.", "{} updates its state.", "{} from {} to {} is lost.",
+    "The messages from {} to {} are lost.", "The animation skips ahead by {}.", "Similar steps follow for {}.",
+    "{} sends {} to {}.", "{} receives the reply {}.", "{} receives no reply.", "{} asks {} to store {}.",
     "{} asks {} to write {}.", "{} asks {} to read {}.", "{} asks {} for the time.", "{} asks {}: {}.",
     "{} starts phase 1 with ballot {}.", "{} proposes {}.", "{} queries the other replicas.",
     "{} sends {} to the other replicas.", "{}'s write is acknowledged.", "{} reads {}.", "{} reads {} and gets {}.",
@@ -265,6 +268,9 @@ REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answe
 }  # fmt: skip
 
 WHYS: dict[str, Callable[..., bool]] = {
+    "Its variable “{}” is now {}.": lambda facts, name, value: CAPTIONS["{} sets {} to {}."](
+        facts, facts.node, name, value
+    ),
     "{} of {} nodes voted for it: {}.": lambda facts, count, size, voters: (
         count == len(voters) >= facts.majority and facts.granted(facts.node) >= set(voters)
     ),
