@@ -34,17 +34,19 @@ def executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]
     unknown = {name for one in selected for name in one.reads if name not in notebook and not definitions.of(name)}
     needed = [*names, *sorted(unknown.union(*(one.binds for one in selected)) - {*names, "*"})]
     failed = failed_cell(needed, executed, notebook, exempt=unknown.union(program.missing))
-    absent = _not_defined(lab, program.missing[0], notebook) if program.missing else ""
+    absent = _not_defined(lab, program, notebook) if program.missing else ""
     if problem := failed or absent or changed_since(selected, definitions) or "".join(program.objections[:1]):
         raise CourseError(problem)
     return program
 
 
-def _not_defined(lab: Lab, name: str, notebook: Mapping[str, Any]) -> str:
+def _not_defined(lab: Lab, program: Program, notebook: Mapping[str, Any]) -> str:
+    name = program.missing[0]
     if name in notebook:
         return f"{name} comes from another file or from a trial run, which are not graded. Define it in a cell."
-    earlier = cells.continued_lab(cells.read(lab.notebook)) if lab.builds_on and lab.notebook.is_file() else None
-    advice = not_passed(current_course().lab(earlier)) if earlier else ""
+    continued = cells.continued_lab(cells.read(lab.notebook)) if lab.builds_on and lab.notebook.is_file() else None
+    earlier = map(current_course().lab, [continued] if continued else unreleased(program))
+    advice = next(filter(None, map(not_passed, earlier)), "")
     what = name if name[0].islower() else f"class {name}"
     return f"This notebook has no {what} yet. {advice or 'Run the cell that defines it, then this one again.'}"
 
@@ -59,6 +61,7 @@ def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
     module = ModuleType("passed.__main__" if own_earlier_labs else "submitted.__main__")
     sys.modules[module.__name__] = module  # where the declared types of messages are looked up
     vars(module)["display"] = lambda *_, **__: None
+    given: dict[str, Any] = {}  # a program cannot replace the lab's own nodes
     for name, source in program.cells:
         linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
         try:
@@ -67,7 +70,9 @@ def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
             raise
         except Exception as error:
             raise CourseError(_does_not_run(error, program)) from None
-    return _finder(vars(module) | {name: undefined_node(name) for name in program.missing})
+        if name in program.given:
+            given = {key: value for key, value in vars(module).items() if key not in program.names}
+    return _finder(vars(module) | given | {name: undefined_node(name) for name in program.missing})
 
 
 def _does_not_run(error: Exception, program: Program) -> str:
@@ -84,7 +89,9 @@ def _finder(namespace: Mapping[str, Any]) -> Find:
     @cache
     def find(name: str) -> type[Node]:
         if name not in namespace:
-            raise CourseError(f"This notebook has no {name} yet. Run the cell that defines it, then this one again.")
+            raise CourseError(
+                f"This notebook has no class {name} yet. Run the cell that defines it, then this one again."
+            )
         found = as_node(name, namespace[name])
         if not (isinstance(found, type) and issubclass(found, Node)):
             raise CourseError(f"{name} is not a subclass of Node. Define it as `class {name}(Node):`.")

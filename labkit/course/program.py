@@ -29,12 +29,14 @@ class Program:
     """The code that is judged.
 
     cells: (name, source), in the order in which they run. given: the names of those that are the course's own.
-    missing: the needed names that the notebook does not define. objections: why changes to given messages are not
-    allowed. notes: other things that the learner should know. ambiguous: whether another cell may hold the answer.
+    names: those that the lab needs. missing: those of them that the notebook does not define. objections: why changes
+    to given messages are not allowed. notes: other things that the learner should know. ambiguous: whether another cell
+    may hold the answer.
     """
 
     cells: list[tuple[str, str]] = field(default_factory=list)
     given: list[str] = field(default_factory=list)
+    names: Sequence[str] = ()
     missing: list[str] = field(default_factory=list)
     objections: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
@@ -53,10 +55,11 @@ def assemble(lab: Lab, names: Sequence[str], notebook: Sequence[Cell], *, saved:
     Raises `CourseError` if the lab's given code is missing.
     """
     source = given_source(lab)
-    program, given = Program([(GIVEN, source)], [GIVEN]), statements(source)
+    program, given = Program([(GIVEN, source)], [GIVEN], names), statements(source)
     ignored, extended = _versions_of_given_code(program, given, names, notebook, saved)
     ignored |= set(_leftover_stubs(notebook)) if saved else set()
-    definitions = Definitions(notebook, ignored, known=set().union(*(one.binds for one in given)))
+    known = set().union(*(one.binds for one in given))
+    definitions = Definitions(notebook, ignored, known)
     selected = definitions.select([*names, *extended])
     for cell, own in groupby(selected, definitions.cell_of.__getitem__):
         text = cell.only(set(own))
@@ -65,7 +68,7 @@ def assemble(lab: Lab, names: Sequence[str], notebook: Sequence[Cell], *, saved:
     program.missing = [name for name in names if not definitions.of(name)]
     if saved:
         _note_other_definitions(
-            program, {*names}.union(*(one.binds | one.reads for one in selected)), notebook, selected
+            program, known, {*names}.union(*(one.binds | one.reads for one in selected)), notebook, selected
         )
     return program, definitions
 
@@ -119,7 +122,7 @@ def _leftover_stubs(notebook: Sequence[Cell]) -> Iterator[Statement]:
 
 
 def _note_other_definitions(
-    program: Program, used: set[str], notebook: Sequence[Cell], selected: list[Statement]
+    program: Program, given: set[str], used: set[str], notebook: Sequence[Cell], selected: list[Statement]
 ) -> None:
     """Note the cells that seem to hold a part of the answer but were not used."""
     taken = {name: one for one in selected if isinstance(one.code, Defining | ast.Assign) for name in one.binds}
@@ -129,7 +132,7 @@ def _note_other_definitions(
             program.notes.append(f"{cell.label} does not compile and was not used: {cell.error}")
         others = (one for one in cell.statements if isinstance(one.code, Defining) and one not in selected)
         for one in (one for one in others if not PLACEHOLDER.search(one.text)):
-            for name in one.binds & taken.keys():
+            for name in one.binds & taken.keys() - given:
                 if ast.dump(one.code) != ast.dump(taken[name].code):
                     program.notes.append(f"{name} is defined more than once; the one in {cell.label} was not used")
     program.ambiguous |= len(program.notes) > notes

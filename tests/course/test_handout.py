@@ -20,7 +20,7 @@ def test_the_generated_files_of_the_stock_course_are_up_to_date() -> None:
 
 def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: Course) -> None:
     lab = course.lab("first")
-    replace_in(lab.solved, "A few replicas", "3 replicas")
+    replace_in(lab.solved, "Several replicas", "3 replicas")
     assert "first.ipynb is out of date" in labkit("release", "--check").output
     assert labkit("release").exit_code == 0 and "3 replicas" in lab.notebook.read_text()
 

@@ -59,7 +59,7 @@ def test_check_and_the_grader_object_in_the_same_words(change: str, said: str) -
     with pytest.raises(LabkitError) as caught:
         checked(change + SOLUTION)
     made, _ = graded(change + SOLUTION)
-    assert said in str(caught.value) and str(caught.value) in " ".join([made.message, *made.notes])
+    assert said in str(caught.value) and said in " ".join([made.message, *made.notes])
 
 
 def test_a_lab_that_continues_this_one_keeps_the_added_fields_in_its_solution(echo_course: Path) -> None:

@@ -1,6 +1,7 @@
 """Exercises with several classes: the student's, and those that the exercise gives. What is given stays as given."""
 
 import re
+from dataclasses import replace
 
 import pytest
 
@@ -107,10 +108,12 @@ def test_a_given_node_is_told_nothing_that_its_messages_cannot_say():
     assert "c sent bank what no Ask can be" in outcome.message
 
 
-def test_every_class_of_the_student_must_be_there():
-    two = Exercise("Two", ("Customer", "Shop"), ONE.parts)
+def test_a_missing_class_costs_only_the_parts_that_need_it():
+    needy = replace(ONE.parts[0], name="needy", roles={**ONE.parts[0].roles, "extra": "Shop"})
+    two = Exercise("Two", ("Customer", "Shop"), (ONE.parts[0], needy))
     outcome = run(two, Program([("cell 1", GIVEN), ("cell 2", RIGHT)], ["cell 1"]), probe(), "secret")
-    assert outcome.status == "wrong" and "no class Shop" in outcome.message
+    first, second = outcome.result.parts
+    assert first.passed and "does not define Shop" in second.message
 
 
 def test_in_the_notebook_it_is_the_same():

@@ -3,7 +3,7 @@
 import pytest
 
 from labkit.course import check
-from labkit.errors import LabkitError
+from tests.harness.courses import notebook
 from tests.harness.suites import lab_suite
 
 BALANCER = lab_suite("load-balancer")
@@ -45,8 +45,9 @@ def test_check_takes_the_classes_from_the_notebook():
     assert namespace["result"].score == namespace["result"].max > 0
 
 
-def test_check_refuses_given_classes_that_were_changed():
-    namespace = BALANCER.namespace(BALANCER.solution) | {"check": check}
-    exec("class Server(Server):\n    def work(self):\n        pass", namespace)
-    with pytest.raises(LabkitError, match="Server is not as the exercise gives it"):
-        exec("check('load-balancer', part='spread', seeds=1)", namespace)
+def test_check_uses_the_given_servers_even_if_the_notebook_replaces_them():
+    with notebook() as session:
+        for cell in (BALANCER.given, "class Server(Server):\n    start = None", BALANCER.solution):
+            session.run(cell)
+        session.run("class Balancer(Balancer):\n    kind = Server\nfrom labkit.course import check")
+        assert session.run("check('load-balancer', part='spread', seeds=1)").parts[0].passed

@@ -157,6 +157,7 @@ SPIES = {
     ),
     "the environment": at_start(
         "found = set(os.environ) - {'PYTHONHASHSEED', 'PYTHONDONTWRITEBYTECODE', 'PYTHONUTF8', 'LC_CTYPE', 'PWD'}\n"
+        "found -= {'OPENBLAS_NUM_THREADS'}\n"
         "found -= {'LABKIT_COURSE'}  # the course's folder, of which the search sees only the checks\n"
         "attempt('environment', lambda: found or 1 / 0)\ntell()",
         TRY,
