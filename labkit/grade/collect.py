@@ -178,7 +178,7 @@ def _opened(file: File, one: _Candidate, labs: Sequence[str], nested: bool = Fal
 
 def _without_outputs(notebook: Notebook) -> Notebook:
     """The cells' types, roles and sources, and the outputs that hold the code of a defence."""
-    kept = []
+    kept: list[dict[str, Any]] = []
     for cell in notebook["cells"]:
         role, kind = cells.role(cell), "code" if cell.get("cell_type") == "code" else "markdown"
         source = cells.source_of(cell).encode(errors="replace").decode() if kind == "code" or role else ""
