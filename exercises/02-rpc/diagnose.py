@@ -51,7 +51,7 @@ def _reused_number(past: Past, call: Call) -> Explanation:
     for first in attempts(past, call)[:1]:
         for old in reversed(past.sent(call.node, "Request")):
             if old.seq < first.seq and old["number"] == first["number"] and old.time < call.time:
-                fact = f"{call.node} has used the number {first['number']} for an earlier request too"
+                fact = f"{call.node} already used the number {first['number']} for an earlier request"
                 if _restarted(past, call.node, old.seq, first.seq):
                     return "number-not-durable", f"{fact}, before it restarted. Numbers must stay unique across a crash"
                 return "number-reused", f"{fact}. The server can tell requests apart only by client and number"
@@ -84,7 +84,7 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
         )
     if replies:
         fact = f"The server's reply to Request {number} was lost, and it does not reply to the retries"
-        return "silent-on-retry", f"{fact}. Send the saved reply again"
+        return "silent-on-retry", f"{fact}. Resend the saved reply"
     if any(
         type(other := step.message["number"]) is int and other > number
         for step in past.steps(SERVER)
@@ -100,7 +100,10 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
     call, write = anomaly.call, anomaly.write
     assert call.reply is not None and call.end_seq is not None
     if not any(one.receiver == SERVER and one.seq < call.end_seq for one in past.sent(call.node, since=call.time)):
-        return "answered-locally", f"{call.node} answered without asking the server. Other clients write too"
+        return (
+            "answered-locally",
+            f"{call.node} replied without contacting the server, but other clients may have written since",
+        )
     if anomaly.kind == "applied-twice" and write is not None:
         return _executed_again(past, write)
     if found := _reused_number(past, call) or _not_its_reply(past, anomaly):
@@ -111,7 +114,7 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
             return found
     stored = arrivals(past, write) if write is not None else []
     if write is not None and stored and _restarted(past, SERVER, stored[0].seq, call.end_seq):
-        fact = f"The server restarted after it had received {describe(write)}"
+        fact = f"The server restarted after receiving {describe(write)}"
         return (
             "lost-in-crash",
             f"{fact}. Do its effect and its saved reply reach the disk in one write, before the reply?",
@@ -141,7 +144,10 @@ def _executed_again(past: Past, write: Call) -> Explanation:
     if (done := _done(past, write.node, again.seq)) >= number:
         return "late-duplicate", f"{fact}, after done={done}. Does it reject a request whose reply it has discarded?"
     if _restarted(past, SERVER, before.seq, again.seq):
-        return "duplicate-after-crash", f"{fact}, after a restart. Are the effect and the saved reply one disk write?"
+        return (
+            "duplicate-after-crash",
+            f"{fact}, after a restart. Are the effect and the saved reply stored in a single disk write?",
+        )
     return "duplicate-executed", f"{fact}. Recognize a duplicate by client and number, and send the saved reply"
 
 
@@ -159,7 +165,7 @@ def _not_its_reply(past: Past, anomaly: Anomaly) -> Explanation:
     ):
         return (
             "reply-mismatched",
-            f"{call.node} returned the reply that belongs to a different request. Match replies by their number",
+            f"{call.node} returned the reply to a different request. Match replies by their number",
         )
     answers = _answers(*arrivals(past, call))
     if answer in answers[1:] and answer != answers[0]:

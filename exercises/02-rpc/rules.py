@@ -22,7 +22,7 @@ progress = requests_answered(
 bounded_state = disk_limit(
     DISK,
     statement=f"With four short values and at most four pending requests, a disk holds at most {DISK:,} bytes.",
-    hint="Does it keep something for every request? `done` tells the server which requests it may forget",
+    hint="Does it keep state for every request? `done` tells the server which requests it may forget",
 )
 message_rate = Rule(
     "Message rate",
@@ -114,7 +114,7 @@ def _no_reply(past: Past) -> Finding | None:
     for id, request in pending.items():
         text, nodes = f"{_describe(request)}, got no reply", [SERVER, request.sender]
         if id in answered:
-            hint = "A client retries when a reply is lost. Send the saved reply again"
+            hint = "A client retries when a reply is lost. Resend the saved reply"
             return Finding(f"a retry of {text}", nodes, hint, "silent-on-retry")
         return Finding(text, nodes, "Does `apply` return a Reply, and does the handler pass it on?", "no-reply")
     return None

@@ -52,7 +52,7 @@ MODEL = SystemModel(
         accuracy.statement,
         f"The adversary's faults last for at most {ATTACK:g} s. From {EVENTUALLY:g} s after they end, every running "
         "node must suspect exactly the nodes that are down.",
-        "The other parts have their own cluster sizes, and tighter bounds for the faults that they inject.",
+        "The other parts use their own cluster sizes and set tighter bounds for the faults that they inject.",
     ),
 )
 
@@ -150,9 +150,11 @@ def adversary(s: Scenario) -> None:
 
 
 CRASHES = (shows_suspects, detected(SOON))
-ADAPTS = few_mistakes(2, "The stalls all have the same length. After a mistake, how much longer do you wait?", STALLS)
+ADAPTS = few_mistakes(
+    2, "The stalls all have the same length. By how much do you increase the timeout after a false suspicion?", STALLS
+)
 ASKS_OTHERS = few_mistakes(2, "Only one link is cut. Do you ask other members before you suspect one?")
-NEWEST_WINS = few_mistakes(3, "One link delivers late. How does a node tell which of two reports is newer?")
+NEWEST_WINS = few_mistakes(3, "One link delays messages. How does a node tell which of two reports is newer?")
 SLOW_RULES = (shows_suspects, detected(QUICK, until=SLOW), ADAPTS, withdrawn(12.0), detected(PATIENT))
 EVENTUAL = (completeness(EVENTUALLY, unnoticed), eventual_accuracy(EVENTUALLY, still_suspected))
 

@@ -51,25 +51,33 @@ def unnoticed(past: Past, node: str, down: str) -> tuple[str, str]:
     if last := next((step for step in reversed(steps) if down in suspects(step.before)), None):
         hint = f"{node} suspected it until {last.time:.2f} s"
         if last.message:
-            hint += f", when a {last.message.kind} arrived that {last.message.sender} sent at {last.message.time:.2f} s"
+            hint += (
+                f", when it received a {last.message.kind} that {last.message.sender} had sent at "
+                f"{last.message.time:.2f} s"
+            )
         return "trusts-again", f"{hint}. Which messages show that a node is alive, and how old may they be?"
     if knowing := [id for id in past.up if down in suspects(past.state[id])]:
-        return "not-spread", f"It is suspected by {', '.join(knowing)}. How does that news reach {node}?"
+        return "not-spread", f"It is suspected by {', '.join(knowing)}. How does that information reach {node}?"
     return "unnoticed", (
-        f"No node suspects it. Silence is the only sign of a crash: who waits for a message from {down}, and how long?"
+        "No node suspects it. Silence is the only sign of a crash: "
+        f"which node waits for a message from {down}, and for how long?"
     )
 
 
 def detected(within: float, until: float = math.inf) -> Rule:
     """The rule that a node that crashes before the time `until` is suspected by all others after `within` seconds."""
-    rule = Rule("Completeness", f"From {within:g} s after a crash, every running node suspects that node.", "liveness")
+    rule = Rule(
+        "Completeness",
+        f"Within {within:g} s of a crash, every running node suspects the crashed node and keeps suspecting it.",
+        "liveness",
+    )
 
     def overdue(past: Past) -> Finding | None:
         for down, crash in past.crashed.items():
             for node, boot in past.up.items() if down not in past.up and crash < until else ():
                 if past.now + SLACK >= max(crash, boot) + within and down not in suspects(past.state[node]):
                     diagnosis, hint = unnoticed(past, node, down)
-                    text = f"{down} crashed at {crash:.2f} s, and {past.now - crash:.1f} s later {node} trusts it"
+                    text = f"{down} crashed at {crash:.2f} s, and {past.now - crash:.1f} s later {node} still trusts it"
                     return Finding(text, [node, down], hint, diagnosis)
         return None
 
@@ -98,8 +106,10 @@ def _mistaken(past: Past, step: Step) -> Finding | None:
         return Finding(f"{node} suspects itself", [node], "A node must not be in its own set of suspects", "itself")
     text = f"{node} suspects {wrong[0]}, which is up, although no message has been lost or late"
     if past.now < LONGEST:
-        return Finding(text, [node, wrong[0]], "Its first message may still be in flight. Trust it at first", "at-boot")
-    hint = f"A message may take {LONGEST:g} s. How long can it be from one sign of life to the next?"
+        return Finding(
+            text, [node, wrong[0]], "Its first message may still be in flight. Start by trusting it", "at-boot"
+        )
+    hint = f"A message may take {LONGEST:g} s. How long can the gap between two heartbeats be?"
     return Finding(text, [node, wrong[0]], hint, "impatient")
 
 
@@ -142,7 +152,7 @@ def withdrawn(within: float) -> Rule:
 def few_mistakes(most: int, hint: str, stalls: int = 0) -> Rule:
     """The rule that no node wrongly suspects the same node more than `most` times, once the network has stalled
     `stalls` times. hint: a question that fits the scenario."""
-    when = f"After {stalls} stalls of the network, no" if stalls else "No"
+    when = f"After {stalls} network stalls, no" if stalls else "No"
     rule = Rule("Mistake rate", f"{when} node wrongly suspects the same node more than {most} times.", "cost", Counter)
 
     @rule.on_fault("link")
@@ -156,7 +166,7 @@ def few_mistakes(most: int, hint: str, stalls: int = 0) -> Rule:
             past.memory[node, other] += 1
             if past.memory[node, other] > most:
                 text = f"{node} has wrongly suspected {other} {most + 1} times"
-                text += f" since stall number {stalls} of the network" * bool(stalls)
+                text += f" since network stall number {stalls}" * bool(stalls)
                 if message and message.time < past.up.get(other, 0.0):
                     old = f"It believed a {message.kind} that was sent before {other} restarted"
                     return Finding(text, [node, other], f"{old}. How can it tell which report is newer?", "stale-news")

@@ -62,7 +62,7 @@ MODEL = SystemModel(
     leader=_primary,
     assumptions=(
         "The view service never crashes. No server in the first view crashes before that view is acknowledged.",
-        "The `boot` in a Ping is the number of times that its sender has started, as `Member` counts them.",
+        "The `boot` in a Ping is the number of times its sender has started, as counted by `Member`.",
         "In addition, all servers but one may fail permanently, and both servers of a view may fail at once.",
         "Progress is required as long as the primary of the latest view has not crashed, or that view is acknowledged "
         f"and its backup has not crashed. Then, {FAILOVER:g} s after the faults end, the view must be complete and "

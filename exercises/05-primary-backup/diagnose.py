@@ -111,13 +111,17 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
     if recent and all(one.receiver != view.primary for one in recent):
         return (
             "old-primary",
-            f"{clerk} still asks {recent[-1].receiver} in {view}. When does it look up the view again?",
+            f"{clerk} is still sending requests to {recent[-1].receiver} in {view}. "
+            "When does it look up the view again?",
         )
     numbers = [one["number"] for one in recent]
     if any(one["number"] in numbers for one in past.received(clerk, "Reply", since=past.now - GAVE_UP)):
-        return "reply-too-late", f"Replies do reach {clerk}. Has its timeout expired by then, while retries queue up?"
+        return (
+            "reply-too-late",
+            f"Replies do reach {clerk}. Has its timeout already expired because retries are queuing up?",
+        )
     hint = (
-        f"{view.primary} is the primary, and does not reply. Is it, or its backup, waiting for a message that was lost?"
+        f"{view.primary} is the primary but does not reply. Is it, or its backup, waiting for a message that was lost?"
     )
     return ("primary-silent", hint) if recent else None
 
@@ -160,7 +164,11 @@ def _unsafe_reply(past: Past, call: Call, reply: Envelope, must_be_replicated: b
     newer = [one for one in past.sent(SERVICE, "View") if one.seq < reply.seq][-1:]
     deposed = any(one["primary"] != server for one in newer)
     if heard == [] and (deposed or must_be_replicated):
-        why = "Only the backup can tell it that it is still the primary" if deposed else "Wait for its confirmation"
+        why = (
+            "Only the backup can confirm that it is still the primary"
+            if deposed
+            else "Wait for the backup's acknowledgement"
+        )
         diagnosis = "unconfirmed-read" if call.kind == "Get" else "unconfirmed-write"
         return diagnosis, f"{fact} without hearing from its backup after the request arrived. {why}"
     for one in heard[-1:] if heard and deposed else ():
@@ -198,5 +206,8 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
         fact = (
             f"Since {first.sender} acknowledged that write, {server} has {'restarted' if restarted else 'taken over'}"
         )
-        return "lost-in-failover", f"{fact}. Did each backup get a current copy, and apply all later requests in order?"
+        return (
+            "lost-in-failover",
+            f"{fact}. Did each backup get an up-to-date copy, and apply all later requests in order?",
+        )
     return None

@@ -62,7 +62,7 @@ def _wrong_change(views: Views, old: View | None, new: View, known: dict[str, in
     if primary not in old.members:
         return "not-a-member", f"{text}, but was not in {old}", "Only the primary and its backup have the data"
     if known.get(primary, 0) > old.boots[primary]:
-        hint = "A ping with a higher boot means that the server has lost its data"
+        hint = "A ping with a higher boot number means that the server has lost its data"
         return "restarted", f"{text}, although the view service knows that it restarted", hint
     if primary != old.primary and not old.acknowledged:
         hint = "Until the primary acknowledges a view, its backup may not have all the data"
@@ -106,7 +106,7 @@ def _incomplete(past: Past) -> Finding | None:
         return None
     view, late = views.current, f"after {FAILOVER:g} s without a fault"
     if view is None:
-        return Finding(f"there is no view {late}", [SERVICE], "Does the view service answer each Ping?", "no-view")
+        return Finding(f"there is no view {late}", [SERVICE], "Does the view service reply to every Ping?", "no-view")
     for id in view.members:
         if id not in running or len(past.boots(id)) > view.boots[id]:
             hint = "When does the view service give up on a server?"
@@ -118,11 +118,14 @@ def _incomplete(past: Past) -> Finding | None:
         hint = "Give the primary a backup as soon as a server is free"
         return Finding(f"{view.primary} has no backup {late}", [SERVICE, view.primary], hint, "no-backup")
     if not view.acknowledged:
-        diagnosis, hint = "unacknowledged", "Does it have the data, and resend it until the backup confirms?"
+        diagnosis, hint = (
+            "unacknowledged",
+            "Does it have the data, and does it resend it until the backup acknowledges it?",
+        )
         joined = [step.time for step in past.steps(view.primary) if step.changed.get("role") == "backup"]
         senders = {one.sender for one in past.received(view.primary, since=joined[-1])} if joined else {*running}
         if past.calls and not any(is_server(id) for id in senders):
-            fact = f"{view.primary} has heard from no server since it became the backup"
+            fact = f"{view.primary} has not heard from any server since it became the backup"
             diagnosis, hint = "acknowledged-too-early", f"{fact}. Acknowledge a view only when the backup has the data"
         if view.time > past.now - 0.5:
             diagnosis, hint = "views-keep-changing", "That view has only just begun. Why do the views keep changing?"
@@ -152,7 +155,7 @@ def _too_much(past: Past, message: Envelope) -> Finding | None:
     past.memory[content] = message.size
     if (total := sum(past.memory.values())) <= DISTINCT:
         return None
-    text = f"the view service has sent and received {len(past.memory)} different messages, with {total:,} bytes"
+    text = f"the view service has sent and received {len(past.memory)} distinct messages, {total:,} bytes in total"
     hint = "The view service only assigns roles. Do requests or data pass through it?"
     return Finding(text, [message.sender, message.receiver], hint, "too-much")
 

@@ -47,8 +47,8 @@ class Interruptions(Nemesis):
 
     def describe(self) -> str:
         return (
-            f"Between two handlers, a member may restart at once, with its disk, or pause for up to {PAUSE:g} s. "
-            "No message is lost."
+            f"Between two handlers, a member may restart instantly with its disk intact, or pause for up to {PAUSE:g} "
+            "s. No message is lost."
         )
 
     def run(self, a: Attack) -> Process:
@@ -70,7 +70,7 @@ MODEL = SystemModel(
     epoch=("shown",),
     assumptions=(
         "No two texts are the same. A member shows its own text as soon as it is typed.",
-        f"When the faults end, every text must be on every screen within {WITHIN:g} s.",
+        f"Once the faults end, every text must be on every screen within {WITHIN:g} s.",
     ),
 )
 

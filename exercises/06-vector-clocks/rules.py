@@ -31,7 +31,7 @@ def _causes(past: Past, line: Line) -> list[Line]:
 
 
 valid_screen = Rule(
-    "Integrity", "A screen only grows, and shows only texts that were typed, each under its author's name."
+    "Integrity", "A screen is append-only, and shows only texts that were typed, each under its author's name."
 )
 
 
@@ -102,7 +102,7 @@ def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Finding | None:
             "own-too-high",
             "A member's own entry counts only the messages that it sends. What else increments it?",
         )
-    return Finding(f"{author}'s message {text!r} carries {stamp}, and should carry {right}", [author], hint, diagnosis)
+    return Finding(f"{author}'s message {text!r} carries {stamp}, but should carry {right}", [author], hint, diagnosis)
 
 
 @exact_stamps.on_send("Said")
@@ -128,7 +128,7 @@ MEANING = {
     "concurrent": "Two timestamps are concurrent if some entry is smaller and some entry is larger",
 }
 right_comparisons = Rule(
-    "Comparison", "compare tells whether a timestamp is before, after, equal to or concurrent with another."
+    "Comparison", "compare determines whether a timestamp is before, after, equal to or concurrent with another."
 )
 
 
@@ -138,7 +138,7 @@ def _compared(call: Call) -> Finding | None:
     right = "concurrent" if smaller and larger else "before" if smaller else "after" if larger else "equal"
     if (said := call.reply and call.reply["relation"]) == right:
         return None
-    text = f"{call.node} compared {one} with {other} and answered {said!r} instead of {right!r}"
+    text = f"{call.node} compared {one} with {other} and returned {said!r} instead of {right!r}"
     return Finding(text, [call.node], MEANING[right], right, call)
 
 
@@ -159,7 +159,7 @@ def _too_early(past: Past, step: Step) -> Finding | None:
         for origin, cause in (line for line in _causes(past, lines[place]) if line not in above):
             what = f"{node} shows {text!r} before {cause!r}, which {author} had"
             if origin == author:
-                hint = "Do you show only the next message of each author? Its timestamp tells which one that is"
+                hint = "Do you show only the next message from each author? The timestamp tells you which one that is"
                 return Finding(f"{what} sent earlier", [node, author], hint, "same-author")
             hint = "Does a message wait until everything that its timestamp counts is on the screen?"
             return Finding(f"{what} read before sending it", [node, author], hint, "other-author")
@@ -176,7 +176,7 @@ def _twice(past: Past, step: Step) -> Finding | None:
         if sum(message["text"] == text for message in past.received(node, "Said")) > 1:
             hint = "It arrived more than once. How can you tell that a message is already shown, or already waiting?"
             return Finding(f"{node} shows {text!r} twice", [node], hint, "duplicate")
-        hint = "Is a message removed from the waiting ones once it is shown, including on disk?"
+        hint = "Is a message removed from the buffer once it is shown, including on disk?"
         return Finding(f"{node} shows {text!r} twice", [node], hint, "shown-again")
     return None
 
@@ -216,5 +216,8 @@ def _never_shown(past: Past, node: str, line: Line) -> tuple[str, str]:
     if past.up[node] > 0:
         return "after-restart", f"{what}, after {node} restarted. Does its clock still count what is on its screen?"
     if any(step.time > arrived and set(_added(step)) & set(_causes(past, line)) for step in past.steps(node, arrived)):
-        return "still-waiting", f"{what}, before one of its causes. Do you check all waiting messages after each one?"
+        return (
+            "still-waiting",
+            f"{what}, before one of its causes. Do you recheck all waiting messages each time you show one?",
+        )
     return "refused", f"{what}, after all of its causes. What is it waiting for? A message is not its own cause"

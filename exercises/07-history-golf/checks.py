@@ -52,7 +52,7 @@ def drawn(answer: Any) -> list[str]:
     if len(answer) > HISTORIES:
         raise LabkitError(f"There are {len(answer)} histories; keep the best {HISTORIES}")
     if any(len(text) > CHARACTERS for text in answer):
-        raise LabkitError(f"A history has more than {CHARACTERS:,} characters; make it smaller")
+        raise LabkitError(f"A history has more than {CHARACTERS:,} characters; shorten it")
     return [text for text in answer if text.strip()]
 
 

@@ -71,7 +71,7 @@ def _too_many(past: Past, message: Envelope) -> Finding | None:
     if message.cause is not None:
         hint = f"It sent the last one on receiving {message.cause.kind}. An idle leader waits for its timer"
         return Finding(text, [message.sender, message.receiver], hint, "answers-replies")
-    hint = "One heartbeat every 50 ms is enough. Is a timer of an earlier term still running?"
+    hint = "One heartbeat every 50 ms is enough. Is a timer from an earlier term still running?"
     return Finding(text, [message.sender, message.receiver], hint, "too-frequent")
 
 
@@ -91,7 +91,7 @@ def _steps_down(past: Past, step: Step) -> None:
         if node not in past.up or any(one.message or one.sent or one.cause == "boot" for one in later):
             return None
         text = f"{node} stepped down at {step.time:.3f} s, has heard nothing since, and has not asked for votes"
-        return Finding(text, [node], "Is its election timer running again?")
+        return Finding(text, [node], "Did it restart its election timer?")
 
     if step.before["role"] == "leader" and step.cause != "boot":
         past.after(SILENCE, passive)

@@ -37,7 +37,7 @@ def false_acknowledgement(past: Past, answer: Envelope) -> tuple[str, str]:
             return "beyond-the-message", f"The message confirms the leader's log only up to index {end}"
     if request is not None and request.kind == "InstallSnapshot" and answer["index"] > request["last_index"]:
         return "beyond-the-snapshot", f"The snapshot confirms the leader's log only up to index {request['last_index']}"
-    return "mismatch", "Where did the follower put the entries of the message?"
+    return "mismatch", "Where did the follower put the entries from that message?"
 
 
 def false_commit(step: Step) -> tuple[str, str]:
@@ -109,7 +109,10 @@ def stalled(past: Past, leader: str, node: str, index: int) -> tuple[str, str]:
     discarded = past.state[leader]["discarded"] if past.shared else 0
     if whole_log(past, past.state[follower])[:discarded] != log[:discarded]:
         if past.sent(leader, "InstallSnapshot", follower, past.now - 1.0):
-            return "snapshot-ignored", f"{leader} keeps sending {follower} its snapshot. Why does that not help?"
+            return (
+                "snapshot-ignored",
+                f"{leader} keeps sending {follower} its snapshot. Why does the follower not catch up?",
+            )
         return "no-snapshot", f"{follower} needs entries that {leader} has discarded. When does it send its snapshot?"
     sent = past.sent(leader, "AppendEntries", follower, past.now - 0.3)
     if not any(message["entries"] for message in sent):

@@ -42,7 +42,7 @@ def _malformed(past: Past, step: Step) -> Finding | None:
     return None
 
 
-rejects_stale_leaders = Rule("Stale leaders", "A server rejects AppendEntries from a term before its own.")
+rejects_stale_leaders = Rule("Stale leaders", "A server rejects AppendEntries from a term lower than its own.")
 
 
 @rejects_stale_leaders.on_receive("AppendEntries")
@@ -51,13 +51,13 @@ def _obeys(past: Past, step: Step) -> Finding | None:
     assert message is not None
     if message["term"] < step.before["term"] and ("log" in step.changed or any(one["success"] for one in step.sent)):
         text = f"{step.node} is in term {step.before['term']}, and accepted"
-        text += f" {message.sender}'s AppendEntries of term {message['term']}"
+        text += f" {message.sender}'s AppendEntries from term {message['term']}"
         return Finding(text, [step.node, message.sender], "A deposed leader's entries may conflict with committed ones")
     return None
 
 
 election_restriction = Rule(
-    "Election restriction", "A server votes only for a log that is at least as up to date as its own."
+    "Election restriction", "A server votes only for a candidate whose log is at least as up to date as its own."
 )
 
 
@@ -73,8 +73,8 @@ def _votes_for_less(past: Past, step: Step) -> Finding | None:
     mine, theirs = last(whole_log(past, step.before)), (request["last_term"], request["last_index"])
     if theirs < mine:
         text = (
-            f"{step.node} voted for {request.sender}, whose log ends at index {theirs[1]} in term {theirs[0]}. Its own "
-            f"ends at index {mine[1]} in term {mine[0]}"
+            f"{step.node} voted for {request.sender}, whose log ends at index {theirs[1]} in term {theirs[0]}. "
+            f"Its own log ends at index {mine[1]} in term {mine[0]}"
         )
         hint = "Compare the terms of the last entries first. If they are equal, the longer log is more up to date"
         if step.before["discarded"]:
@@ -103,7 +103,7 @@ def _acknowledged_entry_lost(past: Past, step: Step) -> Finding | None:
     if step.cause == "boot":
         hint = "Entries must be on disk before they are acknowledged"
         if step.after["discarded"]:
-            hint = "Which snapshot and which log did it find on its disk, and what did it keep of them?"
+            hint = "Which snapshot and which log did it find on its disk, and how much of them did it keep?"
         return Finding(f"{text}, but lost it in a restart", [node], hint, "not-durable")
     if step.after["term"] == term:
         hint = (
@@ -147,7 +147,7 @@ def _commits_too_much(past: Past, step: Step) -> Finding | None:
     node, log, index, committed = step.node, whole_log(past, step.after), step.after["commit_index"], past.memory
     if step.cause != "boot" and index < (old := step.before["commit_index"]):
         hint = "Committed entries stay committed, regardless of late messages or new terms"
-        return Finding(f"{node}'s commit index went back from {old} to {index}", [node], hint, "decreases")
+        return Finding(f"{node}'s commit index decreased from {old} to {index}", [node], hint, "decreases")
     known = min(index, len(committed))
     if hearsay := index > known and step.after["role"] != "leader":  # unless a leader crashed as it committed
         unfinished = [one.before for one in past.steps() if one.interrupted]
@@ -219,9 +219,9 @@ def _false_promise(past: Past, call: Any) -> Finding | None:
     index, step, command = call.reply["index"], call.answer.step, call.request["command"]
     if index is None or step.interrupted:
         return None
-    text, log = f"{step.node} answered that {brief(show(command), 24)} has index {index}", whole_log(past, step.after)
+    text, log = f"{step.node} replied that {brief(show(command), 24)} has index {index}", whole_log(past, step.after)
     if step.after["role"] != "leader":
-        hint = "Only a leader accepts commands. Other servers answer None"
+        hint = "Only a leader accepts commands. Other servers return None"
         return Finding(f"{text}, but it is a {step.after['role']}", [step.node], hint, "not-leader")
     if not (type(index) is int and 0 < index <= len(log) and repr(log[index - 1]["command"]) == repr(command)):
         hint = "Do the discarded entries count?" if step.after["discarded"] else "Is your first index 1?"
@@ -301,7 +301,8 @@ def _refuses_again(past: Past, answer: Envelope) -> Finding | None:
     if past.memory[pair] <= REFUSALS:
         return None
     hint = (
-        "Can a rejection say where to continue: at the end of a short log, or before all entries of a conflicting term?"
+        "Can a rejection tell the leader where to resume: "
+        "at the end of a short log, or before all entries of a conflicting term?"
     )
     return Finding(
         f"{answer.sender} has rejected {answer.receiver}'s entries {past.memory[pair]} times, and its log is unchanged",

@@ -58,7 +58,7 @@ MODEL = SystemModel(
     epoch=("raft.term", "raft.role"),
     assumptions=(
         "Any Clerk node may be lost permanently, and a new one must then be able to read all data.",
-        f"When the faults end, a clerk that reaches a connected majority must answer within {PATIENCE:g} s.",
+        f"When the faults end, a clerk that reaches a connected majority must reply within {PATIENCE:g} s.",
     ),
 )
 
@@ -311,7 +311,8 @@ exercise = Exercise(
         Part("quiet", "Two servers are down, and three serve many clients", 2, quiet, RULES, roles=ROLES, measure=COST),
         Part("crashes", "The leader fails, and so does its successor", 2, crashes, RULES, roles=ROLES),
         Part("apart", "A leader is partitioned and deposed without knowing it", 1, apart, RULES, roles=ROLES, runs=8),
-        Part("successor", "A new leader is asked before it knows what is committed", 1, successor, RULES, roles=ROLES),
+        Part("successor", "A new leader gets a request before it knows what is committed", 1, successor, RULES,
+             roles=ROLES),
         Part("usurper", "A leader is deposed within milliseconds", 1, usurper, RULES, roles=ROLES,
              latency=(0.001, 0.002)),
         Part("comeback", "A leader loses its entries, and is elected again", 1, comeback, RULES, roles=ROLES),

@@ -48,13 +48,13 @@ def wrong_answer(past: Past, anomaly: Anomaly) -> Explanation:
     server, state = reply.sender, reply.step.after
     if reply.kind != "Reply":
         return "not-a-reply", (
-            f"{server} answered with {reply.kind}, and the clerk passed that on. A server that cannot answer returns "
-            "nothing; `self.send(sender, ...)` informs a clerk without answering it"
+            f"{server} replied with {reply.kind}, and the clerk passed that on. A server that cannot serve a request "
+            "returns nothing; `self.send(sender, ...)` notifies a clerk without replying to it"
         )
     if reply["number"] != tries[0]["number"]:
         return "another-request", (
-            f"{server} answered request {tries[0]['number']} with the reply to a request {reply['number']}. Only the "
-            "client and the number together identify a request; an index in the log does not"
+            f"{server} answered request {tries[0]['number']} with the reply to a request numbered {reply['number']}. "
+            "A request is identified by its client and number together, not by its log index"
         )
     writes = _tries(past, anomaly.write) if anomaly.write else []
     if anomaly.kind == "applied-twice" and writes and _times(state, writes[0]) > 1:
@@ -66,7 +66,7 @@ def wrong_answer(past: Past, anomaly: Anomaly) -> Explanation:
     if anomaly.kind == "reordered":
         return _uncommitted(past, call)
     if anomaly.kind == "wrong-reply" and _times(state, tries[0]) > 1:
-        return "retry", "This request is in the log twice. Does a retry get the answer of the first execution?"
+        return "retry", "This request is in the log twice. Does a retry get the result of the first execution?"
     return None
 
 
@@ -83,8 +83,8 @@ def _uncommitted(past: Past, last: Call) -> Explanation:
         for word in str(reply["answer"] or "").split() if reply else ():
             if reply and reply.step and reply.step.seq < committed.get(word, math.inf):
                 return "not-committed", (
-                    f"{reply.sender}'s answer at {reply.time:.3f} s contained {word!r}, which was not committed. An "
-                    "entry may be lost until Raft calls `apply`: execute it there, and nowhere else"
+                    f"{reply.sender}'s reply at {reply.time:.3f} s contained {word!r}, which was not committed. "
+                    "An entry may be lost until Raft calls `apply`: execute it there, and nowhere else"
                 )
     return None
 
@@ -98,8 +98,9 @@ def _missed(past: Past, anomaly: Anomaly, reply: Envelope, request: Envelope, wr
         steps = [step for step in past.steps(server) if step.message in asked and step.seq <= reply.step.seq]
         if reply.step in steps and not _times(state, write):
             return "local-read", (
-                f"{server} answered from its own store without asking any other server. On its own, it cannot know "
-                "whether it is stale or has been deposed. The simplest remedy is to put a Get into the log too"
+                f"{server} served the read from its own store without contacting any other server. On its own, it "
+                "cannot know whether it is stale or has been deposed. "
+                "The simplest remedy is to put Gets in the log too"
             )
         then = steps[-1].after if steps else Fields()
         own = any(entry.get("term") == then["raft.term"] for entry in _entries(then))
@@ -111,7 +112,7 @@ def _missed(past: Past, anomaly: Anomaly, reply: Envelope, request: Envelope, wr
     elif _times(state, write) and _times(state, request):
         fact = f"{server} has committed both requests, in that order"
         if len([step for step in past.boots(server) if step.seq < reply.seq]) > 1:
-            return "after-restart", f"{fact}, and has restarted. Does its Store get the whole log again?"
+            return "after-restart", f"{fact}, and has restarted. Is the whole log replayed into its Store?"
         return "not-applied", f"{fact}. Does its Store execute each committed request, whether or not it is the leader?"
     return None
 
@@ -124,11 +125,11 @@ def no_answer(past: Past, call: Call) -> Explanation:
     asked = sorted({one.receiver for one in past.sent(clerk, since=past.now - LATELY)} - {call.client})
     recent = [one for one in tries if one.time > past.now - LATELY]
     if not recent and not past.sent(clerk, to=tries[-1].receiver, since=past.now - LATELY) and len(tries) == 1:
-        hint = f"{clerk} sent this request once, to {tries[0].receiver}. A clerk must retry until it has an answer"
+        hint = f"{clerk} sent this request once, to {tries[0].receiver}. A clerk must retry until it gets a reply"
         return "no-retry", hint
     whom = sorted({one.receiver for one in recent})
     if whom and not any(past.connected(clerk, id) for id in asked if id in SERVERS):
-        hint = f"{clerk} keeps asking {' and '.join(whom)}, which it cannot reach. After a timeout, try another server"
+        hint = f"{clerk} keeps trying {' and '.join(whom)}, which it cannot reach. After a timeout, try another server"
         return "asks-the-dead", hint
     leader = next((id for id in past.majority(SERVERS) if past.state[id]["raft.role"] == "leader"), None)
     if leader is None:
@@ -139,6 +140,9 @@ def no_answer(past: Past, call: Call) -> Explanation:
             "duplicate?"
         )
     if whom and leader not in whom:
-        hint = f"{leader} is the leader, but {clerk} asks {' and '.join(whom)}. How does the request reach the leader?"
+        hint = (
+            f"{leader} is the leader, but {clerk} sends its request to {' and '.join(whom)}. "
+            "How does the request reach the leader?"
+        )
         return "leader-not-asked", hint
     return None

@@ -36,7 +36,9 @@ def _compacts(past: Past, step: Step) -> Finding | None:
         committed = len(known)
     if not 0 <= discarded <= min(committed, len(known)):
         text = f"{node} has discarded its log up to index {discarded}, which is not committed"
-        return Finding(text, [node], "A snapshot covers only applied entries. Which index does it get?", "uncommitted")
+        return Finding(
+            text, [node], "A snapshot covers only applied entries. Which index do you assign to it?", "uncommitted"
+        )
     if discarded < earlier and (snapshot := _installs(step)) and snapshot["last_index"] == discarded:
         text = f"{node} had discarded its log up to index {earlier}, but went back to index {discarded}"
         return Finding(text, [node], LATE, "old-snapshot")
@@ -61,7 +63,7 @@ def _damage(past: Past, step: Step, known: list[Any]) -> Finding | None:
             return Finding(f"{text}. That entry had index {old.index(entry) + 1}", [node], hint, "moved")
     if step.cause == "boot" and new[: (index := step.after["commit_index"])] != known[:index]:
         text = f"{node} restarted with commit index {index}, but its log does not reach that index"
-        hint = "The crash may have come between two writes. Does the log on its disk match the snapshot there?"
+        hint = "The crash may have come between two writes. Does the log on its disk match the snapshot on its disk?"
         return Finding(text, [node], hint, "log-behind-snapshot")
     gone = len(new) + 1
     if step.cause != "boot" and gone <= len(old) and old[:gone] == known[:gone]:
@@ -95,14 +97,17 @@ def _untrue(past: Past, message: Envelope, state: Fields) -> tuple[str, str, str
     index, term, entries = message[f"{prefix}_index"], message[f"{prefix}_term"], message["entries"] or []
     if message.kind == "RequestVote" and index != len(log):
         hint = "Do the discarded entries count?" if discarded else "Is your first index 1?"
-        return f"says that its log ends at index {index}. It ends at index {len(log)}", "wrong-index", hint
+        return f"says that its log ends at index {index}, but it ends at index {len(log)}", "wrong-index", hint
     if (true := _term_at(log, index)) is None or (prefix == "previous" and index < discarded and not entries):
         return None  # such a heartbeat can only be refused
     if (entries and entries != log[index : index + len(entries)]) or (term != true and index < discarded and entries):
         if index < discarded:
-            hint = f"It has discarded the entries up to index {discarded}. A follower that needs one gets the snapshot"
+            hint = (
+                f"It has discarded the entries up to index {discarded}. "
+                "A follower that needs one of them must get the snapshot"
+            )
             return f"claims to hold the entries after index {index}, which are gone", "discarded-entries", hint
-        hint = f"{discarded} entries are discarded. Where in the list is the one with index {index + 1}?"
+        hint = f"{discarded} entries have been discarded. Where in the list is the entry with index {index + 1}?"
         return f"holds entries that differ from those after index {index}", "wrong-entries", hint
     if term != true:
         hint = "Which entry's term does it look up?"
@@ -164,8 +169,8 @@ def _cause(step: Step, log: list[Any]) -> tuple[str, str]:
     after = step.after
     if step.cause == "boot":
         return "after-restart", (
-            "It has just restarted, perhaps between two writes. Is the snapshot on disk before the log is shortened, "
-            "and does `restore` get it?"
+            "It has just restarted, perhaps between two writes. "
+            "Is the snapshot on disk before the log is truncated, and does `restore` get it?"
         )
     if _installs(step):
         return (
@@ -193,7 +198,7 @@ def _too_long(past: Past, step: Step) -> Finding | None:
     if (kept := _end(step.after) - step.after["discarded"]) <= MOST:
         return None
     text = (
-        f"{step.node} has applied its log up to index {_end(step.after)}, but still keeps the last {kept} of these "
-        "entries"
+        f"{step.node} has applied its log up to index {_end(step.after)}, but still holds the last {kept} of "
+        "those entries"
     )
     return Finding(text, [step.node], "When does it call `compact`?", "too-long")

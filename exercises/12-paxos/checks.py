@@ -180,7 +180,7 @@ def lines_of(schedule: Any) -> list[Line]:
         raise LabkitError(f"a schedule must be a string of at most {CHARACTERS:,} characters")
     texts = [text for line in schedule.splitlines() if (text := line.partition("#")[0].strip())]
     if len(texts) > LINES:
-        raise LabkitError(f"it has {len(texts)} lines; far fewer than {LINES} are enough")
+        raise LabkitError(f"it has {len(texts)} lines; you need far fewer than {LINES}")
     return [_line(text) for text in texts]
 
 
@@ -223,7 +223,7 @@ def judged(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | None]:
     signs = {id: state["chosen"] for id, state in past.state.items() if state["chosen"]}
     told = ", and ".join(f"{id.capitalize()}'s sign says “{value}”" for id, value in signs.items())
     if len(set(signs.values())) < 2:
-        diagnosis, why = next(_ineffective(lines, past), ("one-value", "Two signs must differ"))
+        diagnosis, why = next(_ineffective(lines, past), ("one-value", "You need two signs that differ"))
         text = f"{told or 'No proposal is accepted by two acceptors'}. {why}"
         return SearchVerdict(False, text, "Two values chosen", diagnosis=diagnosis), cluster
     steps = sum(len(line.acceptors) or 1 for line in lines)
@@ -269,7 +269,7 @@ MODEL = SystemModel(
     epoch=("promised",),
     assumptions=(
         f"When the faults end, a server in a connected majority must answer each request within {WAIT:g} s.",
-        'Slots are numbered from 1. A value may be any plain data except None, such as 0 or "".',
+        'Slots are numbered from 1. A value may be any plain data except None, so 0 and "" are values.',
     ),
 )
 

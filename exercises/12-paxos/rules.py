@@ -64,8 +64,8 @@ def _restarted(past: Past, message: Envelope) -> bool:
 
 invariants = Rule(
     "Paxos invariants",
-    "Each proposal number has one value per slot, a proposal needs the promises of a majority, promises are kept, "
-    "and a value is chosen only when a majority has accepted one proposal.",
+    "Each proposal number has one value per slot, a proposal needs promises from a majority, promises are kept, and "
+    "a value is chosen only when a majority has accepted one proposal.",
     memory=Ballots,
 )
 
@@ -152,7 +152,10 @@ def _promises(past: Past, promise: Envelope) -> Finding | None:
             text = f"{node} accepted proposal {n} for slot {slot}, but its Promise to {promise.receiver} omits it"
             later = [one["n"] for one in past.sent(node) if one.seq > voters[node].seq and one["slot"] == slot]
             if reported.get(slot, 0) in later:
-                hint = f"It accepted proposal {reported[slot]} afterwards. Is that safe after a higher one?"
+                hint = (
+                    f"It later accepted proposal {reported[slot]}. "
+                    "Is that safe once it has accepted a higher-numbered proposal?"
+                )
                 return Finding(text, [node], hint, "accepted-lower")
             if _restarted(past, voters[node]):
                 return Finding(text, [node], "It has restarted. Was its vote on disk?", "vote-lost")
@@ -207,8 +210,10 @@ def _announces(past: Past, chosen: Envelope) -> Finding | None:
             text, [node], "It has votes for different proposal numbers. Does it add them up?", "mixed-numbers"
         )
     if any(answers.count(one) > 1 for one in answers):
-        return Finding(text, [node], "It has received one vote twice. Does it count both?", "duplicate-vote")
-    return Finding(text, [node], f"A quorum is {_quorum(past)} votes. Which did it count?", "too-few-votes")
+        return Finding(
+            text, [node], "It has received the same vote twice. Does it count the duplicate?", "duplicate-vote"
+        )
+    return Finding(text, [node], f"A quorum is {_quorum(past)} votes. Which votes did it count?", "too-few-votes")
 
 
 # --- what clients see
@@ -233,12 +238,12 @@ def _told(past: Past, call: Call) -> Finding | None:
     first = past.memory.setdefault(slot, call)
     if first.reply["value"] == value:
         return None
-    text += f", after {first.node} had told {first.client} {_brief(first.reply['value'])}"
+    text += f", after {first.node} had told {first.client} that the value was {_brief(first.reply['value'])}"
     if past.boots(since=first.time + 1e-9):
         hint = "A server has restarted since. Did the first value survive that?"
         return Finding(text, [node, first.node], hint, "agreement-after-restart")
     return Finding(
-        text, [node, first.node], "What should have forced the second answer to match the first?", "agreement"
+        text, [node, first.node], "What should have forced the second value to match the first?", "agreement"
     )
 
 
@@ -246,13 +251,13 @@ def _stuck(past: Past, call: Call) -> tuple[str, str] | None:
     sent = past.sent(call.node, since=past.now - WAIT)
     rounds = len({str(one["n"]) for one in sent if one.kind == "Prepare"})
     if call.kind == "Forget":
-        return "forget", "Does the handler of Forget return Forgotten?"
+        return "forget", "Does the Forget handler return Forgotten?"
     if len(past.nodes) == 1:
-        return "alone", "A single server is a majority. Does it wait for a message from another?"
+        return "alone", "A single server is a majority. Is it waiting for a message from another server?"
     if rounds > 10:
         return "livelock", f"It started phase 1 {rounds} times. Does it wait long enough, and for a random time?"
     if not past.sent(call.node, since=past.now - WAIT / 2):
-        return "no-retry", "It has stopped sending. A message may be lost or refused: when does it retry?"
+        return "no-retry", "It has stopped sending. A message may be lost or rejected: when does it retry?"
     return None
 
 

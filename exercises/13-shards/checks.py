@@ -57,12 +57,13 @@ MODEL = SystemModel(
         "Without faults or reconfigurations, and with the controller and all servers up, a request is answered "
         f"within {PATIENCE:g} s, and moves finish within {SETTLED:g} s. After the adversary's faults, both bounds are "
         f"{RECOVERY:g} s.",
-        "From then on, an old owner has deleted its copy, and a request needs no server but the shard's owner. A clerk "
-        "that has served the shard since then does not need the controller either.",
-        f"A server's disk has room for {rules.COPIES} large values for each shard that it then owns.",
-        f"While a move is stalled, a shard that stays with a running owner answers within {SOON:g} s.",
-        f"The controller sends and receives at most {TRAFFIC:,} bytes per second, and a value may have {LARGE:,} "
-        f"bytes. Without reconfiguration, clerks query it at most {rules.QUERIES:g} times per request.",
+        "From then on, an old owner has deleted its copy, and a request needs no server other than the shard's "
+        "owner. A clerk that has served the shard since then does not need the controller either.",
+        f"A server's disk has room for {rules.COPIES} large values per shard that it currently owns.",
+        "While a move is stalled, a request for a shard that stays with a running owner is answered within "
+        f"{SOON:g} s.",
+        f"The controller sends and receives at most {TRAFFIC:,} bytes per second, and a value may be up to {LARGE:,} "
+        f"bytes long. Without reconfiguration, clerks query it at most {rules.QUERIES:g} times per request.",
     ),
 )  # fmt: skip
 

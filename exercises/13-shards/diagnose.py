@@ -43,8 +43,14 @@ def wrong_reply(past: Past, anomaly: Anomaly) -> tuple[str, str] | None:
         if sent and not any(
             one.receiver == reply.sender and sent < (one.delivered or 0) < reply.time for one in arrivals
         ):
-            fact = f"{reply.sender} sent shard {shard} away at {sent:.3f} s, and answered for it at {reply.time:.3f} s"
-            return "served-after-transfer", f"{fact}. When must an old owner stop, even if it restarts?"
+            fact = (
+                f"{reply.sender} handed off shard {shard} at {sent:.3f} s, but served a request for it at "
+                f"{reply.time:.3f} s"
+            )
+            return (
+                "served-after-transfer",
+                f"{fact}. When must an old owner stop serving a shard, even across a restart?",
+            )
     since = [one for one in arrivals if one.receiver == read.sender and write.time < (one.delivered or 0) < read.time]
     stayed = read.sender == write.sender and not any(
         one.sender == read.sender and write.time < one.time < read.time for one in copies
@@ -53,7 +59,9 @@ def wrong_reply(past: Past, anomaly: Anomaly) -> tuple[str, str] | None:
         fact = f"At {old.delivered:.3f} s, {read.sender} received a copy of shard {shard} that is older than this write"
         return "old-copy", f"{fact}. How does it recognize a copy that is late, or a duplicate?"
     if read.sender != write.sender and not since and any(copies):
-        fact = f"{write.sender} executed the write, and {read.sender} answered without having received that key since"
+        fact = (
+            f"{write.sender} executed the write, and {read.sender} replied without having received that key since then"
+        )
         return "served-before-transfer", f"{fact}. When may a new owner start serving?"
     return None
 
@@ -70,7 +78,8 @@ def no_reply(past: Past, call: Call) -> tuple[str, str]:
     if server not in asked:
         return (
             "owner-not-asked",
-            f"{server} owns shard {shard}, but {call.node} asks elsewhere. How would it find out?",
+            f"{server} owns shard {shard}, but {call.node} sends its request elsewhere. "
+            "How would it find the new owner?",
         )
     if _holders(past, shard) not in (None, [server]) and (stuck := unfinished_move(past)):
         return stuck

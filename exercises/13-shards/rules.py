@@ -69,7 +69,8 @@ def _redefined(past: Past, message: Envelope) -> Finding | None:
     number, owners = str(message["number"]), message["owners"]
     if message.sender == CONTROLLER and (first := past.memory["told"].setdefault(number, owners)) != owners:
         text = (
-            f"the controller tells {message.receiver} that configuration {number} is {owners}; before, it was {first}"
+            f"the controller tells {message.receiver} that configuration {number} is {owners}, but it was "
+            f"previously {first}"
         )
         hint = DURABLE if CONTROLLER in past.crashed else "Does a new configuration share a list with an old one?"
         return Finding(text, [CONTROLLER], hint, "redefined")
@@ -92,7 +93,7 @@ def _answer(past: Past, call: Call) -> Finding | None:
     elif not (wrong := _wrong_change(request, known[-1], new)) and new["number"] == len(known):
         known.append(new)
     fields = ", ".join(f"{name}={value!r}" for name, value in request.items() if name != "$")
-    return wrong and Finding(f"the answer to {call.kind}({fields}) {wrong[0]}", [CONTROLLER], wrong[2], wrong[1])
+    return wrong and Finding(f"the reply to {call.kind}({fields}) {wrong[0]}", [CONTROLLER], wrong[2], wrong[1])
 
 
 def _wrong_change(order: Fields, old: Fields, new: Fields) -> tuple[str, str, str] | None:
@@ -110,11 +111,11 @@ def _wrong_change(order: Fields, old: Fields, new: Fields) -> tuple[str, str, st
         return (
             f"lists the servers {new['servers']} instead of {servers}",
             "wrong-servers",
-            "Who has joined, and not left?",
+            "Which servers have joined and not left?",
         )
     if move or not changes:
         right = [order["to"] if shard == order["shard"] else before[shard] for shard in SHARDS]
-        hint = "Only a server that joins or leaves causes rebalancing. Move affects the one shard that it names"
+        hint = "Only a server that joins or leaves causes rebalancing. Move affects only the shard that it names"
         return None if after == right else (f"has the owners {after} instead of {right}", "wrong-move", hint)
     if orphans := [shard for shard in SHARDS if after[shard] not in servers]:
         return (
@@ -232,7 +233,9 @@ def progress(within: float, settled: float, explain: Explain) -> Rule:
 def unaffected_shards(explain: Explain) -> Rule:
     """The rule for the client `PROBE`, who asks only for shards that have not moved lately."""
     rule = Rule(
-        "Availability during moves", f"A shard that stays with its owner answers within {SOON:g} s.", "liveness"
+        "Availability during moves",
+        f"A request for a shard that stays with its owner is answered within {SOON:g} s.",
+        "liveness",
     )
 
     def overdue(past: Past, call: Call) -> Finding | None:

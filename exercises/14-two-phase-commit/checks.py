@@ -42,7 +42,7 @@ MODEL = SystemModel(
         "Messages between clients and the coordinator are never lost or delayed.",
         rules.answered.statement,
         rules.termination.statement,
-        f"A transfer must commit if there is enough money, and for {QUIET:g} s there has been no fault and no other "
+        f"A transfer must commit if there is enough money and, for {QUIET:g} s, there has been no fault and no other "
         "transfer or undecided transaction on its accounts.",
     ),
 )

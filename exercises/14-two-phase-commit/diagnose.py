@@ -53,15 +53,15 @@ def contradiction(past: Past, name: str, banks: Collection[str], commit: Step, a
             )
         return "forgets-early", "The coordinator sent commit, and later abort. When may it forget a commit?"
     if node not in banks:
-        return "asks-outsider", f"The abort comes from {node}, which is not part of the transaction. Who may be asked?"
+        return "asks-outsider", f"The abort comes from {node}, which is not a participant. Which nodes may a bank ask?"
     votes = [one for one in past.sent(node, "Vote") if str(one["transaction"]) == name and one["yes"]]
     if votes and votes[0].seq > abort.seq:
         return (
             "yes-after-abort",
-            f"{node} answered abort, and then voted yes. Does it remember that, even across a crash?",
+            f"{node} replied abort, and then voted yes. Does it remember that, even across a crash?",
         )
     if any(one.step and one.step.seq < abort.seq for one in decisions(past, node, name, True)):
-        return "forgets-outcome", f"{node} had been told to commit, but now answers abort. Who may still ask it?"
+        return "forgets-outcome", f"{node} had been told to commit, but now replies abort. Who may still ask it?"
     if abort.cause == "boot":
         return "vote-not-durable", f"{node} has restarted. What must be on its disk before it votes?"
     return "aborts-after-yes", f"{node} had voted yes, and had not been told to abort. Why did it abort?"
@@ -85,7 +85,7 @@ def unexplained(past: Past, step: Step, change: dict[str, int], applied: Mapping
             return Finding(text, [bank], hint, "torn-write")
         return Finding(text, [bank], "How does it recognize a transaction that it has applied?", "applied-twice")
     if step.cause == "boot" and step.before:
-        hint = "Is a commit on its disk before it is acknowledged or leaves in_doubt permanently?"
+        hint = "Is a commit on disk before the bank acknowledges it or permanently removes it from in_doubt?"
         return Finding(f"{bank}'s accounts change across a restart ({amounts})", [bank], hint, "commit-not-durable")
     text = f"{bank}'s accounts change ({amounts}), and no transaction explains it"
     return Finding(text, [bank], "Do they start as a copy of OPENING, and change only on a commit?", "unexplained")
@@ -97,4 +97,4 @@ def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> tu
         return "ignores-decision", f"{bank} has received a Decision. Why does it not act on it?"
     if any(str(one["transaction"]) == name for one in past.sent(bank, "DecisionRequest", other, since)):
         return "no-answer", f"{bank} asks {other}, which sends no Decision. What can it say, even if it never voted?"
-    return "does-not-ask", f"{bank} has not sent {other} a DecisionRequest lately. Does it keep asking?"
+    return "does-not-ask", f"{bank} has not sent {other} a DecisionRequest recently. Does it keep asking?"

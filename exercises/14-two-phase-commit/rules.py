@@ -87,7 +87,8 @@ def _total(bank: str, added: Iterable[Transaction], undone: Iterable[Transaction
 
 atomicity = Rule(
     "Atomicity",
-    "A transfer takes effect once at all its banks or at none, only if all voted yes, and as reported to its client.",
+    "A transfer takes effect exactly once at all of its banks or at none. "
+    "It commits only if all of them voted yes, and its client is told the actual outcome.",
     memory=Ledger,
 )
 
@@ -105,7 +106,7 @@ def _begins(past: Past, prepare: Envelope) -> Finding | None:
         text = f"two different transfers are both named {name}"
         if past.boots(COORDINATOR)[-1].seq > known.seq:
             return Finding(
-                text, [COORDINATOR], "It has restarted. How does it know the names it has used?", "name-reused"
+                text, [COORDINATOR], "It has restarted. How does it know which names it has used?", "name-reused"
             )
         return Finding(text, [COORDINATOR], "How does the coordinator choose a new name?", "same-name")
     return None
@@ -173,7 +174,7 @@ def _decides(past: Past, step: Step, one: Transaction, commit: bool) -> Finding 
         return Finding(text, [step.node, other.node], hint, diagnosis)
     if commit and first and sum(True in each.outcomes for each in past.memory.attempts(one.changes)) > 1:
         text += ", and the same transfer is already committed under another name"
-        return Finding(text, [step.node], "When may the coordinator try a transfer again?", "committed-twice")
+        return Finding(text, [step.node], "When may the coordinator retry a transfer?", "committed-twice")
     return None
 
 
@@ -187,7 +188,7 @@ def _unilateral(past: Past, step: Step, one: Transaction) -> Finding | None:
     text = f"{bank} has voted yes on transaction {one.name}, and has neither applied it nor kept it in doubt"
     if step.cause == "boot":
         return Finding(text, [bank], "It has restarted. What must be on its disk before it votes?", "vote-not-durable")
-    return Finding(text, [bank], "Nobody has told it to abort. May it decide that on its own?", "aborts-alone")
+    return Finding(text, [bank], "Nobody has told it to abort. May it abort unilaterally?", "aborts-alone")
 
 
 @atomicity.on_reply("Transfer")
@@ -204,7 +205,7 @@ def _tells(past: Past, call: Call) -> Finding | None:
 
 
 no_overdraft = Rule(
-    "No overdraft", "A bank votes yes only if no outcome of its open transactions overdraws an account."
+    "No overdraft", "A bank votes yes only if no outcome of its pending transactions can overdraw an account."
 )
 
 
@@ -230,14 +231,14 @@ def _overdraws(past: Past, step: Step) -> Finding | None:
             if len(debits) == 1:
                 return Finding(text, [bank], "When is the balance checked?", "not-covered")
             if debits.keys() & in_doubt(past.boots(bank)[-1].after):
-                return Finding(text, [bank], "It has restarted in between. Do its locks survive that?", "locks-lost")
+                return Finding(text, [bank], "It restarted in the meantime. Do its locks survive that?", "locks-lost")
             return Finding(text, [bank], "All of these may commit. What reserves the money?", "promised-twice")
     return None
 
 
 # --- liveness and cost
 
-answered = Rule("Progress", f"The coordinator answers within {ANSWER:g} s, whatever the banks do.", "liveness")
+answered = Rule("Progress", f"The coordinator replies within {ANSWER:g} s, whatever the banks do.", "liveness")
 
 
 @answered.on_receive("Transfer")
@@ -321,11 +322,16 @@ def _aborted(past: Past, call: Call) -> Finding | None:
             return None
         if any(conflicts(_changes(past, name)) for name in {name for state in states for name in in_doubt(state)}):
             return None
-    text = f"{call.client}'s transfer at {call.time:.3f} s was aborted without a fault, a conflict or a lack of money"
+    text = (
+        f"{call.client}'s transfer at {call.time:.3f} s was aborted although there was no fault, no conflict and "
+        "enough money"
+    )
     for vote in past.received(COORDINATOR, "Vote", since=call.time):
         if not vote["yes"] and _changes(past, str(vote["transaction"])) == changes:
             return Finding(text, [vote.sender], f"{vote.sender} voted no. Why?", "voted-no")
-    return Finding(text, [COORDINATOR], "No bank voted no. Did the coordinator ask them, and wait?", "no-veto")
+    return Finding(
+        text, [COORDINATOR], "No bank voted no. Did the coordinator ask for their votes and wait for them?", "no-veto"
+    )
 
 
 forgetting = Rule("Garbage collection", f"An idle coordinator has at most {KEPT} bytes on its disk.", "cost")

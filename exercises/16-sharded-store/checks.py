@@ -55,13 +55,14 @@ MODEL = SystemModel(
     assumptions=(
         "Safety must not depend on timing. The first part has only group a. Servers may only read configurations.",
         "A reconfiguration may be requested before the previous move has finished. The last group never leaves.",
-        f"A client has one transaction at a time, whose reply may be lost. After {RETRY:g} s it retries at any "
-        "server, or gives up permanently.",
+        "A client runs one transaction at a time, and the reply may be lost. "
+        f"After {RETRY:g} s it retries at any server, or gives up permanently.",
         "Without faults or reconfigurations, and with the controller and a majority of each group up, a transaction "
         f"is answered within {PATIENCE:g} s, and moves finish within {SETTLED:g} s. After the adversary's faults, "
         f"both bounds are {RECOVERY:g} s.",
         "From then on, a transaction on one shard needs only the controller and a majority of the shard's group.",
-        f"While a move is stalled, a shard that stays with a running group answers within {SOON:g} s.",
+        "While a move is stalled, a request for a shard that stays with a running group is answered within "
+        f"{SOON:g} s.",
     ),
 )  # fmt: skip
 

@@ -8,18 +8,22 @@ from labkit.protocols.sharded_store.invariants import one_owner, owned
 
 from ..shards.rules import PROBE, SHARDS, is_server, orders, owner, shard_of, shards_of
 
-LOCKS = "Do its keys stay locked, even against reads, until the group learns the common decision?"
+LOCKS = "Do its keys stay locked, even against reads, until the group learns the global decision?"
 QUESTIONS = {
     "needless-abort": "Is it aborted because a key is locked or a shard is moving? Does a retry get the first outcome?",
     "claim-ignored": "What does the coordinator decide if one shard votes no?",
-    "applied-twice": "A command may be in the log twice. How does apply recognize one that it has executed?",
-    "aborted-write": "Does a shard apply its part before all have voted yes? Do all coordinators decide the same?",
+    "applied-twice": "A command may be in the log twice. How does apply recognize one that it has already executed?",
+    "aborted-write": (
+        "Does a shard apply its part before all shards have voted yes? Do all coordinators reach the same decision?"
+    ),
     "lost": "Does every read and write go through the log?",
     "fractured": LOCKS,
 }
 AFTER_A_MOVE = {
     "applied-twice": "Does the record of what was executed move with the data?",
-    "lost": "When does the old owner stop, when does the new one start, and how does it recognize a stale copy?",
+    "lost": (
+        "When does the old owner stop serving, when does the new one start, and how does it recognize a stale copy?"
+    ),
     "fractured": "Do prepared transactions and their locks move with the data?",
 }
 
@@ -30,7 +34,7 @@ def anomaly(past: Past, kind: str, write: Call, key: str) -> tuple[str, str]:
     if kind not in AFTER_A_MOVE:
         return kind, hint
     if both := first_violation(past.trace, [one_owner], before=past.seq):
-        return "two-owners", f"According to the attribute owns, {both.message} at {both.time:.3f} s. {both.hint}"
+        return "two-owners", f"According to the `owns` attribute, {both.message} at {both.time:.3f} s. {both.hint}"
     shard, told = shard_of(key), [call for call in orders(past) if call.reply]
     owners = [call.reply["owners"][shard] for call in told if call.reply]
     moves = [call.time for call, old, new in zip(told[1:], owners, owners[1:], strict=False) if old != new]
@@ -49,7 +53,7 @@ def no_reply(past: Past, call: Call) -> tuple[str, str]:
     misplaced = [shard for shard in SHARDS if shard not in shown.get(owner(past, shard), ())]
     if misplaced and any(shown.values()):
         shard = min(misplaced, key=lambda shard: any(shard in shards for shards in shown.values()))
-        fact = f"Shard {shard} belongs to group {owner(past, shard)}, whose attribute owns does not list it"
+        fact = f"Shard {shard} belongs to group {owner(past, shard)}, whose `owns` attribute does not list it"
         return "shard-missing", f"{fact}. Who resends a transfer if the leader changes, and when is a copy deleted?"
     if len({id[0] for id in past.up if is_server(id)}) == 1 < len({id[0] for id in past.nodes if is_server(id)}):
         return (

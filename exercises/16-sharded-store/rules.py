@@ -25,12 +25,14 @@ obeys_controller = Rule("Read-only configuration", "Servers read configurations;
 def _gives_orders(past: Past, message: Envelope) -> Finding | None:
     if message.receiver == CONTROLLER:
         return Finding(
-            f"{message.sender} sends the controller a {message.kind}", [message.sender], "Use GetConfig only"
+            f"{message.sender} sends the controller a {message.kind}", [message.sender], "Send it only GetConfig"
         )
     return None
 
 
-outcomes = Rule("Well-formed outcomes", "The reply is an Outcome. If it commits, it has a string for each command.")
+outcomes = Rule(
+    "Well-formed outcomes", "The reply is an Outcome. If the transaction commits, it contains one string per command."
+)
 
 
 @outcomes.on_reply("Transact")
@@ -40,7 +42,7 @@ def _malformed(past: Past, call: Call) -> Finding | None:
         return Finding(f"the reply to {call.client}'s transaction is not an Outcome", [call.node], "", "no-outcome")
     answers = reply.get("answers")
     if reply["committed"] and not (isinstance(answers, list) and [*map(type, answers)] == [str] * count):
-        text = f"{call.client}'s transaction has {count} commands, and its answers are {answers!r}"
+        text = f"{call.client}'s transaction has {count} commands, but its answers are {answers!r}"
         return Finding(text, [call.node], "Is there one answer for each command, in the same order?", "wrong-answers")
     return None
 
@@ -149,7 +151,7 @@ def _anomaly(this: Transaction, everything: list[Transaction]) -> Anomaly | None
                     key,
                 )
             if there := [name for name in other.written if other.word in this.seen.get(name, ())]:
-                return "fractured", f"{this} sees the write of {other} in {there[0]}, but not in {key}", other, key
+                return "fractured", f"{this} sees the write by {other} in {there[0]}, but not in {key}", other, key
     return None
 
 

@@ -76,14 +76,14 @@ MODEL = SystemModel(
     epoch=("chunks",),
     leader=lambda s: MASTER,
     assumptions=(
-        f"A piece has 0 to {LARGE:,} characters. The name of a removed file may be used again. A client waits "
-        f"{TIMEOUT:g} s for a reply before it asks the master again, and may stop permanently at any time.",
+        f"A piece has 0 to {LARGE:,} characters. The name of a removed file may be reused. A client waits {TIMEOUT:g} "
+        "s for a reply before it asks the master again, and may stop permanently at any time.",
         f"An acknowledged piece has {COPIES} replicas, or one on each server that has been running for {GRACE:g} s if "
-        "there are fewer such servers. It must survive the loss or corruption of all of them but one.",
-        f"While the master and two servers are running, a client must be served within {PATIENCE:g} s without a "
-        f"fault. After {HEALED:g} s without a fault, lost replicas must be replaced, and all surplus replicas deleted "
-        "from the disks.",
-        "A chunk server answers Fetch for the chunks that it has, even if all other nodes are down.",
+        "there are fewer such servers. It must survive the loss or corruption of all but one of them.",
+        f"While the master and two servers are running, a client must be served within {PATIENCE:g} s if no fault "
+        f"occurs. After {HEALED:g} s without a fault, lost replicas must be replaced, and all surplus replicas "
+        "deleted from the disks.",
+        "A chunk server serves Fetch requests for the chunks that it holds, even if all other nodes are down.",
         rules.master_disk.statement,
         rules.master_traffic.statement,
     ),

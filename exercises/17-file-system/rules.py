@@ -18,9 +18,9 @@ GRACE = 1.0  # seconds after its boot in which the master need not know of a ser
 MASTER_RATE = 30_000  # bytes per second through the master; the reference answer needs a sixth of it
 MASTER_DISK, PER_REQUEST = 1_000, 100  # bytes on the master's disk
 SUCCESS = {"Store": "Stored", "Fetch": "Text", "Remove": "Removed"}
-CHECKSUM = "Its disk was corrupted. Store a checksum with each chunk, and compare it after a restart"
+CHECKSUM = "Its disk was corrupted. Store a checksum with each chunk, and verify it after a restart"
 REUSED = "The master gave two pieces the same chunk number. Does it remember every number that it has used?"
-METADATA = "The master should only know where the chunks are. Does their data pass through it?"
+METADATA = "The master should store only the chunk locations. Does their data pass through it?"
 
 
 def is_server(node: str) -> bool:
@@ -158,7 +158,10 @@ def _acknowledged_early(past: Past, call: Call) -> Finding | None:
         return None
     text = f"{call.node} acknowledged chunk {piece.chunk} while it was on {id_list(having) or 'no server'}"
     if len(chain) < piece.copies:
-        hint = f"The master named only {id_list(sorted(chain))}. Does it know all servers, and choose {COPIES}?"
+        hint = (
+            f"The master named only {id_list(sorted(chain))}. "
+            f"Does it know about all servers, and does it choose {COPIES}?"
+        )
         return Finding(text, [call.node, MASTER], hint, "short-chain")
     return Finding(text, sorted(chain), "Does each server wait for the next one, and keep the chunk?", "not-stored")
 
@@ -197,7 +200,7 @@ def _why_missing(past: Past, piece: Piece) -> tuple[str, str] | None:
             if step.cause == "boot" and step.node not in corrupted(past, step.time):
                 return f"{step.node} no longer had it after a restart. Is it read back from the disk?", "not-durable"
             if step.message is not None:
-                return f"{step.node} deleted it on receiving {step.message.kind}. Why was that sent?", "deleted"
+                return f"{step.node} deleted it on receiving {step.message.kind}. Why was that message sent?", "deleted"
     return None
 
 
@@ -211,10 +214,12 @@ def _still_trying(past: Past, call: Call) -> Finding | None:
         text += f"{'remove' if call.kind == 'Remove' else 'store a piece of'} {call.request['file']!r}"
         last = next(one for one in reversed(past.calls) if one.client == call.client and one is not call)
         if last.kind != "Store":
-            return Finding(text, [MASTER], f"Does the master answer {last.kind} with what a client needs?", "master")
+            return Finding(
+                text, [MASTER], f"Does the master's reply to {last.kind} contain what a client needs?", "master"
+            )
         if down := sorted({last.node, *last.request["others"]} - {*servers}):
             return Finding(text, [MASTER, *down], f"The master named {down[0]}, which is down", "names-dead-server")
-        return Finding(text, [last.node], "Does every server in the chain answer in time?", "chain")
+        return Finding(text, [last.node], "Does every server in the chain reply in time?", "chain")
     if (piece := past.memory.piece(call)) is None or piece.owed(past, servers) < 1:
         return None
     having = piece.holders(past)
@@ -247,13 +252,13 @@ def _too_many(past: Past) -> Finding | None:
         for chunk in shown(past, server):
             if (since := past.memory.obsolete.get(chunk, past.now)) <= past.now - HEALED:
                 text = f"{server} still has chunk {chunk}, which has not been needed since {since:.2f} s"
-                hint = "A file may be removed, or a piece placed again, while a server is down. Who tells the server?"
+                hint = "A file may be removed, or a piece reassigned, while a server is down. Who tells the server?"
                 return Finding(text, [server], hint, "obsolete")
         needed = encoded_size(shown(past, server))
         damaged = sum(encoded_size(one.data) for one in past.faults if one.kind == "damage" and one.node == server)
         overhead = 500 + 100 * len(shown(past, server)) + 5 * len(past.calls)  # checksums, an index, tombstones
         if (size := past.disk_size(server)) > 1.5 * needed + damaged + overhead:
-            text = f"{server}'s disk holds {size:,} bytes, although its chunks have only {needed:,}"
+            text = f"{server}'s disk holds {size:,} bytes, although its chunks total only {needed:,}"
             return Finding(text, [server], "Is a deleted chunk also removed from the disk?", "left-on-disk")
     return None
 

@@ -49,8 +49,7 @@ MODEL = SystemModel(
     assumptions=(
         "All clients but one may crash and never return. Messages between a user and a client are never lost.",
         f"When the faults end, a client that reaches two servers must answer each request within {PROGRESS:g} s.",
-        "Only in the part `repair` does a server lose its disk, one second after the last read, on a network without "
-        "loss.",
+        "A server loses its disk only in the part `repair`: one second after the last read, on a lossless network.",
     ),
 )  # fmt: skip
 

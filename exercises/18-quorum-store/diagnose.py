@@ -62,7 +62,7 @@ def why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
     """Why a request has no reply, although its client reaches a majority."""
     client, sent = call.node, _asked(past, call)
     if not past.sent(client, since=call.time):
-        return "not-sent", f"{client} has sent no message since then. What is it waiting for?"
+        return "not-sent", f"{client} has not sent any message since then. What is it waiting for?"
     others = (one for one in past.calls if one is not call and one.node == client)
     if not sent or any(
         one.request["key"] == call.request["key"] and (one.ended or math.inf) > call.time for one in others
@@ -73,12 +73,12 @@ def why_unanswered(past: Past, call: Call) -> tuple[str, str] | None:
         one.sender for one in _copies(past, call) if one.cause and one.cause.kind == phase and _is_fresh(one, call)
     }
     if len(answered) >= MAJORITY:
-        fact = f"{id_list(sorted(answered))} have answered its {phase}"
+        fact = f"{id_list(sorted(answered))} have replied to its {phase}"
         if down := [id for id in SERVERS if id not in answered and not past.connected(client, id)]:
             return "waits-for-all", f"{fact}. Is it waiting for {down[0]}, which it may never reach again?"
-        return "answers-ignored", f"{fact}. Did the answers come after their timeouts, or does it not count them?"
+        return "answers-ignored", f"{fact}. Did the replies arrive after the timeout, or does it fail to count them?"
     if past.now > sent[-1].time + GAVE_UP:
-        fact = f"{client} last sent its {phase} at {sent[-1].time:.3f} s, and no majority has answered"
+        fact = f"{client} last sent its {phase} at {sent[-1].time:.3f} s, and has not heard back from a majority"
         return "no-retry", f"{fact}. Keep retrying, at least every 2 s"
     return None
 
@@ -88,7 +88,7 @@ def why_wrong(past: Past, read: Call) -> Cause:
     if read.kind != "Read" or read.answer is None:
         return None
     if not any(one.receiver in SERVERS and one.seq < read.answer.seq for one in past.sent(read.node, since=read.time)):
-        text = f"{read.node} returned {_value(read)!r} to {read.client} without asking any server"
+        text = f"{read.node} returned {_value(read)!r} to {read.client} without contacting any server"
         return (
             "answered-locally",
             text,
@@ -114,7 +114,7 @@ def _bad_versions(past: Past, new: Call, version: Any, old: Call, previous: Any)
         text = f"{first} had been written with version {previous}. Then {new.node} gave {second} version {version}"
         hint = "A write needs a version higher than any that a majority reports"
         if isinstance(version, list) and any(isinstance(part, float) for part in version):
-            return "clock-version", text, f"{hint}. Does this one come from a clock? Clocks disagree"
+            return "clock-version", text, f"{hint}. Does this version come from a clock? Clocks disagree"
         return "version-too-low", text, hint
     if version != previous:
         return None
@@ -122,7 +122,11 @@ def _bad_versions(past: Past, new: Call, version: Any, old: Call, previous: Any)
     if old.node != new.node:
         return "no-tie-break", text, "Two clients may write at the same time. Include the writer's id in the version"
     if any(old.seq < boot.seq < new.seq for boot in past.boots(new.node)):
-        return "version-not-durable", text, f"{new.node} restarted in between. Versions must stay unique across a crash"
+        return (
+            "version-not-durable",
+            text,
+            f"{new.node} restarted between the two writes. Versions must stay unique across a crash",
+        )
     return (
         "version-reused",
         text,
@@ -135,29 +139,33 @@ def _missed(past: Past, known: Call, version: Any, read: Call) -> Cause:
     assert known.answer is not None
     value, key = repr(_value(known)), read.request["key"]
     text = f"{known.client} {'read' if known.kind == 'Read' else 'wrote'} {value}"
-    text += f", and afterwards {read.client} read the older value {_value(read)!r}"
+    text += f", but {read.client} later read the older value {_value(read)!r}"
     updates = [one for id in SERVERS for one in past.received(id, "Update") if one["key"] == key]
     newer = [one for one in updates if not _less(one["version"], version)]
     holders = sorted({one.receiver for one in newer if (one.delivered or 0) <= known.answer.time})
     if newer and len(holders) < MAJORITY:
-        fact = f"When {known.node} answered, {f'only {holders[0]}' if holders else 'no server'} had received {value}"
+        fact = f"When {known.node} replied, {f'only {holders[0]}' if holders else 'no server'} had received {value}"
         if known.kind == "Read":
             return "no-write-back", text, f"{fact}. What must hold before a read returns, so that later reads find it?"
-        return "write-without-quorum", text, f"{fact}. Wait until two different servers have confirmed this Update"
+        return "write-without-quorum", text, f"{fact}. Wait until two different servers have acknowledged this Update"
     copies = _copies(past, read)
     fresh = [one for one in copies if _is_fresh(one, read)]
     if len(servers := sorted({one.sender for one in fresh})) < MAJORITY:
-        fact = f"{read.node} had an answer to this read from {f'{servers[0]} alone' if servers else 'no server'}"
+        fact = f"{read.node} received {f'a reply only from {servers[0]}' if servers else 'no reply'} for this read"
         if len(fresh) < len(copies):
-            return "old-answer", text, f"{fact}, and one to an earlier message. Does it tell them apart?"
-        return "read-without-quorum", text, f"{fact}. Wait for two different servers"
+            return (
+                "old-answer",
+                text,
+                f"{fact}. It also received a late reply to an earlier message. Can it tell old replies from new ones?",
+            )
+        return "read-without-quorum", text, f"{fact}. Wait for replies from two different servers"
     for copy in fresh:
         if not _less(copy["version"], version):
             fact = f"{copy.sender} had sent {read.node} version {copy['version']} by then"
             return (
                 "newest-ignored",
                 text,
-                f"{fact}. Does it return the highest version among the answers that it counts?",
+                f"{fact}. Does it return the highest version among the replies that it counts?",
             )
     return _forgotten(past, text, newer, fresh)
 
@@ -172,12 +180,24 @@ def _forgotten(past: Past, text: str, newer: list[Envelope], copies: list[Envelo
             continue
         since, fact = stored[-1].delivered or 0, f"{server} had received version {stored[-1]['version']}"
         if any(boot.time <= copy.time for boot in past.boots(server, since)):
-            return "lost-in-crash", text, f"{fact}, and lacked it after a restart. Is it on disk before the reply?"
+            return (
+                "lost-in-crash",
+                text,
+                f"{fact}, but no longer had it after a restart. Does it write to disk before it replies?",
+            )
         late = (one for one in past.received(server, "Update", since=since) if (one.delivered or 0) <= copy.time)
         if any((one["key"], one["version"]) == (copy["key"], copy["version"]) for one in late):
-            return "overwritten", text, f"{fact}, and then stored a lower one. A server must keep the higher version"
-        return "not-stored", text, f"{fact}, and answered with {copy['version']}. Why did it not keep the value?"
+            return (
+                "overwritten",
+                text,
+                f"{fact}, and then overwrote it with a lower version. A server must keep the higher version",
+            )
+        return "not-stored", text, f"{fact}, but replied with version {copy['version']}. Why did it not keep the value?"
     if wiped and (behind := [one.sender for one in copies if one.sender not in wiped]):
         fact = f"{wiped[0]} has lost its disk, and {behind[0]} never got the value"
-        return "no-repair", text, f"{fact}. Does a read update a stale server, even if its answer comes late?"
+        return (
+            "no-repair",
+            text,
+            f"{fact}. Does a read update a stale server, even if that server's reply arrives late?",
+        )
     return "stale", text, "Which servers held the newer value, and which did the read hear from?"

@@ -27,7 +27,7 @@ linearizability = Rule(
 )
 read_repair = Rule(
     "Read repair",
-    "Within a second after reads find a stale server, that server holds the value that they returned.",
+    "Within a second of reads finding a stale server, that server holds the value that they returned.",
     "liveness",
 )
 
@@ -39,7 +39,7 @@ def _history(past: Past) -> Finding | None:
     if violation is None or violation.seq > past.seq:
         return None
     call = next((call for call in past.calls if call.end_seq == violation.seq), None)
-    unknown = "reordered", violation.message, "Is there one order of the requests that explains all replies?"
+    unknown = "reordered", violation.message, "Is there a single order of the requests that explains all replies?"
     diagnosis, text, hint = (call and why_wrong(past, call)) or unknown
     return Finding(text, violation.nodes, hint, diagnosis, call, violation.verdict)
 

@@ -34,7 +34,7 @@ class Churn(Nemesis):
     kinds = ("crash",)
 
     def describe(self) -> str:
-        return "Any number of nodes may crash, also in the middle of a handler, and restart at any time or never."
+        return "Any number of nodes may crash, even in the middle of a handler, and restart at any time or never."
 
     def run(self, a: Attack) -> Process:
         s, rng = a.s, a.rng
@@ -65,7 +65,7 @@ MODEL = SystemModel(
     latency=(FAST, DELAY),
     assumptions=(
         "Messages may be reordered. A message that arrives while its receiver is down is lost.",
-        "Clocks are exact, and a handler takes no time.",
+        "Clocks are accurate, and handlers run instantaneously.",
         no_usurpation.statement,
         valid_leader.statement,
         f"From {SETTLE:g} s after the last crash or restart, every node must follow the highest running node, and the "

@@ -40,8 +40,8 @@ def _follows_a_non_leader(past: Past, step: Step) -> Finding | None:
 
 no_usurpation = Rule(
     "No usurpation",
-    f"A node does not declare itself the leader while a higher node is up, unless that one booted after it, less than "
-    f"{FRESH:g} s ago or after it was last asked in this election.",
+    "A node does not declare itself the leader while a higher node is up, unless the higher node booted after it "
+    f"did, and either less than {FRESH:g} s ago or after the last Election sent to it in this election.",
 )
 
 
@@ -81,7 +81,9 @@ def _too_many(past: Past, message: Envelope) -> Finding | None:
     if len(times) <= MESSAGES * max(1, len(past.nodes) - 1):
         return None
     text = f"the nodes sent {len(times)} messages within {WINDOW:g} s, although all agree on the leader"
-    hint = "It is enough to probe the leader alone, about every 0.1 s. Is a timer of an earlier election still running?"
+    hint = (
+        "It is enough to probe just the leader, about every 0.1 s. Is a timer from an earlier election still running?"
+    )
     return Finding(text, [message.sender], hint, "too-frequent")
 
 

@@ -65,9 +65,10 @@ MODEL = SystemModel(
     epoch=("holding",),
     leader=holder,
     assumptions=(
-        f"A job takes 0 to {WORK:g} s. A worker gets its next job when it has answered the last one, or has restarted.",
-        "Mutual exclusion is required of workers that have not just been paused, if their clocks and the server's are "
-        "good. The ledger must be safe in any case.",
+        f"A job takes 0 to {WORK:g} s. "
+        "A worker gets its next job once it has replied to the previous one or has restarted.",
+        "Mutual exclusion is required of workers that have not just been paused, if their clocks and the server's "
+        "are good. The ledger must be safe in all cases.",
         f"When the faults end, one of the pending jobs must finish at least every {PATIENCE:g} s.",
     ),
 )  # fmt: skip

@@ -39,16 +39,25 @@ def _overstays(past: Past, grant: Envelope) -> tuple[str, str] | None:
         return None
     asked = (grant.cause if grant.cause and grant.cause.sender == worker else same[-1]).time
     if asked < past.up[worker]:
-        return "earlier-boot", f"{worker} accepted the answer to a request that it sent before it restarted"
+        return "earlier-boot", f"{worker} accepted the reply to a request that it sent before it restarted"
     if past.now <= asked + LEASE / min(clock_rates(past, worker)) + 1e-9:
         return None
     if any(one.time > past.now - LONGEST for one in past.received(worker, "Granted", SERVER, arrived + 1e-9)):
-        return "unknown", f"{worker} received several grants. From which request does it count its lease?"
-    what = f"{worker} asked at {asked:.3f} s for a lease of {LEASE:g} s, and still holds the lock at {past.now:.3f} s"
+        return "unknown", f"{worker} received several grants. From which request does it measure its lease?"
+    what = (
+        f"{worker} sent a request at {asked:.3f} s for a lease of {LEASE:g} s, but still holds the lock at "
+        f"{past.now:.3f} s"
+    )
     if requests[-1].time > asked and past.now <= requests[-1].time + LONGEST:
-        return "earlier-request", f"{what}. It asked again in between: does it count from the request that was granted?"
+        return (
+            "earlier-request",
+            f"{what}. It retried in the meantime: does it measure the lease from the request that was granted?",
+        )
     if past.now <= arrived + LONGEST:
-        return "counts-late", f"{what}. The grant arrived at {arrived:.3f} s: does it count from its request?"
+        return (
+            "counts-late",
+            f"{what}. The grant arrived at {arrived:.3f} s: does it measure the lease from when it sent its request?",
+        )
     return "overstays", f"{what}. A lease expires whether or not the work is done"
 
 
@@ -71,7 +80,10 @@ def _granted_too_soon(past: Past, first: Envelope, second: Envelope) -> tuple[st
             "lease-not-over",
             f"{what}. Grant it again only when it is released, or when the latest lease has expired",
         )
-    return "drift", f"{what}. How long can a lease last on the server's clock, if that is fast and the worker's slow?"
+    return (
+        "drift",
+        f"{what}. How long can a lease last on the server's clock, if that clock is fast and the worker's is slow?",
+    )
 
 
 def stalled(past: Past, job: Call, since: float) -> tuple[str, str]:
@@ -81,22 +93,25 @@ def stalled(past: Past, job: Call, since: float) -> tuple[str, str]:
         return "never-asks", f"{worker} has sent no Acquire for this job"
     if not past.sent(worker, since=recent):
         return "no-retry", (
-            f"{worker} has sent nothing since {past.sent(worker)[-1].time:.3f} s. A message may be lost or refused, "
-            "and a lease may expire: what makes it try again?"
+            f"{worker} has sent nothing since {past.sent(worker)[-1].time:.3f} s. "
+            "A message may be lost or rejected, and a lease may expire: what makes it retry?"
         )
     if not (grants := past.sent(SERVER, "Granted", since=recent)):
         if not past.received(SERVER, "Acquire", since=recent):
-            return "no-acquire", "No worker asks for the lock any more. What does a worker do when its lease expires?"
+            return (
+                "no-acquire",
+                "The workers have stopped requesting the lock. What does a worker do when its lease expires?",
+            )
         earlier = past.sent(SERVER, "Granted")
         last = (
             f"no grant since the one to {earlier[-1].receiver} at {earlier[-1].time:.3f} s" if earlier else "no grant"
         )
         return (
             "never-granted",
-            f"{SERVER} has sent {last}. Does a lease also expire at the server? What does it refuse?",
+            f"{SERVER} has sent {last}. Does a lease also expire at the server? Which requests does it reject?",
         )
     if (writes := past.received(STORAGE, "Write", since=recent)) and not past.sent(STORAGE, "Written", since=recent):
-        return "writes-refused", f"{STORAGE} does not confirm the Write under token {writes[-1]['token']}. Why not?"
+        return "writes-refused", f"{STORAGE} does not acknowledge the Write with token {writes[-1]['token']}. Why not?"
     if all(grant.receiver != worker for grant in grants):
         return "other-worker", f"The lock keeps going to {grants[-1].receiver}. Why does that worker not finish?"
-    return "unknown", f"{worker} is granted the lock. Does it accept the grant, write, and answer its client?"
+    return "unknown", f"{worker} is granted the lock. Does it accept the grant, write, and reply to its client?"

@@ -37,7 +37,7 @@ def _not_pairs(past: Past, step: Step) -> Finding | None:
     lines = step.after["lines"]
     if step.node != STORAGE or step.interrupted or (isinstance(lines, list) and all(map(is_line, lines))):
         return None
-    return Finding(f"{STORAGE}'s lines is {lines!r}", [STORAGE], "It must be a list of (token, text) pairs", "lines")
+    return Finding(f"{STORAGE}.lines is {lines!r}", [STORAGE], "It must be a list of (token, text) pairs", "lines")
 
 
 def _cannot_know(past: Past, worker: str) -> bool:
@@ -104,20 +104,20 @@ def _invents(past: Past, step: Step) -> Finding | None:
     return None
 
 
-durability = Rule("Durability", "The ledger only grows, and holds every line whose job was reported as done.")
+durability = Rule("Durability", "The ledger is append-only, and holds every line whose job was reported as done.")
 
 
 @durability.on_reply("Job")
 def _done_too_soon(past: Past, call: Call) -> Finding | None:
     worker, text, reply = call.node, call.request["text"], call.reply
     if not reply or reply["$"] != "Done":
-        return Finding(f"{worker} answered a Job with {reply!r}", [worker], "Answer with Done(token)", "wrong-reply")
+        return Finding(f"{worker} replied to a Job with {reply!r}", [worker], "Reply with Done(token)", "wrong-reply")
     past.memory.setdefault("done", []).append(text)
     if STORAGE not in past.up or any(line[1] == text for line in past.state[STORAGE]["lines"]):
         return None
     told = f"{worker} told {call.client} that {text!r} is written, but the ledger does not hold it"
     if any(message["text"] == text for message in past.received(worker, "Written")):
-        hint = f"{STORAGE} sent a Written for it. Is a line on disk before the storage confirms it?"
+        hint = f"{STORAGE} sent a Written for it. Is a line on disk before the storage acknowledges it?"
         return Finding(told, [worker, STORAGE], hint, "confirmed-too-soon")
     return Finding(told, [worker], "A job is done only when the Written for its own line has arrived", "unconfirmed")
 
@@ -132,8 +132,8 @@ def _loses_lines(past: Past, step: Step) -> Finding | None:
     if not (lost := lost or [text for text in past.memory.get("done", ()) if text not in texts]):
         return None
     if step.cause == "boot":
-        hint = "Is every line on disk before it is confirmed, and read back in start?"
-        return Finding(f"after a restart, {STORAGE}'s ledger lacks {lost[0]!r}", [STORAGE], hint, "not-durable")
+        hint = "Is every line on disk before it is acknowledged, and read back in start?"
+        return Finding(f"after a restart, {STORAGE}'s ledger is missing {lost[0]!r}", [STORAGE], hint, "not-durable")
     return Finding(f"{STORAGE} removed or changed the line {lost[0]!r}", [STORAGE], "Only append lines", "rewritten")
 
 

@@ -126,7 +126,7 @@ part = partial(Part, size=4, latency=0.05)  # constant, so that a channel stays 
 exercise = Exercise(
     "A snapshot of a bank", ("Bank",),
     (
-        part("cut", "Every branch records, and the cut is consistent", 1.5, one, (*CUT, RECORDED)),
+        part("cut", "Every branch records its state, and the cut is consistent", 1.5, one, (*CUT, RECORDED)),
         part("told", "The initiator collects the recorded states", 1.5, one, (*CUT, rules.reported_states, TIMELY)),
         part("channels", "Money in flight is counted exactly once", 1.5, one, (*SAFE, TIMELY)),
         part("several", "Several snapshots run at the same time", 1.5, several, (*SAFE, TIMELY)),

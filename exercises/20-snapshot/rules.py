@@ -22,7 +22,10 @@ COMPLETE = 1.5  # seconds from the start of a snapshot until it is complete: thr
 PAYMENT = 150  # bytes of a transfer that are free
 SETUP, PER_SNAPSHOT = 100, 400  # further bytes that a branch may send and receive, for each branch of the bank
 Defer = Callable[[Past, float, Callable[[], Any]], None]  # `Past.after` or `Past.when_stable`
-OVERTAKEN = "A transfer and the marker on this channel arrived in the wrong order. Do you handle them by number?"
+OVERTAKEN = (
+    "A transfer and the marker on this channel arrived in the wrong order. "
+    "Do you process them in sequence-number order?"
+)
 
 
 @dataclass(eq=False)
@@ -139,7 +142,10 @@ def _unpaid(past: Past, step: Step) -> Finding | None:
 def _too_rich(past: Past, step: Step) -> Finding | None:
     if (money := step.after["money"]) <= (most := OPENING + past.memory.available[step.node]):
         return None
-    text = f"{step.node} has {money} coins, but its payments and the transfers that have reached it leave {most}"
+    text = (
+        f"{step.node} has {money} coins, but after its payments and the transfers that have reached it, it should "
+        f"have at most {most}"
+    )
     return Finding(text, [step.node], "Is a transfer credited twice?", "money-created")
 
 
@@ -151,7 +157,9 @@ def _too_poor(past: Past, step: Step) -> Finding | None:
     if step.interrupted or (money := step.after["money"]) >= before - paid:
         return None
     text = f"{step.node}'s money fell from {before} to {money} coins, although it paid {paid}"
-    return Finding(text, [step.node], "Does anything but the given pay and take change money?", "money-destroyed")
+    return Finding(
+        text, [step.node], "Does anything other than the given `pay` and `take` change `money`?", "money-destroyed"
+    )
 
 
 @conservation.on_change("local_states")
@@ -164,7 +172,7 @@ def _false_record(past: Past, step: Step) -> Finding | None:
         money = past.memory.states[name][step.node].money
         if _dict(claim)["money"] != money or not step.before["money"] - paid <= money <= step.after["money"] + paid:
             text = f"what {step.node} recorded for {name} does not match its money and its transfers"
-            hint = "Does anything but the given pay, take and record change money or local_states?"
+            hint = "Does anything other than the given `pay`, `take` and `record` change `money` or `local_states`?"
             return Finding(text, [step.node], hint, "false-record")
     return None
 
@@ -184,10 +192,13 @@ def _from_the_future(past: Past, step: Step) -> Finding | None:
 
 def _why_inconsistent(marker: Envelope | None, payment: Payment) -> tuple[str, str]:
     if marker is None or marker.seq > payment.message.seq:
-        return "No marker preceded this transfer. What tells its receiver to record first?", "late-marker"
+        return "No marker preceded this transfer. What tells its receiver to record its state first?", "late-marker"
     if _crossed(marker, payment):
         return OVERTAKEN, "overtaken"
-    return "The marker arrived before this transfer. Does a branch record at the first marker?", "late-record"
+    return (
+        "The marker arrived before this transfer. Does a branch record its state when the first marker arrives?",
+        "late-record",
+    )
 
 
 @reported_states.on_change("snapshots")
@@ -196,7 +207,7 @@ def _wrong_report(past: Past, step: Step) -> Finding | None:
         return Finding(f"{step.node} no longer has {gone[0]}", [step.node], "Keep every complete snapshot", "forgotten")
     for name, reports in _new(step, "snapshots").items():
         if lacking := [id for id in past.nodes if id not in _dict(reports)]:
-            text = f"{step.node} declares {name} complete without the report of {id_list(lacking)}"
+            text = f"{step.node} declares {name} complete without a report from {id_list(lacking)}"
             return Finding(
                 text, [step.node, *lacking], "Wait for every branch's report, including your own", "incomplete"
             )
@@ -204,7 +215,7 @@ def _wrong_report(past: Past, step: Step) -> Finding | None:
             state, money = past.memory.states[name].get(id), _dict(reports[id])["money"]
             if state is None or money != state.money:
                 text = f"{name} has {show(money)} for {id}, which recorded {state.money if state else 'nothing'}"
-                return Finding(text, [id], "Is this the value that record returned for this snapshot?", "wrong-money")
+                return Finding(text, [id], "Is this the value that `record` returned for this snapshot?", "wrong-money")
     return None
 
 
@@ -255,7 +266,9 @@ def progress(defer: Defer, complete: bool = True) -> Rule:
     def unfinished(past: Past, name: str, initiator: str) -> Finding | None:
         if lacking := [id for id in past.nodes if id not in past.memory.states[name]]:
             text = f"{id_list(lacking)} did not record {name} within {COMPLETE:g} s"
-            return Finding(text, lacking, "Does a marker reach every branch, and make it record?", "not-recorded")
+            return Finding(
+                text, lacking, "Does a marker reach every branch, and make it record its state?", "not-recorded"
+            )
         if not complete or name in past.state[initiator]["snapshots"]:
             return None
         text = f"{initiator} has not completed {name} within {COMPLETE:g} s"
@@ -270,7 +283,7 @@ def progress(defer: Defer, complete: bool = True) -> Rule:
                 "open?"
             )
             return Finding(text, silent, hint, "no-report")
-        return Finding(text, [initiator], "All others have reported. What is it waiting for?", "not-collected")
+        return Finding(text, [initiator], "All other branches have reported. What is it waiting for?", "not-collected")
 
     @rule.on_receive()
     def _arrived(past: Past, step: Step) -> None:
@@ -306,7 +319,10 @@ def _too_much(past: Past, message: Envelope) -> Finding | None:
     for node in (message.sender, message.receiver):
         past.memory[node] += max(0, message.size - PAYMENT * bool(pays))
         if past.memory[node] > limit:
-            text = f"{node} has sent and received {past.memory[node]:,} bytes besides transfers; {limit:,} are allowed"
+            text = (
+                f"{node} has sent and received {past.memory[node]:,} bytes in addition to transfers; the limit is "
+                f"{limit:,}"
+            )
             hint = "A snapshot needs one marker on each channel and one report from each branch. What else is sent?"
             return Finding(text, [node], hint, "too-much")
     return None

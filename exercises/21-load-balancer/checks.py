@@ -73,9 +73,9 @@ MODEL = SystemModel(
         "handle.",
         "An operator may remove servers and add them again at any time, in any order; at least three remain.",
         f"An order is answered within {SOON:g} s while only one server is faulty, and otherwise within {EVENTUALLY:g} "
-        "s after the faults have ended. The orders of a lost balancer need no answer.",
-        f"A server counts as healthy {SETTLED:g} s after it has recovered. No order is refused while a healthy server "
-        f"has fewer than {FEW} open orders from that balancer.",
+        "s after the faults have ended. Orders sent to a balancer that has been lost need no reply.",
+        f"A server counts as healthy {SETTLED:g} s after it has recovered. "
+        f"No order is rejected while a healthy server has fewer than {FEW} open orders from that balancer.",
         independence.statement,
     ),
 )
@@ -179,7 +179,7 @@ exercise = Exercise(
              (answers, served(20.0)), measure=TAIL),
         part("trouble", "A server crashes, slows down or fails every order, and no client notices", 1.5, trouble,
              (answers, served(SOON), rules.ejection), runs=6),  # one run for each pair of troubles
-        part("sticky", "A client's orders go to the same server, unless that is full", 1.5, regulars,
+        part("sticky", "A client's orders go to the same server, unless it is full", 1.5, regulars,
              (answers, independence, routing, rules.even_homes, rules.mostly_sticky, served(SOON)),
              roles=roles(4, 2), defended=False),
         part("overload", "At twice the servers' capacity, as many orders as possible finish in time", 1.5, rush,

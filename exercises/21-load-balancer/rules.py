@@ -137,7 +137,7 @@ def _rule(title: str, statement: str, kind: Literal["safety", "liveness", "cost"
 # --- towards clients
 
 answers = _rule(
-    "Correct answers", "An order gets one answer: Done if it was processed, or Busy if no healthy server has capacity."
+    "Correct answers", "An order gets one reply: Done if it was processed, or Busy if no healthy server has capacity."
 )
 
 
@@ -150,14 +150,17 @@ def _wrong_answer(past: Past, message: Envelope) -> Finding | None:
         hint = "If two servers reply, is only the first reply passed on?"
         return Finding(f"{balancer} answered {order} twice", [balancer], hint, "twice")
     if message.kind == "Failed":
-        hint = "Clients must not notice a server's failure. Give the order to another server"
+        hint = "Clients must not notice a server's failure. Retry the order on another server"
         return Finding(f"{balancer} answered {order} with Failed", [balancer], hint, "failure-passed-on")
     if message.kind == "Done" and "Done" not in order.replies.values():
         text = f"{balancer} reported {order} as done before any server had done so"
-        return Finding(text, [balancer], "Answer when a server has replied Done", "not-done")
+        return Finding(text, [balancer], "Reply only after a server has replied Done", "not-done")
     free = orders.free(past, balancer, FEW) if message.kind == "Busy" else []
     if free := [id for id in free if not order.request["customer"] or orders.trusted(past, id)]:
-        text = f"{balancer} rejected {order}, although the healthy {free[0]} had {orders.open[balancer][free[0]]} open"
+        text = (
+            f"{balancer} rejected {order}, although {free[0]}, which was healthy, had only "
+            f"{orders.open[balancer][free[0]]} open orders"
+        )
         hint = f"Reject an order only if every healthy server has at least {FEW} open orders"
         return Finding(text, [balancer, free[0]], hint, "needless-refusal")
     return None
@@ -171,7 +174,7 @@ def served(seconds: float, defer: Callable[[Past, float, Callable[[], Any]], Non
         if order.answers or (balancer := order.request.receiver) not in past.up:
             return None
         why, hint, diagnosis = _why_unanswered(past, order)
-        return Finding(f"{order} has no answer after {seconds:g} s: {why}", [balancer], hint, diagnosis)
+        return Finding(f"{order} has no reply after {seconds:g} s: {why}", [balancer], hint, diagnosis)
 
     @rule.on_send("Order")
     def _ordered(past: Past, message: Envelope) -> None:
@@ -184,8 +187,8 @@ def served(seconds: float, defer: Callable[[Past, float, Callable[[], Any]], Non
 def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
     if not order.attempts:
         return (
-            "it was given to no server",
-            "Send it to a server, and answer when that server has replied",
+            "it was not sent to any server",
+            "Send it to a server, and reply once that server has replied",
             "not-forwarded",
         )
     if "Done" in order.replies.values():
@@ -196,13 +199,13 @@ def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
         )
     last, times = order.attempts[-1], len(order.attempts)
     if order.open_at is None:
-        return f"{last.receiver} failed it", "Give it to another server", "no-retry"
-    text = f"it was given to {id_list([one.receiver for one in order.attempts])}, last at {last.time:.2f} s"
+        return f"it failed on {last.receiver}", "Retry it on another server", "no-retry"
+    text = f"it was sent to {id_list([one.receiver for one in order.attempts])}, most recently at {last.time:.2f} s"
     if past.crashed.get(last.receiver, -1.0) >= last.time or last.dropped:
         text += "; that server has crashed"
     if times == 1:
-        return text, "How long do you wait before you ask another server?", "no-timeout"
-    return text, "Does a retry come soon enough, and go to a server that is likely to answer?", "retries-fail"
+        return text, "How long do you wait before you try another server?", "no-timeout"
+    return text, "Does a retry come soon enough, and go to a server that is likely to reply?", "retries-fail"
 
 
 # --- towards servers
@@ -232,7 +235,9 @@ def _starved(past: Past) -> Finding | None:
 
 def few_retries(times: float) -> Rule:
     """The rule that the servers get at most `times` as many orders as the clients place."""
-    rule = _rule("Few retries", f"The servers get at most {times:g} times as many orders as the clients place.", "cost")
+    rule = _rule(
+        "Few retries", f"The servers receive at most {times:g} times as many orders as the clients place.", "cost"
+    )
 
     @rule.on_send()
     def _amplified(past: Past, message: Envelope) -> Finding | None:
@@ -273,16 +278,18 @@ def _not_readmitted(past: Past) -> Finding | None:
         sent = [one for one in past.sent(since=begin) if one.time <= end] if time > 0 else []
         placed, given = sum(one.sender == CROWD for one in sent), sum(one.receiver == server for one in sent)
         if placed >= 20 and given < 2 and server not in past.memory.trouble:
-            text = f"{server} recovered at {time:.2f} s, and got {given} of {placed} orders from {begin:.2f} s on"
-            hint = "Is an ejected server tried again? Do orders that it will never answer still count as open?"
+            text = f"{server} recovered at {time:.2f} s, and got {given} of {placed} orders after {begin:.2f} s"
+            hint = "Do you ever try an ejected server again? Do orders that it will never answer still count as open?"
             return Finding(text, [server], hint, "not-readmitted")
     return None
 
 
 # --- sticky routing
 
-independence = Rule("Independent balancers", "Balancers send each other nothing.", "cost")
-routing = _rule("Sticky routing", "A client's orders go to its home server, unless that is full or has been removed.")
+independence = Rule("Independent balancers", "Balancers do not communicate with each other.", "cost")
+routing = _rule(
+    "Sticky routing", "A client's orders go to its home server, unless that server is full or has been removed."
+)
 mostly_sticky = _rule(
     "Mostly sticky",
     f"While all servers are healthy, at least {STAYING:.0%} of the orders go to the same server as their client's "
@@ -305,7 +312,7 @@ def _misrouted(past: Past, message: Envelope) -> Finding | None:
     orders, balancer, server = past.memory, message.sender, message.receiver
     if (order := orders.attempted(message)) is None:
         return None
-    servers, text = orders.servers(past, balancer), f"{balancer} gave {order} to {server}"
+    servers, text = orders.servers(past, balancer), f"{balancer} sent {order} to {server}"
     if message.kind != "Order":
         text = f"{balancer} sent {order} to {server} as {message.kind}"
         return Finding(text, [balancer, server], "Forward each Order unchanged", "not-an-order")
@@ -316,7 +323,7 @@ def _misrouted(past: Past, message: Envelope) -> Finding | None:
         return None
     before, steady = orders.open[balancer] - Counter([server]), all(orders.trusted(past, id) for id in servers)
     if steady and before[server] >= (most := room(before.total(), len(servers))):
-        text += f", which had {before[server]} of {before.total()} open orders, and room for {most}"
+        text += f", which had {before[server]} of {before.total()} open orders, with a limit of {most}"
         return Finding(text, [balancer, server], "If a client's home is full, another server takes the order", "full")
     limit = room(sum(before[id] for id in servers), len(servers)) if steady else FEW
     usable = [id for id in servers if before[id] < limit and orders.trusted(past, id)]
@@ -326,7 +333,7 @@ def _misrouted(past: Past, message: Envelope) -> Finding | None:
             return None
         text += f", although {first.receiver} has room, and {first.sender} chose it at {first.time:.2f} s"
         if first.sender != balancer:
-            hint = "Does a client's home follow from its name and the list of servers alone?"
+            hint = "Is a client's home determined solely by its name and the list of servers?"
             return Finding(text, [balancer, first.sender, server], hint, "balancers-disagree")
         hint = "What else does the choice depend on? Are the counts of open orders right?"
         return Finding(text, [balancer, first.receiver, server], hint, "moved")
@@ -334,7 +341,9 @@ def _misrouted(past: Past, message: Envelope) -> Finding | None:
         return None  # the order may have been diverted
     orders.notes[client, epoch], old = message, orders.notes.get((client, epoch - 1))
     if old and old.receiver != server and old.receiver in servers and server in orders.servers(past, balancer, -2):
-        text += f" after the servers changed, although its home {old.receiver} remains and {server} is not new"
+        text += (
+            f" after the servers changed, although its home {old.receiver} is still in the list and {server} is not new"
+        )
         hint = "Does the home depend on the number or the order of the servers? With consistent hashing it does not"
         return Finding(text, [balancer, old.receiver, server], hint, "reshuffled")
     return None

@@ -131,7 +131,11 @@ def _together(acquires: dict[int, list[MemoryStep]]) -> Explanation:
     writes = {me: [step for step in steps if step.op == "write"] for me, steps in acquires.items()}
     shared = set.intersection(*({step.place for step in steps} for steps in writes.values()))
     for me in (me for me in acquires if not writes[me]):
-        return "no-write", f"p{me} entered without having written anything", "How can the others know that it is there?"
+        return (
+            "no-write",
+            f"p{me} entered without having written anything",
+            "How can the others know that it wants to enter?",
+        )
     for me in (me for me, steps in acquires.items() if steps[0].op == "read"):
         hint = "What can another process do between that read and the write?"
         return "reads-first", f"p{me} read before it announced that it wants to enter", hint
@@ -167,7 +171,7 @@ def explain_consensus(finding: Counterexample) -> Explanation:
     if finding.property == "Validity":
         return "not-proposed", "", "Is the winner's proposal in a register by the time the other reads it?"
     if finding.property == "Wait-freedom":
-        return "waits", "", "The other process may never take another step. Can its value be there before it competes?"
+        return "waits", "", "The other process may never take another step. Can it write its value before it competes?"
     return "", "", ""
 
 

@@ -46,7 +46,11 @@ def _stale(past: Past, read: Call) -> tuple[str, str, str] | None:
     if old is not None and old == new:
         return text, "same-tag", f"Both values have the tag {old}. How do the tags of two concurrent writes differ?"
     if other.kind == "Write" and isinstance(old, list) and isinstance(new, list) and old[:1] >= new[:1]:
-        return text, "tag-too-low", f"The later write has the tag {new}, the earlier {old}. How does it choose its tag?"
+        return (
+            text,
+            "tag-too-low",
+            f"The later write has the tag {new}, and the earlier one has {old}. How does it choose its tag?",
+        )
     if repr(newer) in writes and writes[repr(newer)] not in before:
         return text, "new-then-old", "That write was still in progress. What must a read do before it returns a value?"
     return text, "stale", "Two majorities overlap. Do both operations wait for one, and does the higher tag win?"

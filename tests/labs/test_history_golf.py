@@ -69,7 +69,7 @@ def test_what_is_no_list_of_small_histories_is_refused_in_words(answer):
     result = exercise.evaluate(builder({"histories": answer}.get, "histories"), [0])
     assert result.score == 0
     assert any(
-        word in result.parts[0].message for word in ("must be a list of strings", "keep the best 12", "make it smaller")
+        word in result.parts[0].message for word in ("must be a list of strings", "keep the best 12", "shorten it")
     )
 
 

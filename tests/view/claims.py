@@ -174,19 +174,19 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} acquires the lock.": lambda facts, node: node in facts.all("holder").values(),
     "The lock is free.": lambda facts: None in facts.all("holder").values(),
     "{}'s lease expires.": lambda facts, node: not facts.of(node, "holding"),
-    "{} has shard {} now.": lambda facts, node, shards: facts.shards(node) >= {*shards},
-    "{} has shards {} now.": lambda facts, node, shards: facts.shards(node) >= {*shards},
+    "{} now has shard {}.": lambda facts, node, shards: facts.shards(node) >= {*shards},
+    "{} now has shards {}.": lambda facts, node, shards: facts.shards(node) >= {*shards},
     "{} drops shard {}.": lambda facts, node, shards: not facts.shards(node) & {*shards},
     "{} drops shards {}.": lambda facts, node, shards: not facts.shards(node) & {*shards},
-    "Configuration {}: all shards begin at {}.": lambda facts, number, servers: facts.owners() == {*servers},
+    "Configuration {}: all shards start on {}.": lambda facts, number, servers: facts.owners() == {*servers},
     "Configuration {}: {} shards go to {}.": lambda facts, number, count, to: facts.owners() >= {*to},
     "Configuration {}: shard {} goes to {}.": lambda facts, number, shard, to: facts.owners() >= {*to},
     "Configuration {} begins, and no shard has to move.": lambda facts, number: bool(facts.owners()),
     "{} becomes the primary.": lambda facts, node: node in facts.all("primary").values(),
-    "{} becomes the backup of {}.": lambda facts, backup, primary: any(
+    "{} becomes the backup for {}.": lambda facts, backup, primary: any(
         (facts.of(node, "primary"), facts.of(node, "backup")) == (primary, backup) for node in facts.state
     ),
-    "{} becomes the primary, {} its backup.": lambda facts, *both: any(
+    "{} becomes the primary, with {} as its backup.": lambda facts, *both: any(
         (facts.of(node, "primary"), facts.of(node, "backup")) == both for node in facts.state
     ),
     "Configuration {} is decided.": lambda facts, number: any(
@@ -258,9 +258,9 @@ REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answe
     "{} asks {} to write {}.", "{} asks {} to read {}.", "{} asks {} for the time.", "{} asks {}: {}.",
     "{} starts phase 1 with ballot {}.", "{} proposes {}.", "{} queries the other replicas.",
     "{} sends {} to the other replicas.", "{}'s write is acknowledged.", "{} reads {}.", "{} reads {} and gets {}.",
-    "{} gives {} a copy of everything.", "{} passes it on to {}.", "{} calls {}.{}({}), which returns {}.",
+    "{} sends {} a full copy of its state.", "{} forwards the request to {}.", "{} calls {}.{}({}), which returns {}.",
     "{} asks the participants to prepare {}.", "{} asks the others for the decision.", "{} transfers its state to {}.",
-    "{} forwards the update to {}.", "{} writes to {}.", "{} rejects {}'s request.", "{} says {}.", "{} passes {} on.",
+    "{} forwards the update to {}.", "{} writes to {}.", "{} rejects {}'s request.", "{} says {}.", "{} forwards {}.",
     "{} sends its number around the ring.", "{} send their numbers around the ring.", "Request {} is sent to {}.",
     "{} routes request {} to {}.", "{} starts on request {}.", "{} finishes request {}.", "Request {} is complete.",
     "{} asks {} for {}.", "{} sends {} the update {}.", "{} proposes {} for slot {}.",

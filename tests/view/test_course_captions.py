@@ -55,7 +55,7 @@ def test_its_translations_reach_the_player_although_one_was_built_before(tmp_pat
 
 def test_the_narrator_that_needs_more_attributes_takes_precedence():
     text = transcript(run("primary and backup", 1).trace)
-    assert "passes it on to" in text and "does it:" not in text
+    assert "forwards the request to" in text and "executes it:" not in text
 
 
 @pytest.mark.parametrize(

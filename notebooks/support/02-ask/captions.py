@@ -56,8 +56,8 @@ class RpcNarrator(Narrator):
         if self._asked[call] == 1:
             words: Phrase = "{} asks {}: {}.", node, request.receiver, self.said(request.message)
             return [Caption(words, (), [node, request.receiver], labels=labels)]
-        why: Phrase = ("It has no answer yet: the request or the reply is lost, or only late.",)
-        return [Caption(("{} asks again.", node), why, [node, request.receiver], labels=labels)]
+        why: Phrase = ("It has no reply yet: the request or the reply was lost or delayed.",)
+        return [Caption(("{} retries.", node), why, [node, request.receiver], labels=labels)]
 
     def serve(self, step: Step) -> Caption:
         """A request has arrived, maybe not for the first time."""
@@ -70,29 +70,29 @@ class RpcNarrator(Narrator):
             self._done.add(call)
         if self.change(step, "data"):
             if before:
-                words: Phrase = "{} does it again: {}!", node, said
-                return Caption(words, ("It has done the same request before.",), [node], HEADLINE, labels=labels)
-            return Caption(("{} does it: {}.", node, said), (), [node, flight.sender], labels=labels)
+                words: Phrase = "{} executes it again: {}!", node, said
+                return Caption(words, ("It has already executed this request.",), [node], HEADLINE, labels=labels)
+            return Caption(("{} executes it: {}.", node, said), (), [node, flight.sender], labels=labels)
         if before:
-            words = "{} doesn't do it again.", node
+            words = "{} doesn't execute it again.", node
             why: Phrase = ("It has seen this request before.",)
             if step.sent:
-                why = ("It has seen this request before. It only repeats its answer.",)
+                why = ("It has seen this request before. It just resends the cached reply.",)
             return Caption(words, why, [node, flight.sender], labels=labels)
         return labels_only(labels)[0]
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "It has no answer yet: the request or the reply is lost, or only late.": (
+    "It has no reply yet: the request or the reply was lost or delayed.": (
         "它还没有得到回答：请求或回答丢失了，或只是迟到。"
     ),
     "{} asks {}: {}.": "{} 请求 {}：{}。",
-    "{} doesn't do it again.": "{} 不再重复执行。",
-    "{} asks again.": "{} 再次请求。",
-    "{} does it again: {}!": "{} 又执行了一次：{}！",
-    "{} does it: {}.": "{} 执行：{}。",
+    "{} doesn't execute it again.": "{} 不再重复执行。",
+    "{} retries.": "{} 再次请求。",
+    "{} executes it again: {}!": "{} 又执行了一次：{}！",
+    "{} executes it: {}.": "{} 执行：{}。",
     "It has seen this request before.": "这个请求它已经见过。",
-    "It has done the same request before.": "同一个请求它已经执行过。",
-    "It has seen this request before. It only repeats its answer.": "这个请求它已经见过，只重复回答。",
+    "It has already executed this request.": "同一个请求它已经执行过。",
+    "It has seen this request before. It just resends the cached reply.": "这个请求它已经见过，只重复回答。",
 }

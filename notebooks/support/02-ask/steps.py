@@ -53,7 +53,7 @@ def _wrong_bill(past: Past) -> Finding | None:
     bill = f"Ann got {cups} coffees and paid for {paid}"
     if cups < ORDERS and again is not None:
         text = f"Ann got {cups} coffees and is still waiting for the next one. Her retries get no reply"
-        hint = "Ann retries when a reply is lost. Don't charge her again, but do send the reply again"
+        hint = "Ann retries when a reply is lost. Don't charge her again, but do resend the reply"
         return Finding(text, ["shop"], hint, "retry-ignored")
     if paid > ORDERS and again is not None:
         text = f"{bill}. Order {again} arrived {orders[again]} times"

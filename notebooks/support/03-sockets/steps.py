@@ -50,8 +50,8 @@ def frames(find: Callable[[str], Any]) -> str:
         except TypeError as error:
             waits = "coroutine" in str(error)
             raise AssertionError(
-                "Every call of `readexactly` needs an `await`" if waits else
-                f"{error}. Convert the four bytes with `struct.unpack`, which returns a tuple of one number"
+                "Every call to `readexactly` needs an `await`" if waits else
+                f"{error}. Convert the four bytes with `struct.unpack`, which returns a one-element tuple"
             ) from None  # fmt: skip
         assert found == ORDERS, f"The guest sent {ORDERS}, but your function returned {found}"
     return "Your function decodes all three orders, whether they arrive in one piece or byte by byte."
@@ -63,7 +63,7 @@ def chat(cluster: Cluster) -> None:
     cluster.run(0.2)
 
 
-in_order = Rule("FIFO delivery", "n2 hears the words in the order in which n1 sent them, each once.", "liveness")
+in_order = Rule("FIFO delivery", "n2 hears each word exactly once, in the order in which n1 sent them.", "liveness")
 
 
 @in_order.on_change("heard")

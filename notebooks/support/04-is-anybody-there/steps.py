@@ -63,7 +63,7 @@ accuracy = Rule("Accuracy", "The alarm sounds only while the boat is silent.")
 @accuracy.on_change("alarm")
 def _false_alarm(past: Past, step: Step) -> Finding | None:
     if step.after["alarm"] and "boat" not in past.crashed:
-        hint = "Each heartbeat must restart the 20 seconds. Is an old timer still running?"
+        hint = "Each heartbeat must reset the 20-second timer. Is an old timer still running?"
         return Finding(f"The alarm goes off at {step.time:.0f} s, but the boat is fine", ["guard"], hint, "false-alarm")
     return None
 
@@ -76,7 +76,7 @@ def _sails_again(past: Past, step: Step) -> None:
         past.after(EVERY + LONGEST + GRACE, lambda: found if past.state["guard"]["alarm"] else None)
 
 
-completeness = Rule("Completeness", "Soon after the boat has capsized, the alarm goes off.", "liveness")
+completeness = Rule("Completeness", "The alarm goes off soon after the boat capsizes.", "liveness")
 
 
 @completeness.on_fault("crash")

@@ -52,7 +52,7 @@ def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any
 
     outcome = (
         f"Seats sold twice: {len(seats) - len(set(seats))}.",
-        "The office and the backup each counted on their own." * bool(twice),
+        "The office and the backup each kept their own count." * bool(twice),
     )
     says = says | {"Seat": sale, "Buy": request}
     return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)

@@ -29,17 +29,17 @@ class ViewServiceNarrator(Narrator):
         node, now, backup = step.node, self.get(step.node, "primary"), self.get(step.node, "backup")
         old = primary[0] if primary else None
         if now is None:
-            return [Caption(("Nobody is the primary now.",), (), [node], HEADLINE)]
-        why: Phrase = ("{} decides who serves.", node)
+            return [Caption(("There is no primary now.",), (), [node], HEADLINE)]
+        why: Phrase = ("{} assigns the roles.", node)
         heard = self.run.heard.get((node, old)) if old else None
         if heard is not None and heard < step.time:
             why = ("{} hasn't heard from {} for {}.", node, old, duration(step.time - heard))
         if not primary:
-            words: Phrase = "{} becomes the backup of {}.", backup, now
+            words: Phrase = "{} becomes the backup for {}.", backup, now
             return [Caption(words if backup else ("{} has no backup now.", now), why, [now, backup or now])]
         words = "{} becomes the primary.", now
         if backup:
-            words = "{} becomes the primary, {} its backup.", now, backup
+            words = "{} becomes the primary, with {} as its backup.", now, backup
         return [Caption(words, why, [now], HEADLINE, chapter=("{} becomes the primary", now))]
 
 
@@ -65,7 +65,10 @@ class PrimaryBackupNarrator(Narrator):
             return None
         if "copy" in sent:
             copy = sent["copy"]
-            words, why = ("{} gives {} a copy of everything.", node, copy.receiver), ("Only then can it take over.",)
+            words, why = (
+                ("{} sends {} a full copy of its state.", node, copy.receiver),
+                ("Only then can it take over.",),
+            )
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"})]
         if "forward" in sent:
             copy = sent["forward"]
@@ -74,8 +77,8 @@ class PrimaryBackupNarrator(Narrator):
                     said = f"{key} = {short(value, 8)}"
                 case _:
                     said = "do this"
-            words = "{} passes it on to {}.", node, copy.receiver
-            why = ("Only a backup that has everything can take over.",)
+            words = "{} forwards the request to {}.", node, copy.receiver
+            why = ("Only an up-to-date backup can take over.",)
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: said})]
         if "done" in sent:
             return labels_only({sent["done"].id: "done"})
@@ -84,17 +87,17 @@ class PrimaryBackupNarrator(Narrator):
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "{} decides who serves.": "{} 决定由谁服务。",
+    "{} assigns the roles.": "{} 决定由谁服务。",
     "{} becomes the primary.": "{} 成为主节点。",
     "{} hasn't heard from {} for {}.": "{1} 已有 {3} 没有收到 {2} 的消息。",
-    "{} becomes the backup of {}.": "{} 成为 {} 的备份。",
-    "{} becomes the primary, {} its backup.": "{} 成为主节点，{} 成为备份。",
+    "{} becomes the backup for {}.": "{} 成为 {} 的备份。",
+    "{} becomes the primary, with {} as its backup.": "{} 成为主节点，{} 成为备份。",
     "do this": "执行这个",
-    "{} passes it on to {}.": "{} 转给 {}。",
-    "Only a backup that has everything can take over.": "只有拥有全部数据的备份才能接管。",
-    "{} gives {} a copy of everything.": "{} 把全部数据复制给 {}。",
+    "{} forwards the request to {}.": "{} 转给 {}。",
+    "Only an up-to-date backup can take over.": "只有拥有全部数据的备份才能接管。",
+    "{} sends {} a full copy of its state.": "{} 把全部数据复制给 {}。",
     "Only then can it take over.": "之后它才能接管。",
-    "Nobody is the primary now.": "现在没有主节点。",
+    "There is no primary now.": "现在没有主节点。",
     "{} becomes the primary": "{} 成为主节点",
     "{} has no backup now.": "{} 现在没有备份。",
     "everything": "全部数据",

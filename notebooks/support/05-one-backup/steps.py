@@ -42,16 +42,18 @@ def _sold_twice(past: Past, step: Step) -> Finding | None:
     first = earlier.node
     text = f"{first} and {fan} both have seat {seat}" if first != fan else f"{fan} has seat {seat} twice"
     if not past.sent("backup", "Seat"):
-        hint = "While one sale waits for the backup, the next can change self.sold. Did you copy it first?"
+        hint = "While one sale waits for the backup, the next sale can change self.sold. Did you copy it first?"
         return Finding(text, [fan, first], hint, "interleaved")
     if past.crashed:
         hint = "The office burnt down before the backup knew of this sale. What must happen before it replies?"
         return Finding(text, [fan, first], hint, "not-replicated")
-    hint = "The backup had taken over, but still let the office sell. When should it stop acknowledging?"
+    hint = "The backup had taken over, but still let the office sell seats. When should it stop acknowledging?"
     return Finding(text, [fan, first], hint, "split-brain")
 
 
-served = Rule("Progress", "The office sells while it can, and both fans get all their seats.", "liveness")
+served = Rule(
+    "Progress", "The office sells seats for as long as it can, and both fans get all their seats.", "liveness"
+)
 
 
 @served.on_end
@@ -73,7 +75,9 @@ def all_sold(trace: Trace) -> str:
 
 
 def one_seller(trace: Trace) -> str:
-    return f"All {2 * SEATS} seats were sold exactly once. After the failover, the old primary could no longer sell."
+    return (
+        f"All {2 * SEATS} seats were sold exactly once. After the failover, the old primary could no longer sell seats."
+    )
 
 
 SOLD = (sold_once, served)

@@ -30,7 +30,7 @@ def _phones(cluster: Cluster, title: str, start: float) -> Replay:
         if "text" in step.changed:
             return f"{phone} accepts “{text}”."
         own = cluster.trace.at(step.time).state[step.node]["stamp"]
-        return f"{phone} ignores “{text}”: stamp {step.message['stamp']:.0f} is not above {own:.0f}."
+        return f"{phone} ignores “{text}”: stamp {step.message['stamp']:.0f} is not greater than {own:.0f}."
 
     ann, bob = cluster.nodes["ann"].text, cluster.nodes["bob"].text
     outcome = f"Both phones say “{ann}”." if ann == bob else f"Ann's phone says “{ann}”, but Bob's says “{bob}”."

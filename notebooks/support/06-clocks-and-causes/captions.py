@@ -42,7 +42,7 @@ class CausalDeliveryNarrator(Narrator):
         return ("delivered" in attributes or "shown" in attributes) and "role" not in attributes
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        return {"have": "“I have this much”"}.get(message["$"].lower())
+        return {"have": "“Here is what I have”"}.get(message["$"].lower())
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "log", of="delivered")
@@ -57,17 +57,17 @@ class CausalDeliveryNarrator(Narrator):
         texts = [said(message) for message in delivered or held]
         if texts and texts[0] in labels.values():
             own = step.flight is None or step.flight.sender not in self.run.nodes
-            said_so = ("{} says {}." if own else "{} passes {} on.", node, texts[0])
-            return [Caption(said_so, ("It tells all others.",), [node], labels=arrived | labels)]
+            said_so = ("{} says {}." if own else "{} forwards {}.", node, texts[0])
+            return [Caption(said_so, ("It broadcasts it to the others.",), [node], labels=arrived | labels)]
         if not delivered:
             if not held:
                 return labels_only(labels) if step.changed else None
-            why: Phrase = ("It hasn't seen yet what comes before.",)
+            why: Phrase = ("An earlier message has not arrived yet.",)
             words: Phrase = "{} holds {} back.", node, texts[0]
             return [Caption(words, why, [node], labels=arrived | labels)]
         words = "{} delivers {}.", node, texts
         late = len(texts) > 1
-        why = ("What was held back may follow now.",) if late else ()
+        why = ("The buffered messages can now be delivered.",) if late else ()
         return [Caption(words, why, [node], labels=arrived, key=f"deliver {late}")]
 
 
@@ -77,10 +77,10 @@ ZH = {
     "{} delivers {}.": "{} 交付 {}。",
     "a message": "一条消息",
     "{} holds {} back.": "{} 暂不交付 {}。",
-    "What was held back may follow now.": "之前暂存的消息现在可以交付了。",
-    "“I have this much”": "“我已有这些”",
+    "The buffered messages can now be delivered.": "之前暂存的消息现在可以交付了。",
+    "“Here is what I have”": "“我已有这些”",
     "{} says {}.": "{} 说 {}。",
-    "{} passes {} on.": "{} 转发 {}。",
-    "It hasn't seen yet what comes before.": "它还没有看到在此之前的消息。",
-    "It tells all others.": "它告诉所有其他节点。",
+    "{} forwards {}.": "{} 转发 {}。",
+    "An earlier message has not arrived yet.": "它还没有看到在此之前的消息。",
+    "It broadcasts it to the others.": "它告诉所有其他节点。",
 }

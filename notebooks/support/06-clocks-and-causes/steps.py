@@ -88,7 +88,9 @@ def _stale(past: Past, changes: Changes, phone: str) -> Finding | None:
     if not (stamps := [note["stamp"] for note in past.sent(author) if note["text"] == text]):
         return Finding(f"{said}. The change was never sent: broadcast a Note", [phone, author], diagnosis="not-sent")
     said += f". The change has the timestamp {stamps[-1]}, and {_name(phone)}'s phone already has {shown['stamp']}"
-    return Finding(said, [phone, author], "A timestamp must exceed all that its author has seen", "low-stamp")
+    return Finding(
+        said, [phone, author], "A timestamp must exceed every timestamp that its author has seen", "low-stamp"
+    )
 
 
 def _wrong_versions(past: Past, changes: Changes, phone: str) -> Finding | None:
@@ -108,7 +110,7 @@ def _wrong_versions(past: Past, changes: Changes, phone: str) -> Finding | None:
 
 newest_everywhere = when_quiescent("Convergence", "Every phone shows the last change.", _stale)
 none_lost = when_quiescent(
-    "Concurrent versions", "Every phone shows the changes that no other replaces.", _wrong_versions
+    "Concurrent versions", "Every phone shows the changes that no other change supersedes.", _wrong_versions
 )
 counted = Rule("Logical time", "Timestamps count changes; they are not clock readings.")
 

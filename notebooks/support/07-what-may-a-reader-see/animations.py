@@ -76,7 +76,7 @@ def _written(cluster: Cluster, index: int) -> float:
 def _reads(cluster: Cluster, client: str) -> str:
     reads = {event.id for event in cluster.trace.select("invoke", node=client) if type(event.data).__name__ == "Read"}
     values = [f"“{event.data.value}”" for event in cluster.trace.select("ok", node=client) if event.id in reads]
-    return f"{client} reads {', then '.join(values)}." if values else f"{client} gets no answer."
+    return f"{client} reads {', then '.join(values)}." if values else f"{client} gets no reply."
 
 
 def _store(
@@ -87,7 +87,7 @@ def _store(
     def read(step: Step) -> str | None:
         city, replies = step.node.title(), [flight.message for flight in step.sent if flight.name == "Note"]
         if not replies:
-            return f"{step.sender} asks {city}, which does not answer yet."
+            return f"{step.sender} asks {city}, which does not reply yet."
         asked = [
             one
             for one in cluster.trace.select("invoke", node=step.sender)

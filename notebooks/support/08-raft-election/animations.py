@@ -58,7 +58,7 @@ def cut(cluster: Cluster) -> Replay:
         if step.changed["role"] == "leader":
             state = cluster.trace.at(step.time).state
             others = [node for node in state if node != step.node and state[node]["role"] == "leader"]
-            return f"{step.node} wins term {state[step.node]['term']}." + "".join(
+            return f"{step.node} wins the election for term {state[step.node]['term']}." + "".join(
                 f" {node} still acts as leader." for node in others
             )
         if step.before["role"] == "leader":

@@ -49,7 +49,7 @@ def rosa(cluster: Cluster) -> Replay:
         return _elected(cluster, step) if step.time > saved else None
 
     holders = [id for id, node in cluster.nodes.items() if _has_rosa(node.log)]
-    outcome = f"Rosa is on {join_names(holders)}." if holders else "No running server has Rosa any more."
+    outcome = f"Rosa is on {join_names(holders)}." if holders else "Rosa is no longer on any running server."
     return Replay(
         cluster, title="Can a new leader erase a saved name?", watch=watch, start=asked.time,
         says={"ok": acknowledged, "role": elected, "log": overwritten, "heal": ""},

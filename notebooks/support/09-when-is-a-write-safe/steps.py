@@ -74,7 +74,7 @@ def _too_early(past: Past, done: Envelope) -> Finding | None:
     if 2 * len(holders) > len(past.nodes):
         return None
     only = f"only {' and '.join(holders)} have it" if len(holders) > 1 else "no other server has it"
-    hint = "How many of the five servers must have the entry so that it survives the loss of any two?"
+    hint = "How many of the five servers must have the entry for it to survive the loss of any two?"
     return Finding(f"{done.sender} told Ann that {show(guest)} is saved, but {only}", holders, hint)
 
 
@@ -99,9 +99,11 @@ nobody_is_missing = Rule("Leader Completeness", "A leader has every write that w
 def _incomplete(past: Past, step: Step) -> Finding | None:
     saved = [call.request["command"] for call in past.calls if call.reply and call.reply["$"] == "Done"]
     if step.after["role"] == "leader" and (gone := [guest for guest in saved if guest not in _guests(past, step.node)]):
-        text = f"{step.node} became leader without {show(gone[0])}, although that write was acknowledged"
+        text = (
+            f"{step.node} became leader with {show(gone[0])} missing from its log, although that write was acknowledged"
+        )
         return Finding(
-            text, [step.node], "Voters have logs too. What in the candidate's `log` should make them say no?"
+            text, [step.node], "Voters have logs too. What in the candidate's `log` should make them refuse their vote?"
         )
     return None
 
@@ -115,7 +117,7 @@ def _no_successor(past: Past) -> Finding | None:
         step.changed.get("role") == "leader" for step in past.steps(since=max(past.crashed.values()))
     ):
         return None
-    hint = "If no server has missed a write, all logs are equal. A candidate must be able to win then, too"
+    hint = "If no server has missed a write, all logs are equal. A candidate must be able to win in that case too"
     return Finding("the leader crashed, and three seconds later there is still no new leader", hint=hint)
 
 
@@ -134,7 +136,8 @@ def promises_kept(moment: ClusterState) -> str | None:
             if new["role"] == "leader" and new["term"] > old["term"] and new["log"][: len(final)] != final:
                 gone = next(entry["command"] for entry in final if entry not in new["log"])
                 return (
-                    f"{leader} is the leader of term {new['term']} without {show(gone)}, which {earlier} acknowledged"
+                    f"{leader} is the leader of term {new['term']}, but its log is missing {show(gone)}, which "
+                    f"{earlier} acknowledged"
                 )
     return None
 
@@ -183,8 +186,8 @@ def figure_8(find: Callable[[str], Any]) -> tuple[str, Trace]:
         if "never" in report.stopped:
             raise AssertionError(f"{far}From there, one election can't lead to {missed}.")
         raise AssertionError(
-            f"{far}From there, {missed}, is too far away. What happens in between? Remember that Rosa is typed at n1, "
-            "and Joe at n2."
+            f"{far}From there, {missed}, is too many steps away. What happens in between? "
+            "Remember that Rosa is typed at n1, and Joe at n2."
         )
     then = f"In the next {STATES:,} states" if report.stopped else "After one more election"
     raise AssertionError(f"{far}{then}, no acknowledged write is lost. What has to happen first?")

@@ -42,7 +42,7 @@ def coin(find: Find) -> tuple[str, Trace]:
             raise AssertionError("The log is empty. Does `drive` pass a command to `self.raft.propose`?")
         if len(places) > 1:
             raise AssertionError(
-                f"The replicas calculate {len(places)} different positions. "
+                f"The replicas compute {len(places)} different positions. "
                 + (
                     "The log contains “explore”, so each replica tosses its own coin."
                     if "explore" in log
@@ -81,15 +81,13 @@ def _judge(cluster: Cluster, leader: str, crashed: str) -> None:
             else "Is it ever applied? `super().apply(command)` applies it and replies to her."
         )
     elif len(places) > 1:
-        why = (
-            f"the replicas calculate {len(places)} different positions. Does `apply` use state that is not replicated?"
-        )
+        why = f"the replicas compute {len(places)} different positions. Does `apply` use state that is not replicated?"
     elif places[0] > ORDERS:
         why = f"the rover goes {places[0]} metres. "
         why += (
             f"A command was applied twice. How can the next leader recognise what {leader} had already seen?"
             if crashed
-            else "Some numbers are in the log twice, and `apply` executes them twice."
+            else "Some command numbers are in the log twice, and `apply` executes them twice."
         )
     elif places[0] < ORDERS:
         why = f"the rover goes only {places[0]} metres, although all ten commands were acknowledged."

@@ -19,12 +19,16 @@ def five(cluster: Cluster) -> Replay:
 
     def adopted(step: Step) -> str | None:
         leads = cluster.trace.at(step.time).state[step.node]["role"] == "leader"
-        return f"{step.node} switches to a list of {len(step.changed['members'][-1])} servers." if leads else None
+        return (
+            f"{step.node} switches to a configuration of {len(step.changed['members'][-1])} servers." if leads else None
+        )
 
     def elected(step: Step) -> str | None:
         size = len(cluster.trace.at(step.time).state[step.node]["members"][-1])
         return (
-            f"{step.node} is elected by a majority of the list of {size}." if step.changed["role"] == "leader" else None
+            f"{step.node} is elected by a majority of the {size}-server configuration."
+            if step.changed["role"] == "leader"
+            else None
         )
 
     leaders = [id for id, node in cluster.nodes.items() if node.role == "leader"]

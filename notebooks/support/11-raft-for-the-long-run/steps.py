@@ -58,7 +58,10 @@ def _too_long(past: Past, step: Step) -> Finding | None:
 
 
 def counted(trace: Trace) -> str:
-    return f"The till counts every order once, whenever the power fails. Its log never holds more than {FULL} orders."
+    return (
+        "The till counts every order once, no matter when the power fails. "
+        f"Its log never holds more than {FULL} orders."
+    )
 
 
 # --- changes of membership
@@ -113,8 +116,8 @@ def _how_far(cluster: Cluster) -> str:
         return "All four servers still have the original configuration: n1, n2, n3 and n4. Ask n1 to add n5."
     if any(lists[id] != lists[changed[0]] for id in changed):
         return (
-            "Two leaders have made different changes, but they don't both have a quorum. A server that is to vote for "
-            "one of them must not have heard from the other."
+            "Two leaders have made different changes, but they don't both have a quorum. "
+            "A server can vote for one of them only if it has not heard from the other."
         )
     who = _and(changed)
     if len(changed) > 2:
@@ -131,8 +134,8 @@ def one_line(find: Callable[[str], Any]) -> str:
     confirmed = both_confirm(four(find("Fixed"), find("bad_luck")))
     if len(confirmed) > 1:
         raise AssertionError(
-            f"{_and(confirmed)} still have a majority each. When the second leader removed a server, what had it "
-            "committed in its own term?"
+            f"{_and(confirmed)} each still have a majority. "
+            "When the second leader removed a server, what had it committed in its own term?"
         )
 
     def replaced(cluster: Cluster) -> None:

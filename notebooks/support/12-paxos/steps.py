@@ -61,7 +61,9 @@ def _not_chosen(past: Past, step: Step) -> Finding | None:
         return None
     text = f"{node} puts up a sign that says {value}, but {f'only {who[0]}' if who else 'no acceptor'} has accepted it"
     if any(proposal["value"] != value for proposal in past.sent(node, "Accept")):
-        return Finding(text, [node], "Return the value that you proposed, which may not be your wish", "other-value")
+        return Finding(
+            text, [node], "Return the value that you proposed, which may not be the one that you wanted", "other-value"
+        )
     return Finding(text, [node], f"Propose it, and wait until a quorum has accepted it: {PROPOSE}")
 
 
@@ -74,7 +76,7 @@ def _two_values(past: Past, step: Step) -> Finding | None:
     if node not in PROPOSERS or value is None:
         return None
     first, chosen = signs(past)[0]
-    text = f"{first} puts up a sign that says {chosen}, and {node} one that says {value}"
+    text = f"{first} puts up a sign that says {chosen}, and {node} puts up one that says {value}"
     return None if value == chosen else Finding(text, [node, first], _heard(past, node))
 
 
@@ -85,7 +87,7 @@ def _heard(past: Past, who: str) -> str:
     if len(promises) < 2:
         return f"{who} proposed without asking a quorum first. What have the acceptors already accepted?"
     if not heard:
-        return f"The acceptors that answered {who} reported no accepted value. What did they accept afterwards?"
+        return f"The acceptors that replied to {who} reported no accepted value. What did they accept later?"
     if len(heard) > 1:
         both = " and ".join(f"{value} (proposal {n})" for n, value in sorted(heard.items()))
         return f"{who} was told about {both}. Which of these values may have been chosen?"
@@ -93,7 +95,7 @@ def _heard(past: Past, who: str) -> str:
     return f"{who} was told that {value} had been accepted. It may have been chosen, so {who} must propose it"
 
 
-promises_kept = Rule("Promises", "An acceptor accepts no proposal with a lower number than it has promised.")
+promises_kept = Rule("Promises", "An acceptor never accepts a proposal numbered lower than one that it has promised.")
 
 
 @promises_kept.on_change("accepted_n")
@@ -124,11 +126,14 @@ def _stuck(past: Past) -> str:
         return "Ask first: await self.majority(Prepare(n=n), Promise)"
     number = asked[0]["n"]
     if told and told[0]["n"] != number:
-        return f"cho asked with number {number}, and then proposed with number {told[0]['n']}: use the same one"
+        return (
+            f"cho sent Prepare with number {number}, and then proposed with number {told[0]['n']}: "
+            "use the same number for both"
+        )
     kind, request = ("Accepted", "Accept") if told else ("Promise", "Prepare")
     silent = sorted(set(ACCEPTORS) - {reply.sender for reply in past.sent(kind=kind) if reply["n"] == number})
     if len(silent) > 1:
-        return f"{silent[0]} does not reply to her {request} with number {number}. It should refuse only lower numbers"
+        return f"{silent[0]} does not reply to her {request} with number {number}. It should reject only lower numbers"
     return (
         "A majority has accepted. Does `propose` return the value?"
         if told

@@ -21,16 +21,16 @@ def ann(cluster: Cluster) -> Replay:
 
     def added(step: Step) -> str | None:
         return (
-            f"Ann adds things to the basket on the {step.node} server."
+            f"Ann adds items to the basket on the {step.node} server."
             if step.time > handed and "basket" in step.changed
             else None
         )
 
     says = {
         "HandOver": "The old server sends a copy of the basket.",
-        "Basket": lambda step: f"The new server stores the copy, with {len(step.message['things'])} things.",
+        "Basket": lambda step: f"The new server stores the copy, which has {len(step.message['things'])} items.",
         "Add": added,
         "crash": "The {node} server is switched off.",
     }
-    outcome = f"The new server has {len(cluster.nodes['new'].basket or ())} of Ann's 100 things."
+    outcome = f"The new server has {len(cluster.nodes['new'].basket or ())} of Ann's 100 items."
     return Replay(cluster, title="Is it enough to send a copy?", watch=watch, says=says, start=start, outcome=outcome)

@@ -43,7 +43,7 @@ class ShardControllerNarrator(Narrator):
             if len(moving) == 1:
                 words = "Configuration {}: shard {} goes to {}.", number, moving[0], to
         elif None not in now and None in old:
-            words = "Configuration {}: all shards begin at {}.", number, sorted(map(str, {*now}))
+            words = "Configuration {}: all shards start on {}.", number, sorted(map(str, {*now}))
         elif None not in old:
             words = "Configuration {} begins, and no shard has to move.", number
         return [Caption(words, (), [step.node, *to], HEADLINE, chapter=("Configuration {}", number))]
@@ -73,14 +73,14 @@ class ShardServerNarrator(Narrator):
         labels = {flight.id: f"shard {flight.message['shard']}" for flight in sent}
         before, now = self.change(step, "stores") or ({}, {})
         if gained := sorted(int(shard) for shard in now if shard not in (before or {})):
-            words: Phrase = "{} has shards {} now." if len(gained) > 1 else "{} has shard {} now.", step.node, gained
+            words: Phrase = "{} now has shards {}." if len(gained) > 1 else "{} now has shard {}.", step.node, gained
             why: Phrase = (
                 ("{} sent it.", step.flight.sender) if step.flight and step.flight.sender in self.members else ()
             )
             return [Caption(words, why, [step.node], labels=labels)]
         if gone := sorted(int(shard) for shard in before or {} if shard not in now):
             others = [node for node in self.members if node != step.node and self._has(node, gone[0])]
-            why = ("{} has it.", others[0]) if others and len(gone) == 1 else ()
+            why = ("{} has it now.", others[0]) if others and len(gone) == 1 else ()
             words = "{} drops shards {}." if len(gone) > 1 else "{} drops shard {}.", step.node, gone
             return [Caption(words, why, [step.node, *others[:1]], labels=labels)]
         if sent:
@@ -103,16 +103,16 @@ class ShardServerNarrator(Narrator):
 ZH = {
     "Configuration {}": "配置 {}",
     "Configuration {} begins.": "配置 {} 开始。",
-    "Configuration {}: all shards begin at {}.": "配置 {}：{} 拥有全部分片。",
+    "Configuration {}: all shards start on {}.": "配置 {}：{} 拥有全部分片。",
     "Configuration {}: {} shards go to {}.": "配置 {}：{} 个分片移到 {}。",
     "Configuration {}: shard {} goes to {}.": "配置 {}：分片 {} 移到 {}。",
     "Configuration {} begins, and no shard has to move.": "配置 {} 开始，没有分片需要移动。",
-    "{} has shard {} now.": "{} 现在有分片 {}。",
-    "{} has shards {} now.": "{} 现在有分片 {}。",
+    "{} now has shard {}.": "{} 现在有分片 {}。",
+    "{} now has shards {}.": "{} 现在有分片 {}。",
     "{} drops shards {}.": "{} 丢弃分片 {}。",
     "{} sends shards {} to {}.": "{} 把分片 {} 发给 {}。",
     "{} sent it.": "由 {} 发来。",
-    "{} has it.": "{} 已经有了。",
+    "{} has it now.": "{} 已经有了。",
     "{} drops shard {}.": "{} 丢弃分片 {}。",
     "{} sends shard {} to {}.": "{} 把分片 {} 发给 {}。",
 }

@@ -26,7 +26,8 @@ def stays(find: Callable[[str], Any]) -> str:
     poor, rich = min(five, key=lambda server: shares[server]), max(five, key=lambda server: shares[server])
     if shares[rich] > 2 * shares[poor]:
         raise AssertionError(
-            f"{rich} has {shares[rich]} of {len(USERS):,} baskets, and {poor} has {shares[poor]}: share them evenly"
+            f"{rich} has {shares[rich]} of {len(USERS):,} baskets, and {poor} has {shares[poor]}: "
+            "distribute them evenly"
         )
     moved = [user for user in USERS if before[user] != after[user]]
     if among := [user for user in moved if after[user] != "n5"]:
@@ -46,7 +47,7 @@ def moving_day(cluster: Cluster) -> None:
     cluster.run(3.0)
 
 
-one_owner = Rule("Single owner", "Once a server has sent the basket away, it adds nothing to it.")
+one_owner = Rule("Single owner", "Once a server has handed off the basket, it adds nothing to it.")
 
 
 @one_owner.on_change("basket")
@@ -72,7 +73,7 @@ def _lost(past: Past, step: Step) -> Finding | None:
     return None
 
 
-all_there = Rule("Progress", "The handover ends, and new has everything.", "liveness")
+all_there = Rule("Progress", "The handover completes, and new has every item.", "liveness")
 
 
 @all_there.on_send("Basket")

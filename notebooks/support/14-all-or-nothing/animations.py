@@ -80,7 +80,7 @@ def search(finding: Any) -> Replay | None:
     def changed(step: Step) -> str | None:
         if step.node == "agency" or step.changed["state"] == "uncertain":
             return None
-        reason = f"hears from the {step.sender}" if step.sender else "gets no answer in time"
+        reason = f"hears from the {step.sender}" if step.sender else "gets no reply in time"
         return f"The {step.node} {reason}, and is now {step.changed['state']}."
 
     state = finding.run.trace.at(finding.run.trace.now).state

@@ -35,19 +35,19 @@ def _half_a_trip(past: Past) -> Finding | None:
     for company, other in permutations(COMPANIES):
         if alone := trips(past, company, "booked") - trips(past, other, "booked"):
             text = f"client {min(alone)} has a {COMPANIES[company]}, but no {COMPANIES[other]}"
-            hint = "What did both companies answer before the agency decided? And did both hear the same decision?"
+            hint = "How did the two companies vote before the agency decided? Did both receive the same decision?"
             return Finding(text, [company, other], hint)
     return None
 
 
-decided = Rule("Termination", "Every trip is decided, and most take place.", "liveness")
+decided = Rule("Termination", "Every trip is decided, and most go ahead.", "liveness")
 
 
 @decided.on_end
 def _undecided(past: Past) -> Finding | None:
     for company, place in COMPANIES.items():
         if held := trips(past, company, "held"):
-            hint = "A company that has voted yes waits until it learns the decision, even if it is to abort"
+            hint = "A company that has voted yes waits until it learns the decision, even if the decision is to abort"
             return Finding(f"the {company} still holds a {place} for client {min(held)}", [company], hint, "held")
     if (booked := len(trips(past, "airline", "booked"))) < 60:
         text = f"only {booked} of 100 clients have a trip, though there is room for 75"
@@ -118,7 +118,7 @@ def _wrong_decision(past: Past, step: Step) -> Finding | None:
     if state in DECISIONS and (earlier := past.memory.setdefault("decision", state)) != state:
         then = " and crashed" if other in past.crashed else ""
         text = f"the {other} {earlier}{then}. Then the {node}, which was {step.before['state']}, {state}"
-        return Finding(text, [node, other], f"From what the {node} knew, what could the {other} have decided?")
+        return Finding(text, [node, other], f"Given what the {node} knew, what could the {other} have decided?")
     return None
 
 
@@ -134,7 +134,7 @@ def _blocked(past: Past) -> Finding | None:
 
 
 def terminated(trace: Trace) -> str:
-    return "Whenever the coordinator crashes, the participants reach the same decision, and neither is blocked."
+    return "No matter when the coordinator crashes, the participants reach the same decision, and neither is blocked."
 
 
 STEPS = (

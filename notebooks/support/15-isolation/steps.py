@@ -31,7 +31,7 @@ def _granted(past: Past, done: Envelope) -> Finding | None:
     if [request.kind for request in past.sent(done.receiver)[-1:]] != ["Lock"]:
         return None
     if holder := past.memory.get("holder"):
-        hint = "While self.holder isn't None, the next request has to wait for its answer"
+        hint = "While self.holder isn't None, the next request has to wait for its reply"
         return Finding(f"{done.receiver} gets the lock while {holder} still holds it", ["bank"], hint)
     past.memory["holder"] = done.receiver
     return None

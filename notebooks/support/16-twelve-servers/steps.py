@@ -116,7 +116,7 @@ def closed(find: Callable[[str], Any]) -> tuple[str, Trace]:
         if not isinstance(victims, list | tuple | set) or not set(victims) <= set(cluster.ids):
             raise AssertionError(f"victims returned {victims!r}. It should be a list of servers, such as ['a1', 'b2']")
         if len(set(victims)) > 2:
-            raise AssertionError(f"You crash {len(set(victims))} servers. Two are enough")
+            raise AssertionError(f"You crashed {len(set(victims))} servers. Two are enough")
         for id in set(victims):
             cluster.crash(id)
         cluster.run(0.5)

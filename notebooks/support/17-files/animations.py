@@ -35,7 +35,7 @@ def healing(cluster: Cluster) -> None:
     def outcome(cluster: Cluster) -> str:
         replicas = cluster.trace.at(cluster.now).state.get("master", {}).get("replicas")
         if not replicas:
-            return "The master knows of no chunks."
+            return "The master does not know about any chunks."
         fewest = min(sum(map(cluster.up, servers)) for servers in replicas.values())
         return (
             f"Every chunk has at least {fewest} {'copy' if fewest == 1 else 'copies'}."

@@ -37,7 +37,7 @@ def three_copies(find: Callable[[str], Any]) -> str:
     load = Counter(server for servers in places.values() for server in servers)
     full, empty = max(SERVERS, key=lambda server: load[server]), min(SERVERS, key=lambda server: load[server])
     if load[full] > 2 * load[empty]:
-        raise AssertionError(f"{full} holds {load[full]} pages, but {empty} only {load[empty]}. Share them evenly")
+        raise AssertionError(f"{full} holds {load[full]} pages, but {empty} only {load[empty]}. Distribute them evenly")
     return "Every book survives the failure of any two disks."
 
 
@@ -50,7 +50,7 @@ def count(cluster: Cluster) -> None:
         files.mapreduce("jabberwocky.txt", seconds=5.0)
 
 
-words_counted = Rule("Word count", "The job ends, with the right count for every word.", "liveness")
+words_counted = Rule("Word count", "The job finishes with the correct count for every word.", "liveness")
 
 
 def result(past: Past) -> dict[str, Any] | None:
@@ -70,7 +70,7 @@ def _miscounted(past: Past) -> Finding | None:
             hint = "map gets a piece of the text, and yields a pair for each word: yield word, 1"
             return Finding(f"“{word}” occurs {number} times in the poem, but {says}", hint=hint)
     if more := sorted(set(found) - set(truth)):
-        text = f"you have counted {show(more[0])}, which is not a word of the poem"
+        text = f"you counted {show(more[0])}, which is not a word in the poem"
         return Finding(text, hint="words(text) gives you the words")
     return None
 

@@ -24,7 +24,7 @@ def battery(cluster: Cluster) -> Replay:
 
 def repair(cluster: Cluster) -> Replay:
     """A read overtakes the repair that an earlier read has started."""
-    return _gate(cluster, "Does repair in the background help?")
+    return _gate(cluster, "Does background repair help?")
 
 
 def _gate(cluster: Cluster, title: str) -> Replay:
@@ -35,7 +35,7 @@ def _gate(cluster: Cluster, title: str) -> Replay:
         if step.node not in OWNERS:
             return f"{step.node} stores gate {step.changed['gate']}."
         asked = [one.peer for one in cluster.trace.select("send", node=step.node) if type(one.data).__name__ == "Read"]
-        repairs = " It sends that to all servers." * any(flight.receiver in cluster.ids for flight in step.sent)
+        repairs = " It writes that back to all servers." * any(flight.receiver in cluster.ids for flight in step.sent)
         servers, gate = join_names(sorted(filter(None, asked))), step.changed["gate"]
         return f"{OWNERS[step.node]}'s phone asks {servers}, and shows gate {gate}.{repairs}"
 

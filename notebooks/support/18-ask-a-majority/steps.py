@@ -47,7 +47,7 @@ says_a_gate = Rule("Progress", "A phone answers every request with a gate.", "li
 
 @says_a_gate.on_request()
 def _asked(past: Past, call: Call) -> None:
-    hint = "`newest` has to return a Gate. Does it, or does it wait for something that never comes?"
+    hint = "`newest` must return a Gate. Is it waiting for a reply that never arrives?"
     silent = Finding(f"{call.client}'s phone does not reply", [call.client], hint, "no-reply")
     past.after(PATIENCE, lambda: None if call.reply else silent)
 
