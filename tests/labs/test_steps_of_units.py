@@ -3,7 +3,9 @@
 import nbformat
 import pytest
 
+from labkit.catalog import import_file
 from labkit.course.steps import check_step, find_step
+from tests.harness.suites import COURSE
 from tests.notebooks.executor import SOLUTIONS
 
 AT_SEA, LISTS = ("04-is-anybody-there", "coast", "beacon"), ("06-clocks-and-causes", "phone", "sharer")
@@ -261,6 +263,8 @@ HONEST = "class Honest(Sure):\n    async def newest(self):\n        gate = await
 def test_a_wrong_step_is_told_what_happened(notebook, step, code, said):
     names = {"__name__": "__main__", "_ih": [code]}
     name, *cells = notebook
+    (unit,) = (unit for unit in COURSE.units if unit.solved.stem == name)
+    names["animations"] = import_file(unit, "animations")  # a cell that is left out may import it
     for cell in nbformat.read(SOLUTIONS / f"{name}.ipynb", as_version=4).cells:
         if cell.id in cells:
             exec(cell.source, names)

@@ -5,6 +5,7 @@ protocol and of the current course's units and labs; `DefaultNarrator` covers al
 """
 
 from labkit.catalog.plugins import CaptionWarning
+from labkit.engine.values import plain
 from labkit.view.director.caption import (
     DETAIL,
     HEADLINE,
@@ -41,6 +42,7 @@ __all__ = [
     "join_names",
     "labels_only",
     "narrators",
+    "plain",
     "say",
     "short",
     "story",

@@ -6,9 +6,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.engine.values import plain
 from labkit.view import Replay
-from labkit.view.director import Label, Step
+from labkit.view.director import Label, Step, plain
 
 
 def fire(cluster: Cluster) -> Replay:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from labkit.units.twelve_servers.steps import COUPLES, sold
-
 from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import Label, Step, join_names
+
+from .steps import COUPLES, sold
 
 
 def one_by_one(cluster: Cluster) -> Replay:
