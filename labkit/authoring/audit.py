@@ -58,7 +58,7 @@ def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
                     found.reference_runs += outcome.runs
                     found.reference_failures += len(outcome.failures)
                 for seed, why in list(outcome.failures.items())[:1]:
-                    problems.append(f"loses {outcome.part} with seed {seed}: {why}")
+                    problems.append(f"fails {outcome.part} with seed {seed}: {why}")
         found.passed += not problems
     for name, mutant in suite.mutants.items():
         with _program(found, f"mutant “{name}”") as problems:
@@ -97,11 +97,11 @@ def _unexplained(suite: MutationSuite, mutant: Mutant) -> Iterator[str]:
     for part in mutant.loses:
         (result,) = suite.judge(mutant.program, [mutant.seed], [part], shrinking=THOROUGH_SHRINKING).parts
         if result.passed:
-            yield f"wins {part} with seed {mutant.seed}"
+            yield f"passes {part} with seed {mutant.seed}"
         elif not mutant.is_expected(part, result.cause):
             yield f"gets {result.cause} in {part} instead of {mutant.loses[part]}: “{result.told}”"
         elif result.failure is not None and not reference_passes(suite, result.failure):
-            yield f"is shown a run in {part} that the reference fails too"
+            yield f"gets a counterexample in {part} that the reference also fails"
 
 
 def reference_passes(suite: MutationSuite, failure: Failure) -> bool:

@@ -53,7 +53,10 @@ def requests_answered(
     rule = Rule("Progress", f"Once the network is stable, a request is answered within {within:g} s.", "liveness")
 
     def unanswered(past: Past, call: Call, text: str) -> Finding:
-        diagnosis, hint = explain(past, call) or ("no-reply", "Which message is it waiting for, and who resends it?")
+        diagnosis, hint = explain(past, call) or (
+            "no-reply",
+            "Which message is the node waiting for, and who resends that message?",
+        )
         return Finding(text, [call.client, call.node], hint, diagnosis)
 
     def overdue(past: Past, call: Call) -> Finding | None:

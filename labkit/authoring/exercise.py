@@ -36,7 +36,7 @@ def skipped(part: AnyPart, earlier: Iterable[PartResult]) -> PartResult | None:
     failed = next((result for result in earlier if result.cause is not None), None)
     if failed is None or not isinstance(part, Adversary):
         return None
-    message = f"not run: it runs only after the other parts pass without a violation, and {failed.name!r} has one"
+    message = f"not run: this part runs only if no other part finds a violation, and {failed.name!r} found one"
     return PartResult(part.name, part.title, 0, part.points, message, 0, status="skipped")
 
 
@@ -65,7 +65,7 @@ class Exercise:
         if not names or len(set(names)) < len(names):
             raise LabkitError(f"an exercise needs at least one part, and no two with the same name; it has {names}")
         if any(isinstance(part, Adversary) for part in self.parts[:-1]):
-            raise LabkitError("the Adversary must be the last part, because it runs only if the others hold")
+            raise LabkitError("the Adversary must be the last part, because it runs only if the others pass")
         if self.model is None and isinstance(last := self.parts[-1], Adversary):
             object.__setattr__(self, "model", last.model)
 

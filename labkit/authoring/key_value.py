@@ -89,10 +89,10 @@ class Anomaly(NamedTuple):
 QUESTIONS = {
     "wrong-reply": "Is this a stale or a future value, or the reply to a different request?",
     "applied-twice": "How does a server recognize a request that it has already executed?",
-    "never-written": "Does each reply reach the request that it answers?",
+    "never-written": "Is each reply matched to the right request?",
     "stale": "How does the server that answers a read know that its state is current?",
-    "lost": "Where was the write stored when it was acknowledged, and did the server that answers now ever have it?",
-    "reordered": "Is there one order of the requests that explains all replies?",
+    "lost": "Where was the write stored when it was acknowledged, and did it ever reach the server that replied?",
+    "reordered": "Is there one order of the requests that explains all the replies?",
 }
 
 
@@ -150,7 +150,9 @@ def classify(calls: Sequence[Call], call: Call) -> Anomaly | None:
     writes = [one for one in same if one.kind != "Get" and one.seq < call.end_seq]
     answer, words = call.reply["answer"], _words(call)
     if "answer" not in call.reply:
-        return Anomaly("wrong-reply", call, None, f"{describe(call)} returned {call.reply['$']}, which has no answer")
+        return Anomaly(
+            "wrong-reply", call, None, f"{describe(call)} returned {call.reply['$']}, which has no `answer` field"
+        )
     told = f"{describe(call)} returned {_shown(answer)}"
     value = call.request["value"]
     if not isinstance(answer, str) or (call.kind == "Put" and answer != value) or not answer.endswith(value or ""):
@@ -171,7 +173,7 @@ def classify(calls: Sequence[Call], call: Call) -> Anomaly | None:
         if known and word and not overwritten and word not in words:
             returns = call.kind == "Get" and any(word in _words(one) for one in same if one.seq > call.end_seq)
             how = "acknowledged" if known[0] is write else f"returned to {known[0].client}"
-            text = f"{told}, without {describe(write)}, which was {how} at {known[0].ended:.3f} s"
+            text = f"{told}, missing the effect of {describe(write)}, which was {how} at {known[0].ended:.3f} s"
             return Anomaly("stale" if returns else "lost", call, write, text)
         if known and write.kind == "Put":
             earlier = (one for one in writes if one.reply and (one.end_seq or 0) < write.seq)

@@ -48,7 +48,7 @@ class Measure:
         wish = (
             ""
             if times <= self.full
-            else f"; full points up to {self.full:g} times the reference, and none from {self.none:g} times"
+            else f"; full marks up to {self.full:g} times the reference, and none at {self.none:g} times or more"
         )
         return (
             f"{self.name}: {mean:.3g} {self.unit} on average over {len(values)} run{'s' if len(values) != 1 else ''}, "

@@ -95,7 +95,7 @@ class ProgramUnderTest:
             return self._client.call("n1", message, timeout=WAIT)
         except TimeoutError:
             errors = [event for event in self._cluster.trace.select("error") if event.node == "n1"]
-            why = f"{errors[-1].data['error']} ({errors[-1].data['where']})" if errors else "it did not answer"
+            why = f"{errors[-1].data['error']} ({errors[-1].data['where']})" if errors else "it did not reply"
             raise WrongAnswer(f"{self.name} could not be model-checked: {why}") from None
 
     def ask(self, setting: ModelSetting) -> Ask:
@@ -187,7 +187,7 @@ def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
     for before, after in table.ways():
         idle = before.phase == REMAINDER and before.step is not None and before.step.op != REMAINDER
         if idle or after.phase not in ROUND.get(before.phase, (after.phase,)):
-            what = f"after the step {before.step} a process is {after.phase}, and it has not been in"
+            what = f"after the step {before.step} a process is {after.phase} without having entered"
             raise WrongAnswer(f"{what} the critical section: leave `run` unchanged, and write only acquire and release")
     for number, local in enumerate(table.records[1:], 1):
         if local.phase == DONE and table.entered[number] != setting.rounds:
@@ -202,7 +202,7 @@ def _told(result: SearchResult, setting: ModelSetting) -> str:
     what = f"of {setting.n} processes{rounds}"
     if result.complete:
         return f"all {result.states:,} states {what}"
-    beyond = f", plus {setting.random_walks} random walks beyond them" if setting.random_walks else ""
+    beyond = f", plus {setting.random_walks} random walks beyond those states" if setting.random_walks else ""
     return f"the first {setting.limit:,} states {what}{beyond} (the state space was not exhausted)"
 
 

@@ -87,7 +87,7 @@ class NodeLoss(Nemesis):
     kinds = ("crash", "wipe")
 
     def describe(self) -> str:
-        fate = "lose their disks and restart empty" if self.replaced else "crash and never return"
+        fate = "lose their disks and restart empty" if self.replaced else "crash and never restart"
         apart = f", at least {self.spacing:g} s apart" if self.spacing else ""
         return f"{_how_many(self.at_most).capitalize()} of the {self.targets} may {fate}{apart}."
 
@@ -304,7 +304,7 @@ class ClockSkew(Nemesis):
     kinds = ("clock",)
 
     def describe(self) -> str:
-        errors = [f"run up to {self.drift:.0%} fast or slow"] * bool(self.drift)
+        errors = [f"run fast or slow by up to {self.drift:.0%}"] * bool(self.drift)
         errors += [f"jump by up to {self.jump:g} s in either direction"] * bool(self.jump)
         return f"The clocks of the {self.targets} may {' and '.join(errors)}."
 

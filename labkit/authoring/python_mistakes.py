@@ -85,10 +85,10 @@ def _missing_awaits(tree: ast.Module) -> Iterator[str]:
         for call in (node for node in ast.walk(method) if isinstance(node, ast.Call)):
             if ast.unparse(call.func) in awaited and _is_not_awaited(call, parents, method):
                 where = "" if isinstance(method, ast.AsyncFunctionDef) else f", and make `{method.name}` an `async def`"
-                yield f"{_line(call, kind)} lacks an `await`: put one before the call{where}"
+                yield f"{_line(call, kind)} is missing an `await`: put one before the call{where}"
             elif _calls_its_callback(call):
                 yield (
-                    f"{_line(call, kind)} calls the timer's method at once: pass the method itself, without "
+                    f"{_line(call, kind)} calls the timer's method immediately: pass the method itself, without "
                     f"parentheses, as in `{ast.unparse(call.func)}(..., {ast.unparse(call.args[1]).partition('(')[0]})`"
                 )
 

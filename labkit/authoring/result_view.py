@@ -78,7 +78,7 @@ def _score(part: PartResult) -> str:
 
 def _again(part: PartResult, exercise: str) -> str:
     call = f'check("{exercise}", part="{part.name}"{"" if part.seed is None else f", seed={part.seed}"})'
-    return f'<div class="why">To repeat this run: <code>{escape(call)}</code></div>'
+    return f'<div class="why">To reproduce this run: <code>{escape(call)}</code></div>'
 
 
 def _part(part: PartResult, exercise: str) -> str:

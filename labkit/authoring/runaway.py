@@ -109,5 +109,5 @@ def _messages(trace: Trace) -> Violation:
     (node, kind), times = sent.most_common(1)[0]
     many = [event for event in trace.select("send", node=node) if type(event.data).__name__ == kind][: 10 * MANY]
     what = f"{node} sent {times:,} {kind} messages within {trace.now:.2f} s"
-    hint = "Does each reply trigger another message? Is something sent in a loop without `await self.sleep(...)`?"
+    hint = "Does each reply trigger another message? Does a loop send messages without `await self.sleep(...)`?"
     return Violation(PROPERTY, what, many[-1].seq, many[-1].time, (node,), hint=hint)

@@ -48,7 +48,9 @@ def _simulated(part: Part, build: Build, seeds: Sequence[int], model: SystemMode
                 if run.violation is not None or run.undecided:
                     failures[run.plan.seed] = str(run.violation or f"undecided: {run.undecided}")
                 elif forbidden:
-                    failures[run.plan.seed] = f"the system model lacks these faults: {', '.join(sorted(forbidden))}"
+                    failures[run.plan.seed] = (
+                        f"the system model does not allow these faults: {', '.join(sorted(forbidden))}"
+                    )
                 elif part.measure is not None:
                     figures[run.plan.seed] = part.measure.of(run.trace)
                 del remaining[0]
@@ -75,7 +77,7 @@ def _scored(measure: Measure, figures: dict[int, float], runs: int) -> tuple[dic
         return {}, ""
     lost = {seed: measure.sentence(grade) for seed, grade in grades.items() if measure.share(grade) < 1}
     worst = max(map(measure.times, grades.values()))
-    return lost, f"at worst {worst:.2f} times the reference's figure, and {measure.full:g} is allowed"
+    return lost, f"at worst {worst:.2f} times the reference value; the limit is {measure.full:g}"
 
 
 def false_positives(suite: MutationSuite, seeds: range, depth: float) -> Iterator[tuple[str, bool]]:

@@ -236,7 +236,7 @@ def _step(facts: VersionHistory, a: int, b: int, kind: str, why: tuple[Any, Any,
         words = f"{one.name} {did} {show(old)} to {show(key)}, and {two.name} saw it: it read {show(key)} = {value}"
     elif kind == "rw":
         value = show(facts.lists.get((a, key, old), old))
-        words = f"{one.name} read {show(key)} = {value}, without the {show(new)} that {two.name} {did}"
+        words = f"{one.name} read {show(key)} = {value}, and did not see the {show(new)} that {two.name} {did}"
     elif kind == "process":
         words = f"process {one.op.process} executed {one.name} before {two.name}"
     else:

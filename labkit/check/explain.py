@@ -30,7 +30,7 @@ def explain_violation(verdict: Linearizability) -> str:
             who = "it" if newer.process == wrong.process else newer.process
             return f"{told} after {who} had {seen} {value}{there}"
     if verdict.why.startswith("No order") or not verdict.states:
-        return f"{told}, and no order of the requests is consistent with both this and the other results"
+        return f"{told}, and no order of the requests is consistent with this result and all the others"
     return f"{told}, although {what} could only have been {_either(verdict.states)} at that time"
 
 

@@ -27,7 +27,7 @@ def classify(history: History | str) -> dict[str, Verdict]:
     """
     history = history if isinstance(history, History) else History(history)
     if len(history) > MOST:
-        raise LabkitError(f"{len(history)} operations are too many to try every order: use at most {MOST}")
+        raise LabkitError(f"{len(history)} operations are too many for an exhaustive search: use at most {MOST}")
     verdicts = {name: consistent(history, "kv", name, max_steps=MAX_STEPS_PER_RUN) for name in MODELS}
     if verdicts["linearizable"].outcome == VIOLATED:
         core = _too_late(history)

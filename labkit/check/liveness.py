@@ -38,7 +38,7 @@ def clients_served(
         if past.now < since + within:
             return None
         return Finding(
-            f"{client} has not been served since {since:.3f} s, although there was no fault", [call.client, call.node]
+            f"{client} has not been served since {since:.3f} s, although no fault occurred", [call.client, call.node]
         )
 
     @rule.on_reply(*kinds)

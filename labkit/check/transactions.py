@@ -135,7 +135,7 @@ def _judge(operations: list[Op], model: str, consistency: str, linearizable_keys
     elif outcome == HOLDS:
         why = f"The {len(graph)} transactions that took effect contain no anomaly that {consistency} forbids."
     else:
-        why = "No anomaly was proved, but no order was found that explains every result."
+        why = "The checker found no anomaly, but also no order that explains every result."
     named = {txn.name: txn.op for txn in facts.txns}
     return Isolation(consistency, model, outcome, why, levels, tuple(found), named, tuple(order))
 
@@ -206,7 +206,8 @@ def _impossible(name: str, time_kind: str, graph: nx.DiGraph, facts: VersionHist
     time_words = {"process": " that preserves each process's order", "realtime": " that respects real time"}.get(
         time_kind, ""
     )
-    words = f"no execution of the {len(names)} transactions {what}{time_words} explains their reads; all were tried"
+    words = f"no execution of the {len(names)} transactions {what}{time_words} explains their reads"
+    words += " (the search was exhaustive)"
     return Anomaly(f"{name}-{time_kind}" if time_kind else name, "", names, words)
 
 

@@ -260,7 +260,11 @@ def _dirty_updates(facts: VersionHistory, key: Any, order: tuple[Any, ...]) -> N
             if dirty:
                 words = f"{writer.name} appended {show(value)} to {show(key)} after {show(dirty[1])}"
                 facts.report(
-                    "dirty update", "", f"{words}, which {dirty[0].name} wrote and then aborted", dirty[0], writer
+                    "dirty update",
+                    "",
+                    f"{words}, which was written by the aborted transaction {dirty[0].name}",
+                    dirty[0],
+                    writer,
                 )
             dirty = None
 

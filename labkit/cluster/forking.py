@@ -135,5 +135,5 @@ def _compare(cluster: Replayable, other: Replayable) -> None:
         f"this run cannot be forked: replaying it gives a different trace.\n{difference}\nEither the code is not "
         "deterministic (it reads the clock, uses random instead of self.random, or loops over a set; `labkit doctor "
         "--determinism FILE` finds the place), or a node was changed from outside (cluster.nodes[...].x = ...): only "
-        "runs, faults and requests of clients can be done again."
+        "runs, faults and client requests can be replayed."
     )

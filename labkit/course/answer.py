@@ -43,7 +43,7 @@ def executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]
 def _not_defined(lab: Lab, program: Program, notebook: Mapping[str, Any]) -> str:
     name = program.missing[0]
     if name in notebook:
-        return f"{name} comes from another file or from a trial run, which are not graded. Define it in a cell."
+        return f"{name} comes from another file or from a trial run, so it is not graded. Define it in a cell."
     continued = cells.continued_lab(cells.read(lab.notebook)) if lab.builds_on and lab.notebook.is_file() else None
     earlier = map(current_course().lab, [continued] if continued else unreleased(program))
     advice = next(filter(None, map(not_passed, earlier)), "")
@@ -78,7 +78,7 @@ def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
 def _does_not_run(error: Exception, program: Program) -> str:
     frames = traceback.extract_tb(error.__traceback__)
     own = [frame for frame in frames if frame.filename in dict(program.cells)]
-    where = f"Line {own[-1].lineno} of {own[-1].filename} (`{own[-1].line}`)" if own else "Your answer"
+    where = f"Line {own[-1].lineno} of {own[-1].filename} (`{own[-1].line}`)" if own else "Your solution"
     advice = "Correct it and run that cell again."
     if isinstance(error, NameError):
         advice = "Check the spelling, and run the cell that defines that name. It must not depend on a trial run."
@@ -111,7 +111,7 @@ def answer(
     program = executed_program(lab, names, notebook) if "_ih" in notebook else Program()
     if as_graded and (lacking := unreleased(program)):
         raise CourseError(
-            f"A defence in class is marked with the course's answer to {lacking[0]}, which your copy of the course "
+            f"A defence in class is marked with the reference solution to {lacking[0]}, which your copy of the course "
             f"does not include. Ask your instructor to release it. You can practise with defend({lab.name!r})."
         )
     find = run_program(program, own_earlier_labs=not as_graded) if program.cells else _finder(notebook)

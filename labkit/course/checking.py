@@ -68,12 +68,16 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     notes = [*program.objections, *(f"the saved file does not define {one}" for one in program.missing)]
     if len(program.missing) == len(exercise.nodes):
         reasons = "".join(f"; {note}" for note in program.notes)
-        raise CourseError(f"{path} holds no answer: {notes[-1]}{reasons}. Save the notebook, and run this cell again.")
+        raise CourseError(
+            f"{path} contains no solution: {notes[-1]}{reasons}. Save the notebook, and run this cell again."
+        )
     executed, _ = assemble(lab, exercise.nodes, executed_cells(notebook), saved=False)
     if file is None and executed.own and _code(executed) != _code(program):
         notes.append("the saved file differs from the cells as you last ran them: save it, and run this cell again")
     if lacking := unreleased(program):
-        notes.append(f"this used your own {' and '.join(lacking)}, where the grader uses the course's answer")
+        notes.append(
+            f"this used your own solution to {' and '.join(lacking)}, but the grader uses the reference solution"
+        )
     result = _judged(exercise, run_program(program, own_earlier_labs=bool(lacking)), program, None)
     shown = path.relative_to(course.root).as_posix() if path.is_relative_to(course.root) else path
     return replace(result, notes=(f"hand in the file {shown}", *notes, *result.notes))
@@ -95,7 +99,9 @@ def _saved(path: Path, lab: Lab) -> dict[str, Any]:
             raise CourseError(f"it is for the lab {lab_of(notebook)}")
     except (OSError, CourseError) as error:
         reason = getattr(error, "strerror", error)
-        raise CourseError(f'{path} cannot be judged: {reason}. Name the file: submit("{lab.name}", "FILE").') from None
+        raise CourseError(
+            f'{path} cannot be judged: {reason}. Specify the file: submit("{lab.name}", "FILE").'
+        ) from None
     return notebook
 
 
@@ -158,7 +164,7 @@ class _Progress:
         if not self._found:
             self._found = (
                 f"<p><strong>Violated: {escape(violation.property)}</strong><br>{escape(violation.message)}.<br>"
-                "A replay follows when all parts are checked and the counterexample is shrunk.</p>"
+                "A replay will appear once all parts are checked and the counterexample is shrunk.</p>"
             )
             self.show(self._found + self._doing)
 

@@ -73,7 +73,7 @@ def _read_manifest(path: Path) -> dict[str, str | None]:
     except (ValueError, TypeError):
         inside = False
     if not inside:
-        raise CourseError(f"{path}, the list of generated files, is damaged. Replace its content with {{}}.")
+        raise CourseError(f"{path}, the list of generated files, is corrupt. Replace its contents with {{}}.")
     return recorded
 
 

@@ -38,11 +38,14 @@ class GivenMessage(NamedTuple):
         """Why the learner's version of this class may not have these fields; "" if it may."""
         theirs = list(fields)
         if missing := [field for field in self.fields if field not in theirs]:
-            return f"{self.name} lacks the given field `{missing[0]}`: you may add fields, but not remove or rename any"
+            return (
+                f"{self.name} is missing the given field `{missing[0]}`: you may add fields, but not remove "
+                "or rename them"
+            )
         if self.fixed and theirs != self.fields:
             return (
-                f"{self.name} cannot get other fields, because the lab's given code uses it: keep it as it was given, "
-                "and define a message class of your own"
+                f"{self.name} cannot have different fields, because the lab's given code uses it: leave it "
+                "unchanged, and define a message class of your own"
             )
         return ""
 

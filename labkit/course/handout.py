@@ -48,8 +48,8 @@ def warnings(course: Course, *, week: int | None = None, self_study: bool = Fals
         missing = [earlier.name for earlier in course.prerequisites(lab) if earlier not in answers]
         if missing and (week is None or lab.week <= week):
             yield (
-                f"{lab.name} builds on unreleased answers ({', '.join(missing)}). Students must pass those labs "
-                "first, and grading uses your version of them, which they cannot test against. To release an answer, "
+                f"{lab.name} builds on unreleased solutions ({', '.join(missing)}). Students must pass those labs "
+                "first, and grading uses your version of them, which they cannot test against. To release a solution, "
                 "set `released = true` in course.toml."
             )
 
@@ -77,7 +77,7 @@ def refuse_key(course: Course, files: Files) -> None:
     for name, content in files.items():
         if Path(name).name.lower() == KEY or (key and key in content):
             raise CourseError(
-                f"{course.root / name} would be copied, but it holds the course's key, which must stay secret. Move "
+                f"{course.root / name} would be copied, but it contains the course's key, which must stay secret. Move "
                 "it elsewhere, or remove it from `include` in course.toml."
             )
 
@@ -94,7 +94,7 @@ def _contents(course: Course, paths: Iterable[Path]) -> Files:
         content = files[path.relative_to(course.root).as_posix()] = path.read_bytes()
         marked = path.suffix in (".py", ".ipynb") and b"# BEGIN SOLUTION" in content
         if marked or path.resolve().is_relative_to((course.root / "solutions").resolve()):
-            raise CourseError(f"{path} would be handed out, but it holds a solution. Keep it in solutions/ only.")
+            raise CourseError(f"{path} would be handed out, but it contains a solution. Keep it in solutions/ only.")
     return files
 
 
@@ -102,7 +102,7 @@ def _check_answer(course: Course, lab: Lab, answers: list[Lab]) -> None:
     earlier = cells.continued_lab(cells.read(lab.solved))
     if earlier and course.lab(earlier) not in answers:
         raise CourseError(
-            f"{course.file}: the answer to {lab.name} continues the answer to {earlier}, and so reveals it. Release "
+            f"{course.file}: the solution to {lab.name} builds on the solution to {earlier}, and reveals it. Release "
             "both or neither."
         )
 
@@ -110,7 +110,7 @@ def _check_answer(course: Course, lab: Lab, answers: list[Lab]) -> None:
 def _check_target(course: Course, target: Path) -> None:
     private = [course.root / name for name in (*FOLDERS, *course.include)]
     if course.root.is_relative_to(target) or any(map(target.is_relative_to, private)):
-        raise CourseError(f"{target} overlaps with the course's own files. Give a separate folder for the handout.")
+        raise CourseError(f"{target} overlaps with the course's own files. Choose a separate folder for the handout.")
     is_empty = not target.exists() or (target.is_dir() and all(one.name.startswith(".") for one in target.iterdir()))
     if not (is_empty or (target / MANIFEST).exists()):
-        raise CourseError(f"{target} exists and is not a handout. Give a new or an empty folder.")
+        raise CourseError(f"{target} exists and is not a handout. Choose a new or empty folder.")

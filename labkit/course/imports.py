@@ -33,12 +33,12 @@ def refuse_unavailable_imports(sources: Iterable[str]) -> None:
         package = module.partition(".")[0]
         if package == "labkit" and not GRADED_MODULES.fullmatch(module):
             raise CourseError(
-                f"Your answer imports {module}, which is not available when your notebook is graded: remove that "
+                f"Your solution imports {module}, which is not available when your notebook is graded: remove that "
                 "import and write the code yourself."
             )
         if package != "labkit" and _is_local(package):
             raise CourseError(
-                f"Your answer imports {module}, a file outside the notebook. Only the notebook is graded: copy that "
+                f"Your solution imports {module}, a file outside the notebook. Only the notebook is graded: copy that "
                 "code into a cell."
             )
 

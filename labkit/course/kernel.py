@@ -40,7 +40,7 @@ def failed_cell(
             and (name not in notebook or _is_older(notebook[name], one))
         ):
             return (
-                f"The cell that defines {name} stopped with an error before it had finished that definition (line "
+                f"The cell that defines {name} raised an error before that definition was complete (line "
                 f"{one.code.lineno}). Read the error below that cell, correct it and run it again."
             )
     return ""
@@ -85,6 +85,6 @@ def built_from_replaced(definition: Statement, notebook: Mapping[str, Any]) -> s
 def _run_again(one: Statement, name: str) -> str:
     kind = getattr(one.code, "name", "")
     return (
-        f"The cell that defines {name} has run again since you defined {kind} (line {one.code.lineno}), which still "
+        f"The cell that defines {name} has been rerun since you defined {kind} (line {one.code.lineno}), which still "
         f"uses the old {name}. Run your cell again."
     )

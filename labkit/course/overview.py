@@ -33,7 +33,7 @@ body:is([data-jp-theme-light="false"],.vscode-dark) .labkit-overview .done{color
 .labkit-overview small{font-size:12.5px;opacity:.8}
 """
 LEGEND = (
-    "A unit is complete when its tasks have passed or, if it has none, when its predictions are answered. A lab shows "
+    "A unit is complete when you have passed its tasks or, if it has none, made its predictions. A lab shows "
     "the points from the latest check of each part."
 )
 

@@ -32,15 +32,15 @@ def earlier(lab: str, *names: str) -> Any:
     own = _own_file(found)
     if own.exists() and _is_learners(caller):
         module = _loaded(own)
-        said = f"This lab builds on your own {lab}."
-        said += f" (To use the course's, as grading does, delete {own}.)" if is_available(found) else ""
+        said = f"This lab builds on your own solution to {lab}."
+        said += f" (To use the reference solution, as grading does, delete {own}.)" if is_available(found) else ""
     elif is_available(found):
         module = import_file(found, "reference")
-        said = f"This lab builds on the course's answer to {lab}. Once you pass that lab, it will build on yours."
+        said = f"This lab builds on the reference solution to {lab}. Once you pass that lab, it will build on yours."
     else:
         raise CourseError(not_passed(found))
     if missing := [name for name in names if name not in vars(module)]:
-        raise CourseError(f"the lab {lab!r} defines no {' and no '.join(missing)}")
+        raise CourseError(f"the lab {lab!r} does not define {' or '.join(missing)}")
     if "_ih" in caller and not sealed.solved():
         print(said)
     values = tuple(vars(module)[name] for name in names)
@@ -56,24 +56,24 @@ def continue_from(lab: str, name: str, *, use_reference: bool = False) -> Any:
     found, notebook = current_course().lab(lab), sys._getframe(1).f_globals
     own, available = _own_file(found), is_available(found)
     if own.exists() and not (use_reference and available):
-        text, whose = own.read_text("utf-8"), f"your own {lab}"
+        text, whose = own.read_text("utf-8"), f"your own solution to {lab}"
     elif available and (found.released or use_reference):
-        text, whose = cells.read_sources(found.solved)[1], f"the course's answer to {lab}"
+        text, whose = cells.read_sources(found.solved)[1], f"the reference solution to {lab}"
     else:
         request = (
-            f" Or start from the reference answer: continue_from({lab!r}, {name!r}, use_reference=True)" * available
+            f" Or start from the reference solution: continue_from({lab!r}, {name!r}, use_reference=True)" * available
         )
         raise CourseError(not_passed(found) + request.replace("'", '"'))
     given = given_names(found).keys() - _extended(found, notebook)
     new = [one for one in statements(text) if not _is_given(one, given)]
     if not any(name in one.binds for one in new):
-        raise CourseError(f"the solution of the lab {lab!r} defines no {name}")
+        raise CourseError(f"the solution to the lab {lab!r} does not define {name}")
     text = "\n\n\n".join(one.text for one in new)
     if "_ih" in notebook:
         shell = notebook["get_ipython"]()
         shell.set_next_input(text, replace=True)
         notebook["_ih"][-1] = text  # this is the cell now, and its classes are defined here
-        print(f"This cell now holds {whose}. Continue from there.")
+        print(f"This cell now contains {whose}. Continue from there.")
         shell.run_cell(text, store_history=False)
     else:
         exec(text, notebook)
@@ -94,7 +94,7 @@ def not_passed(lab: Lab) -> str:
         return ""
     return (
         f'Pass the lab {lab.name} first: when check("{lab.name}") gives full marks in '
-        f"{lab.notebook.relative_to(lab.root).as_posix()}, your code is kept for the labs that build on it."
+        f"{lab.notebook.relative_to(lab.root).as_posix()}, your code is saved for the labs that build on it."
     )
 
 
@@ -112,8 +112,8 @@ def keep(lab: Lab, nodes: Iterable[str], notebook: Mapping[str, Any]) -> str:
         file.parent.mkdir(exist_ok=True)
         file.write_text(f'"""My own {lab.name}, kept when all its parts passed."""\n\n{text}', "utf-8")
     except OSError as error:
-        return f"your code cannot be kept for later labs: {error}"
-    return f"your code is kept in {file.relative_to(lab.root).as_posix()}"
+        return f"your code cannot be saved for later labs: {error}"
+    return f"your code is saved in {file.relative_to(lab.root).as_posix()}"
 
 
 def _stub_names(lab: Lab) -> list[str]:

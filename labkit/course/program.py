@@ -92,7 +92,7 @@ def _versions_of_given_code(
     if unused := [name for name in changed if last[name] in ignored]:
         program.ambiguous = True
         program.notes.append(
-            f"the lab gives {', '.join(unused)}, and the course's version was used. The notebook has another: it was "
+            f"the lab provides {', '.join(unused)}, so the course's version was used. The notebook's version was "
             "edited, or is from an older release"
         )
     versions, extended = given_messages([*given, *theirs]), False
@@ -150,7 +150,7 @@ def read_notebook(data: bytes) -> dict[str, Any]:
         start = text.lstrip()[:1]
         if not start:
             raise CourseError("the file is empty") from None
-        problem = {"{": "is damaged or cut short", "<": "is a web page, not a notebook"}.get(start, "is not a notebook")
+        problem = {"{": "is corrupt or truncated", "<": "is a web page, not a notebook"}.get(start, "is not a notebook")
         raise CourseError(f"the file {problem}") from None
     if not isinstance(notebook, dict) or not isinstance(notebook.get("cells"), list):
         raise CourseError("the file is not a notebook in Jupyter's format 4")

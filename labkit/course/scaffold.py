@@ -73,7 +73,7 @@ def new_lab(course: Course, name: str, unit: int | None = None) -> Lab:
 def _refuse_existing(paths: Iterable[Path]) -> None:
     for path in paths:
         if path.exists() or path.is_symlink():
-            raise CourseError(f"{path} exists already, and nothing was written. Move it away, or choose another name.")
+            raise CourseError(f"{path} already exists, so nothing was written. Move it, or choose another name.")
 
 
 def _create(files: dict[Path, bytes]) -> None:

@@ -29,7 +29,7 @@ def _sealed(section: str) -> Mapping[str, Any]:
         try:
             found |= json.loads(file.read_bytes())[section] if file.exists() else {}
         except (ValueError, LookupError, TypeError):
-            raise CourseError(f"{file} is damaged. Delete it and run `labkit release`, or get it again.") from None
+            raise CourseError(f"{file} is corrupt. Delete it and run `labkit release`, or download it again.") from None
     return found
 
 

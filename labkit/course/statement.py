@@ -17,7 +17,7 @@ def system_model(name: str) -> Card:
     """
     exercise = load(name)
     if exercise.model is None:
-        raise CourseError(f"{name} declares no system model. Its notebook says what is assumed.")
+        raise CourseError(f"{name} declares no system model. Its notebook states the assumptions.")
     checks = [check for part in exercise.parts if isinstance(part, Part) for check in part.properties]
     rules = list(dict.fromkeys((rule.title, rule.statement) for rule in checks if isinstance(rule, Rule)))
     model = exercise.model.describe()

@@ -122,7 +122,7 @@ def _verdict(wanted: StepCheck, notebook: Mapping[str, Any], is_ours: bool) -> S
         return StepVerdict(f"Your turn: write {names} in the cell above, run that cell, then run this one again.")
     if is_ours:
         return StepVerdict(
-            f"The cell that defines {names} did not run to its end. Run it again, then this one.", wrong=True
+            f"The cell that defines {names} did not run to completion. Run it again, then this one.", wrong=True
         )
     found = _judged(wanted, notebook)
     if found.passed:

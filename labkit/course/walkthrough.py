@@ -41,7 +41,7 @@ def for_learners(notebook: Any) -> str:
             question = _first_word(cell.source, "predict") or question
             if name := _first_word(cell.source, "step"):
                 if not code:
-                    raise cells.CellError(f"cell {cell.id!r}: no solution stands above the step {name!r}")
+                    raise cells.CellError(f"cell {cell.id!r}: there is no solution above the step {name!r}")
                 steps[name] = {"hints": hints, "code": code}
                 code, hints = "", []
         kept.append(cell)

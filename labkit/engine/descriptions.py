@@ -72,7 +72,7 @@ def describe(event: Event, trace: Trace | None = None) -> str:
     if kind == "invoke":
         return f"{node} asks {peer}: {brief(data)}"
     if kind == "ok":
-        return f"{node} gets the reply {brief(data)}"
+        return f"{node} receives the reply {brief(data)}"
     return f"{node} {kind}s"
 
 

@@ -39,7 +39,7 @@ LOOP = {
     "create_datagram_endpoint": "use self.send: like a datagram, a message may be lost, duplicated or reordered",
     "start_tls": "streams between simulated nodes are not encrypted; leave TLS out",
     "call_soon_threadsafe": "a node is simulated in one thread; use call_soon",
-    "set_default_executor": "there are no threads; run_in_executor and to_thread run the function at once",
+    "set_default_executor": "there are no threads; run_in_executor and to_thread run the function immediately",
     "set_task_factory": "labkit numbers the tasks, so that runs are deterministic",
     "set_exception_handler": "an uncaught exception crashes the node; catch it where it is raised",
     "stop": "the loop belongs to the whole cluster; return from start, or crash the node with cluster.crash",
@@ -47,7 +47,7 @@ LOOP = {
     "run_until_complete": "it is already running: await the coroutine, or start it with asyncio.create_task",
 }
 
-_THREADS = "use asyncio.create_task; asyncio.to_thread runs at once"
+_THREADS = "use asyncio.create_task; asyncio.to_thread runs immediately"
 _AROUND: list[tuple[Any, str, str, str]] = [  # where it is, its name, what it does, and what to do instead
     (
         time,

@@ -374,15 +374,15 @@ class Trace(Displayable):
     def from_header(cls, head: Any) -> Trace:
         """A trace without events, from what `header()` gave. Raises LabkitError if this labkit cannot read it."""
         if not isinstance(head, dict) or head.get("format") != FORMAT:
-            raise LabkitError("this is not a labkit trace: its first object lacks {'format': 'labkit-trace'}")
+            raise LabkitError("this is not a labkit trace: its first object is missing {'format': 'labkit-trace'}")
         version = head.get("version")
         if version != VERSION:
             newer = isinstance(version, int) and version > VERSION
-            advice = ": a newer labkit wrote it, so update labkit to read it" if newer else ""
+            advice = ": it was written by a newer version, so update labkit to read it" if newer else ""
             raise LabkitError(f"this trace has version {version!r}; this labkit reads version {VERSION}{advice}")
         missing = [name for name in ("title", "seed", "nodes", "edges", "now") if name not in head]
         if missing:
-            raise LabkitError(f"the header of this trace lacks {', '.join(missing)}")
+            raise LabkitError(f"the header of this trace is missing {', '.join(missing)}")
         joined = tuple(head.get("joined", ()))
         first = tuple(id for id in head["nodes"] if id not in joined)
         trace = cls(title=head["title"], seed=head["seed"], nodes=first, edges=head["edges"])

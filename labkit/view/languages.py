@@ -25,5 +25,5 @@ def chosen_language(asked: str | None) -> str:
 def checked(name: str) -> str:
     if name and name not in LANGUAGES:
         known = ", ".join(f"{code!r} ({said})" for code, said in LANGUAGES.items())
-        raise LabkitError(f"there is no language {name!r}; there are {known}")
+        raise LabkitError(f"unknown language {name!r}; the languages are {known}")
     return name

@@ -121,7 +121,7 @@ class LiveView(anywidget.AnyWidget):
 
     def __repr__(self) -> str:
         nodes = len(self.header["nodes"])
-        return f"{self.header['title']}, live: {nodes} nodes. Without its kernel, see the recording below."
+        return f"{self.header['title']}, live: {nodes} nodes. If no kernel is running, see the recording below."
 
     def _heard(self, widget: Any, message: dict[str, Any], buffers: Any) -> None:
         """May be called on another thread: only hands over."""
@@ -171,7 +171,7 @@ class LiveView(anywidget.AnyWidget):
         """The outcome of a run in which nothing more can happen, or else the one at the time when the view was made."""
         cluster = self._runs[run].cluster
         if cluster.started and not cluster.loop.heap and len(cluster.trace):
-            phrases = self._focus.outcome_of(cluster) or self._directors[run].summary() or [["Nothing more happens."]]
+            phrases = self._focus.outcome_of(cluster) or self._directors[run].summary() or [["Nothing else happens."]]
             return {"from": cluster.trace[-1].time + HOLD, "phrases": phrases}
         if cluster.now == self._stop and run not in self._outcomes:
             self._outcomes[run] = {"from": cluster.now, "to": cluster.now, "phrases": self._focus.outcome_of(cluster)}
@@ -318,7 +318,9 @@ def show(
     about.check(cluster.trace)
     at = focus.get("start") if at is None else at
     if at is not None and not 0 <= at <= cluster.now:
-        raise LabkitError(f"at={at:g}: the run has come to {cluster.now:g} s; run the cluster on, or open it earlier")
+        raise LabkitError(
+            f"at={at:g}: the run has only reached {cluster.now:g} s; run the cluster longer, or choose an earlier time"
+        )
     loop = main_loop()
     if loop is None:
         print(repr(Replay(cluster.trace, at=float(cluster.now if at is None else at))))

@@ -110,7 +110,7 @@ class Replay:
     def fragment(self) -> str:
         """HTML for a place in a page: the player in a frame of its own, over a still for where scripts do not run."""
         live = f' data-live="{self.live}"' if self.live else ""
-        note = "<p>This is a still of a recording. Where scripts may run, it plays here.</p>"
+        note = "<p>This is a still image of a recording. It plays here if scripts are allowed.</p>"
         if phrases := self._focus.outcome_of(None):
             note = f"<p><b>Outcome:</b> {escape(' '.join(map(say, phrases)))}</p>{note}"
         hold = "labkit-hold" if self.layout == "full" else "labkit-hold labkit-small"

@@ -100,7 +100,7 @@ class Branches(list[Branch]):
 
 def _known(action: str) -> None:
     if action not in ACTIONS:
-        raise LabkitError(f"the view cannot do {action!r}")
+        raise LabkitError(f"the view does not support the action {action!r}")
 
 
 def _settings(action: str, options: dict[str, Any]) -> dict[str, Any]:
@@ -112,7 +112,7 @@ def _message(cluster: Any, args: list[Any]) -> tuple[str, str, str, int]:
     for one in in_flight(cluster.network):
         if args and one.id == args[0]:
             return one[:4]
-    raise LabkitError("this message is not on its way any more (or it waits at a node that is paused or slow)")
+    raise LabkitError("this message is no longer in flight (or is queued at a paused or slow node)")
 
 
 def words(fault: Fault) -> str:

@@ -98,7 +98,7 @@ class Scene:
         if paused:
             parts.append(f"{id_list(paused)} paused")
         if self.groups:
-            parts.append(f"the network is split: {sides(self.groups)}")
+            parts.append(f"the network is partitioned: {sides(self.groups)}")
         if self.flights:
             parts.append(f"{len(self.flights)} message{'s' if len(self.flights) != 1 else ''} in flight")
         if self.mark:

@@ -29,7 +29,7 @@ SIGNS = {
 WORDS = {
     "send": ("message", "messages"), "drop": ("lost", "lost"), "timer": ("timer", "timers"),
     "crash": ("crash", "crashes"), "error": ("error", "errors"), "partition": ("partition", "partitions"),
-    "invoke": ("request of a client", "requests of clients"), "note": ("note", "notes"),
+    "invoke": ("client request", "client requests"), "note": ("note", "notes"),
 }  # fmt: skip
 
 

@@ -52,7 +52,7 @@ def chosen(asked: Iterable[str] | None) -> list[str]:
             guess = f" Did you mean {near[0]!r}?" if near else ""
             raise LabkitError(f"there is no view {name!r}.{guess} The views are {', '.join(names())}")
         if name in views[:place]:
-            raise LabkitError(f"the view {name!r} is asked for twice; each view is shown once")
+            raise LabkitError(f"the view {name!r} is requested twice; each view is shown once")
     return views
 
 
@@ -60,7 +60,7 @@ def chosen(asked: Iterable[str] | None) -> list[str]:
 def _room(name: str) -> dict[str, int]:
     """The pixels that a view takes, as its file says."""
     said = re.search(r"^  height: \{(.*)\},$", assets.source(f"views/{name}.js"), re.MULTILINE)
-    assert said is not None, f"views/{name}.js does not say its height in a line of its own"
+    assert said is not None, f"views/{name}.js does not declare its height on a line of its own"
     return {key: int(value) for key, value in re.findall(r"(\w+): (\d+)", said[1])}
 
 

@@ -92,5 +92,5 @@ def test_the_usual_language_is_chosen_once_and_a_language_that_is_not_there_is_r
     finally:
         language(None)
     assert Replay(cluster.trace).language == ""
-    with pytest.raises(LabkitError, match="there is no language 'tlh'; there are 'en'"):
+    with pytest.raises(LabkitError, match="unknown language 'tlh'; the languages are 'en'"):
         language("tlh")

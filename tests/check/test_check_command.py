@@ -48,7 +48,9 @@ def test_status_1_says_that_it_does_not_and_why(stale, skewed):
     )
     result = run(skewed, "--model", "list-append")
     assert result.exit_code == 1
-    assert "G2-item (write skew)" in result.stdout and "1. T1 read y = [], without the 2 that T2" in result.stdout
+    assert (
+        "G2-item (write skew)" in result.stdout and "1. T1 read y = [], and did not see the 2 that T2" in result.stdout
+    )
 
 
 def test_status_2_says_that_it_is_unknown(tmp_path):

@@ -49,7 +49,7 @@ BROKEN = [
     (
         leader_completeness,
         [("n1", {"term": 1, "log": [A1], "commit_index": 1}), ("n2", {"term": 2, "log": [B2], "role": "leader"})],
-        "n2 was elected leader of term 2 without it",
+        "n2 was elected leader of term 2 although its log is missing that entry",
     ),
     (
         leader_completeness,

@@ -130,8 +130,8 @@ def test_a_cycle_is_told_step_by_step():
     (anomaly,) = verdict.anomalies
     assert anomaly.transactions == ("T1", "T2")
     assert [step.words for step in anomaly.steps] == [
-        "T1 read y = [], without the 2 that T2 appended",
-        "T2 read x = [], without the 1 that T1 appended",
+        "T1 read y = [], and did not see the 2 that T2 appended",
+        "T2 read x = [], and did not see the 1 that T1 appended",
     ]
     assert [(step.kind, step.key) for step in anomaly.steps] == [("rw", "y"), ("rw", "x")]
     assert "T2 = process B: r(x)=[] r(y)=[] append(y, 2)" in repr(verdict)

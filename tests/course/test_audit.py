@@ -36,7 +36,7 @@ def test_a_sound_lab_has_no_problems() -> None:
 @pytest.mark.parametrize(
     ("changes", "problem"),
     [
-        ({"program": RAFT.solution}, "wins memory"),
+        ({"program": RAFT.solution}, "passes memory"),
         ({"program": RAFT.solution, "loses": {}}, "gets full marks"),
         ({"loses": {"memory": ("One vote per term", "moon")}}, "gets ('One vote per term', 'votes-again') in memory"),
         ({"program": "class Raft(Nod): pass"}, "does not run: NameError"),
@@ -47,12 +47,12 @@ def test_a_mutant_that_is_not_caught_as_expected_is_named(changes: dict[str, Any
 
 
 def test_a_correct_program_that_loses_is_named_with_the_seed() -> None:
-    assert "correct solution “silent” loses quiet with seed 0: " in audited(correct={"silent": SILENT}).problems[0]
+    assert "correct solution “silent” fails quiet with seed 0: " in audited(correct={"silent": SILENT}).problems[0]
 
 
 def test_the_runs_that_the_reference_fails_are_counted() -> None:
     found = audited(solution=SILENT)
-    assert found.row()[3] == "8 of 8" and "“reference” loses quiet" in found.problems[0]
+    assert found.row()[3] == "8 of 8" and "“reference” fails quiet" in found.problems[0]
 
 
 def test_a_counterexample_that_the_reference_fails_too_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -63,13 +63,13 @@ def test_a_counterexample_that_the_reference_fails_too_is_reported(monkeypatch: 
         replace(RAFT.exercise, parts=(quiet,)), RAFT.given, RAFT.solution, mutants=[deaf], stub=SILENT
     )
     monkeypatch.setattr("labkit.course.load", lambda name: suite.exercise)  # the exported test loads the lab
-    assert any("that the reference fails too" in problem for problem in audit(suite, range(1)).problems)
+    assert any("that the reference also fails" in problem for problem in audit(suite, range(1)).problems)
 
 
 def test_a_scenario_with_a_fault_outside_the_system_model_is_reported() -> None:
     exercise = replace(RAFT.only(["succession"]), model=SystemModel((5,)))
     (outcome,) = outcomes(MutationSuite(exercise, RAFT.given, RAFT.solution), REFERENCE, range(1))
-    assert outcome.failures == {0: "the system model lacks these faults: crash"}
+    assert outcome.failures == {0: "the system model does not allow these faults: crash"}
 
 
 def test_a_mutant_that_names_an_unknown_part_is_refused() -> None:

@@ -59,7 +59,7 @@ def test_a_handout_grows_by_week_and_follows_what_is_released(course: Course, tm
     result = labkit("release", "--handout", out, "--week", 1)
     assert {path.name for path in out.rglob("*.ipynb")} == {"00-start.ipynb", "first.ipynb"}
     assert "Warning" not in result.output
-    assert "Warning: second builds on unreleased answers (first)" in labkit("release", "--handout", out).output
+    assert "Warning: second builds on unreleased solutions (first)" in labkit("release", "--handout", out).output
 
     replace_in(course.file, "\nreleased = false", "\nreleased = true")
     assert "Warning" not in labkit("release", "--handout", out).output
@@ -87,7 +87,7 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(course: 
     assert not any(b"self.broadcast(" in content for content in snapshot(out).values())
 
     (lab.folder / "link.py").symlink_to(lab.solved.parent / "correct" / "periodic.py")
-    assert "link.py would be handed out, but it holds a solution" in labkit("release", "--handout", out).output
+    assert "link.py would be handed out, but it contains a solution" in labkit("release", "--handout", out).output
     (lab.folder / "link.py").unlink()
     replace_in(course.file, "include = []", 'include = ["./solutions/01-first"]')
     assert "`include` cannot name" in labkit("release", "--handout", out).output
@@ -100,7 +100,7 @@ def test_an_answer_that_contains_an_unreleased_one_is_refused(tmp_path: Path) ->
         tmp_path / "copy/course.toml", '["raft-election"]\nreleased = false', '["raft-election"]\nreleased = true'
     )
     result = labkit("release", "--handout", tmp_path / "out")
-    assert "continues the answer to raft-election" in result.output and not (tmp_path / "out").exists()
+    assert "builds on the solution to raft-election" in result.output and not (tmp_path / "out").exists()
 
 
 # --- the stock course, with no answer released
@@ -163,4 +163,4 @@ def test_a_student_can_pass_every_lab_of_the_stock_handout_in_order(stock: Path,
             session.run("from labkit.course import check")
             session.run(answers[lab.name])
             result = session.run(f"check({lab.name!r})")
-            assert result.score == result.max == lab.points and "is kept in" in result.notes[-1], lab.name
+            assert result.score == result.max == lab.points and "is saved in" in result.notes[-1], lab.name

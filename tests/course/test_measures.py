@@ -42,7 +42,7 @@ def test_twice_as_much_has_a_part_of_them_and_is_told_why():
 
     found = result(Twice, full=1.0, none=4.0)
     assert found.score == 5 and not found.parts[0].passed
-    assert "2.00 times" in found.parts[0].message and "none from 4 times" in found.parts[0].message
+    assert "2.00 times" in found.parts[0].message and "none at 4 times" in found.parts[0].message
     assert "◐" in found._repr_mimebundle_()["text/html"]
 
 

@@ -52,11 +52,11 @@ def pass_first(source: Course) -> str:
 
 def test_a_lab_builds_on_the_courses_answer_until_the_learners_own_has_passed(source, session, capsys) -> None:
     assert not hasattr(session.run("earlier('first', 'Replica')"), "mine")
-    assert "builds on the course's answer to first" in capsys.readouterr().out
-    assert "kept in exercises/passed/first.py" in pass_first(source)
+    assert "builds on the reference solution to first" in capsys.readouterr().out
+    assert "saved in exercises/passed/first.py" in pass_first(source)
     assert session.run("earlier('first', 'Replica')").mine == 7
-    assert "your own first" in capsys.readouterr().out
-    with pytest.raises(LabkitError, match="defines no Shop"):
+    assert "your own solution to first" in capsys.readouterr().out
+    with pytest.raises(LabkitError, match="does not define Shop"):
         session.run("earlier('first', 'Shop')")
 
 
@@ -106,7 +106,7 @@ def test_a_released_answer_is_used_in_a_handout(source: Course, session: Noteboo
 
 def test_check_still_gives_the_score_when_the_code_cannot_be_kept(source: Course) -> None:
     (source.root / "exercises" / "passed").write_text("a file is in the way")
-    assert "cannot be kept" in pass_first(source)
+    assert "cannot be saved" in pass_first(source)
 
 
 @pytest.mark.parametrize(

@@ -98,7 +98,7 @@ def test_lines_keep_their_numbers() -> None:
 
 def test_changes_to_given_code_are_noted_and_not_used() -> None:
     made = program("T = 5.0", uses("T"))
-    assert run_program(made)("Bully").value() < 1 and "the lab gives T" in made.notes[0]
+    assert run_program(made)("Bully").value() < 1 and "the lab provides T" in made.notes[0]
     assert program("T = 0.06  # another comment", GOOD).notes == []
 
 

@@ -23,12 +23,12 @@ def node(body: str, head: str = "", top: str = "") -> str:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (node("self.sleep(1)"), "Line 6 of A (`self.sleep(1)`) lacks an `await`"),
-        (node("asyncio.sleep(1)"), "lacks an `await`"),
-        (node("x = self.call(1); return x.answer"), "lacks an `await`"),
-        (node("return self.call(1)"), "lacks an `await`"),
-        (node("self.retry()", "async def retry(self): pass"), "lacks an `await`"),
-        (node("self.after(1, self.b())"), "calls the timer's method at once"),
+        (node("self.sleep(1)"), "Line 6 of A (`self.sleep(1)`) is missing an `await`"),
+        (node("asyncio.sleep(1)"), "is missing an `await`"),
+        (node("x = self.call(1); return x.answer"), "is missing an `await`"),
+        (node("return self.call(1)"), "is missing an `await`"),
+        (node("self.retry()", "async def retry(self): pass"), "is missing an `await`"),
+        (node("self.after(1, self.b())"), "calls the timer's method immediately"),
         (node("self.seen.add(1 in self.seen)", "seen = set()"), "Line 3 of A (`seen = set()`) keeps state in a class"),
         (node("A.n += 1; return A.n", "n = 0"), "keeps state in a class attribute"),
         (node("SEEN[1] = len(SEEN)", top="SEEN = {}"), "Line 1 (`SEEN = {}`) keeps state in a global"),

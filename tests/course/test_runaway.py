@@ -20,7 +20,7 @@ PROGRAMS = {
     "a forgotten await": (
         "    def heartbeat(self):",
         "    async def heartbeat(self):\n        while True:\n            self.sleep(0.05)\n\n    def unused(self):",
-        "(`self.sleep(0.05)`) lacks an `await`",
+        "(`self.sleep(0.05)`) is missing an `await`",
     ),
 }  # fmt: skip
 

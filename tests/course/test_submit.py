@@ -27,8 +27,8 @@ def answer(course: Course) -> str:
     [
         ("", "\n    def (:", "does not compile"),
         ("", "\n    def f(self):\n        await g()", "does not compile: 'await' outside async function"),
-        ("1 / 0\n", "\n    def new(self): pass", "stopped with an error"),
-        ("", "\n    x = nothing", "stopped with an error"),
+        ("1 / 0\n", "\n    def new(self): pass", "raised an error"),
+        ("", "\n    x = nothing", "raised an error"),
     ],
 )
 def test_check_refuses_after_the_latest_version_has_failed(
@@ -58,5 +58,5 @@ def test_submit_finds_a_renamed_notebook(course: Course, session: Notebook, tmp_
     monkeypatch.setenv("JPY_SESSION_NAME", str(mine))
     assert session.run("submit('first')").notes == (f"hand in the file {mine}",)
     mine.write_text(json.dumps({"cells": []}))
-    with pytest.raises(CourseError, match="holds no answer"):
+    with pytest.raises(CourseError, match="contains no solution"):
         session.run("submit('first')")

@@ -223,7 +223,7 @@ def test_nodes_that_never_let_time_pass_are_stopped_and_the_cluster_stays_usable
             self.send(sender, msg)
 
     cluster = Cluster(Hot, size=2, latency=0.0, trace=False)
-    with pytest.raises(BudgetExceeded, match="time stood still"):
+    with pytest.raises(BudgetExceeded, match="virtual time"):
         cluster.run(1.0)
     assert cluster.now == 0.0
 

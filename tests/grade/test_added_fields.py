@@ -50,7 +50,7 @@ def test_a_request_carries_the_added_defaults_in_both() -> None:
 @pytest.mark.parametrize(
     ("change", "said"),
     [
-        ("class Answer(Message):\n    number: int\n", "Answer lacks the given field `n`"),
+        ("class Answer(Message):\n    number: int\n", "Answer is missing the given field `n`"),
         (ASK + "    hops: int\n", "send Ask without the fields you added (hops): give each a default"),
         ("class Tick(Message):\n    n: int\n    m: int = 0\n", "define a message class of your own"),
     ],

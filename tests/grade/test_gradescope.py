@@ -124,7 +124,7 @@ def test_a_file_with_the_key_is_refused_even_if_it_is_included(name: str, course
     export("echo", "--out", course / "echo.zip")
     (course / "backup.txt").write_bytes((course / "course.key").read_bytes())
     (course / "course.toml").write_text(f'include = ["{name}"]\n' + (course / "course.toml").read_text())
-    with pytest.raises(CourseError, match="holds the course's key"):
+    with pytest.raises(CourseError, match="contains the course's key"):
         handout.write(use_course(course), tmp_path / "handout")
-    with pytest.raises(CourseError, match="holds the course's key"):
+    with pytest.raises(CourseError, match="contains the course's key"):
         scaffold.new_course(tmp_path / "copy", course)

@@ -61,7 +61,7 @@ def test_an_exception_in_a_rule_is_the_labs_error(condition: str) -> None:
 
 
 def test_a_missing_await_is_pointed_out() -> None:
-    assert "lacks an <code>await" in graded(SOLUTION.replace("return await self.call", "self.call"))[1]
+    assert "is missing an <code>await" in graded(SOLUTION.replace("return await self.call", "self.call"))[1]
 
 
 def test_long_runs_cut_the_search_short_at_no_cost(monkeypatch: pytest.MonkeyPatch) -> None:

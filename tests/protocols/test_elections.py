@@ -117,7 +117,7 @@ def test_a_partition_gives_two_coordinators_and_its_end_does_not_change_that():
     cluster.heal()
     cluster.run(60.0)
     assert coordinators(cluster) == {"n3", "n5"}
-    assert "n5 is still the leader, and so is n3" in str(one_leader(grace=0.026)(cluster.trace))
+    assert "n5 and n3 are both still leaders" in str(one_leader(grace=0.026)(cluster.trace))
 
 
 def test_messages_that_take_longer_than_t_give_two_leaders_without_any_fault():

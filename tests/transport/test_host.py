@@ -128,7 +128,7 @@ def test_nodes_that_never_let_time_pass_are_stopped(capsys):
     async def scenario():
         wire, ends = Wire(), []
         wire.add(Nemesis, "n1", failed=ends.append).boot()
-        assert len(ends) == 1 and "time stood still" in str(ends[0])
+        assert len(ends) == 1 and "virtual time" in str(ends[0])
         assert wire.kinds("n1")[-1] == "crash"
         assert not wire.time.stands
         wire.time.halt()

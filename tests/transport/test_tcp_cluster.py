@@ -209,7 +209,7 @@ def test_nodes_that_never_let_time_pass_end_the_run_with_an_error():
         def start(self):
             self.after(0, self.start)
 
-    with TcpCluster(Nemesis, size=1) as cluster, pytest.raises(LabkitError, match="time stood still"):
+    with TcpCluster(Nemesis, size=1) as cluster, pytest.raises(LabkitError, match="virtual time"):
         cluster.run(1)
 
 

@@ -216,7 +216,7 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
         (facts.of("crowd", "served", "done"), sum(facts.all("queue").values())) == (served, waiting)
     ),
     "{} tells {}.": lambda facts, _, node: bool(facts.of(node, "rumours")),
-    "The queue reaches {} at {}.": lambda facts, count, node: facts.of(node, "queue") == count,
+    "The queue length reaches {} at {}.": lambda facts, count, node: facts.of(node, "queue") == count,
     "{} delivers {}.": lambda facts, node, texts: all(
         any(holds(item, text) for item in facts.of(node, "delivered", "shown")) for text in texts
     ),
@@ -230,7 +230,7 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
         or holds(facts.of(node, name), value)
         or holds(facts.of("memory", name), value)
     ),
-    "Number {} is discarded by {}.": lambda facts, number, node: facts.of(node, "number") > number,
+    "Number {} is discarded at {}.": lambda facts, number, node: facts.of(node, "number") > number,
     "{}'s clock advances to {}.": lambda facts, node, said: all(
         part in str(facts.of(node, "vt")) for part in said.strip("[]").split(", ")
     ),
@@ -262,7 +262,8 @@ REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answe
     "{} asks the participants to prepare {}.", "{} asks the others for the decision.", "{} transfers its state to {}.",
     "{} forwards the update to {}.", "{} writes to {}.", "{} rejects {}'s request.", "{} says {}.", "{} passes {} on.",
     "{} sends its number around the ring.", "{} send their numbers around the ring.", "Request {} is sent to {}.",
-    "{} routes request {} to {}.", "{} starts on request {}.", "{} finishes request {}.", "Request {} is complete.",
+    "{} routes request {} to {}.", "{} starts processing request {}.", "{} finishes request {}.",
+    "Request {} is complete.",
     "{} asks {} for {}.", "{} sends {} the update {}.", "{} proposes {} for slot {}.",
     "{} sends shard {} to {}.", "{} sends shards {} to {}.", "Configuration {} begins.",
 }  # fmt: skip

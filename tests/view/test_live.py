@@ -114,7 +114,7 @@ async def test_what_labkit_refuses_is_told_in_its_own_words():
     view.answer({"type": "fault", "action": "crash", "args": ["n9"], "have": 0})
     assert "there is no node 'n9'" in view.sent[-1]["error"]
     view.answer({"type": "fault", "action": "run", "args": [5], "have": 0})
-    assert "the view cannot do 'run'" in view.sent[-1]["error"]
+    assert "the view does not support the action 'run'" in view.sent[-1]["error"]
 
 
 @in_a_loop

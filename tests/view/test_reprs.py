@@ -99,7 +99,7 @@ def test_a_cluster_tells_who_leads_who_is_down_and_each_nodes_state(cluster):
     bundle = cluster._repr_mimebundle_()
     assert re.search(r"^n3 +crashed", bundle["text/plain"], re.MULTILINE)
     assert re.search(r"^n4 +\w+ · paused", bundle["text/plain"], re.MULTILINE)
-    assert "n3 crashed" in bundle["text/html"] and "the network is split: n1 n2 | n3 n4 n5" in bundle["text/html"]
+    assert "n3 crashed" in bundle["text/html"] and "the network is partitioned: n1 n2 | n3 n4 n5" in bundle["text/html"]
 
 
 def test_a_long_trace_is_summarised_by_its_end(monkeypatch, cluster):
@@ -164,7 +164,10 @@ def test_long_names_and_large_groups_are_told_in_short():
     cluster.run(0.3)
     cluster.partition(names[:1], names[1:])
     cluster.run(0.1)
-    assert "the network is split: a-server-in-frankfurt-am-main | 20 nodes" in cluster._repr_mimebundle_()["text/html"]
+    assert (
+        "the network is partitioned: a-server-in-frankfurt-am-main | 20 nodes"
+        in cluster._repr_mimebundle_()["text/html"]
+    )
     assert "<td>a-server-in-frankfurt-am-main | 20 nodes</td>" in cluster.faults._repr_mimebundle_()["text/html"]
     (strip,) = re.findall(r"base64,([^\"]+)", cluster.trace._repr_mimebundle_()["text/html"])
     assert "a-server-in-frankfu…" in base64.b64decode(strip).decode()

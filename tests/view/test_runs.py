@@ -55,7 +55,7 @@ def test_a_message_in_flight_is_named_by_its_id_and_replays_when_pasted(action, 
     runs.strike(0, action, [id], options)
     cluster.run(0.5)
     assert cluster.faults[0].args == ("n1", "n3", "Number", 1)
-    with pytest.raises(LabkitError, match="not on its way"):
+    with pytest.raises(LabkitError, match="no longer in flight"):
         runs.strike(0, action, [id], options)
     again = pasted(str(cluster.faults), Source, latency=0.05)
     again.run(cluster.now)
@@ -132,7 +132,7 @@ async def test_a_view_that_is_opened_at_a_moment_stays_there():
 
 
 def test_a_view_opens_at_a_moment_that_has_been():
-    with pytest.raises(LabkitError, match="has come to 0 s"):
+    with pytest.raises(LabkitError, match="has only reached 0 s"):
         show(Cluster(Raft, size=3), at=1.0)
 
 

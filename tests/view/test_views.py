@@ -26,7 +26,7 @@ def test_an_unknown_name_is_told_with_the_nearest_one_and_all_of_them():
         LabkitError, match=r"there is no view 'clutser'. Did you mean 'cluster'\? The views are ballots, cluster, "
     ):
         Cluster(Raft, size=3).view("clutser")
-    with pytest.raises(LabkitError, match="'table' is asked for twice"):
+    with pytest.raises(LabkitError, match="'table' is requested twice"):
         Replay(eventful_run(), views=["table", "cluster", "table"])
 
 

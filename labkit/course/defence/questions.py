@@ -27,7 +27,7 @@ EFFECTS = (
     "value. Ignore timers, the disk, and attributes whose names begin with `_`."
 )
 NOTATION = "The options show sets and tuples as lists, and dictionary keys as strings."
-RESTARTS = "In your program's runs, each of these attributes kept its value either in every restart or in none."
+RESTARTS = "In your program's runs, each of these attributes either survived every restart or survived none."
 T = TypeVar("T")
 Ask = Callable[[Handler, Sequence[Case], random.Random], DefenceQuestion | None]
 

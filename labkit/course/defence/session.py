@@ -155,7 +155,7 @@ class Defence:
         arguments = ", ".join(json.dumps(one, ensure_ascii=False) for one in (self.exercise.name, self.word) if one)
         call = f'defend({arguments}, answers="{letters}?")'
         options = [f"{letter}. {option}" for letter, option in zip(LETTERS, question.options, strict=False)]
-        advice = "To answer, put your letter in place of the question mark, and run this cell as"
+        advice = "To answer, replace the question mark with your letter, and run:"
         html = f"<p>{'<br>'.join(map(escape, options))}</p><p>{advice} <code>{escape(call)}</code></p>"
         static = Card(html, "\n".join([question.text, *options, f"{advice} {call}"]))
         return Question(_asked(question, len(self._asked)), question.options, static)

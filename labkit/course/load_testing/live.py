@@ -65,7 +65,7 @@ class LiveLoadTest:
         self._thread.join()
         if isinstance(self._found, LoadResult):
             return self._found
-        raise self._found or LabkitError("the load test was stopped before it had begun")
+        raise self._found or LabkitError("the load test was stopped before it started")
 
     def stop(self) -> None:
         """Stop the test and wait for its processes to end."""

@@ -30,7 +30,9 @@ class Service:
         """The processes, not yet started: one for each node and one for the load generator."""
         lab = current_course().lab(self.name)
         if not (self.files or lab.solved.is_file()):
-            raise CourseError(f"the answer to {lab.name} has not been released: pass your own classes or your notebook")
+            raise CourseError(
+                f"the solution to {lab.name} has not been released: pass your own classes or your notebook"
+            )
         module = MODULE if self.files else f"{lab.package}.reference"
         programs = {id: f"{module}:{program}" for id, program in self.load.nodes.items()}
         programs[LOAD] = f"{self.load.__module__}:{self.load.__name__}"

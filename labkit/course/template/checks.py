@@ -42,7 +42,7 @@ def _wrong_number(past: Past, step: Step) -> Finding | None:
         hint = "A restart erases everything except self.disk"
         return Finding(f"{node} held {known} before a restart, and now holds {largest}", [node], hint, "not-durable")
     if largest < known:
-        return Finding(f"{node} knows of {known}, but holds {largest}", [node], diagnosis="ignored")
+        return Finding(f"{node} has received {known}, but holds {largest}", [node], diagnosis="ignored")
     if largest and largest not in (call.request["number"] for call in past.calls):
         return Finding(f"{node} holds {largest}, which no client has sent", [node], diagnosis="invented")
     return None

@@ -43,7 +43,7 @@ class RegisterNarrator(Narrator):
             return [Caption(words, why, [node], labels=labels)]
         said = self.said(message)
         labels = {flight.id: f"{said}!" for flight in others}
-        why = ("Once a majority has it, no later read can miss it.",)
+        why = ("Once a majority stores it, no later read can miss it.",)
         if self._reading.get(node):
             why = ("A read writes its value back, so that no later read returns an older one.",)
         words = "{} sends {} to the other replicas.", node, said
@@ -117,7 +117,7 @@ class QuorumClientNarrator(Narrator):
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "tell {}": "告知 {}",
-    "Once a majority has it, no later read can miss it.": "一旦多数派拥有它，之后的读取就不会错过。",
+    "Once a majority stores it, no later read can miss it.": "一旦多数派拥有它，之后的读取就不会错过。",
     "{} sends {} to the other replicas.": "{} 把 {} 发送给其他副本。",
     "the value": "该值",
     "{} asks {} to read {}.": "{} 请 {} 读取 {}。",

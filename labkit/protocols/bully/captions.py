@@ -78,7 +78,7 @@ class BullyNarrator(Narrator):
         if not higher:
             why: Phrase = ("It has the highest id.",)
         elif not up:
-            why = ("No node with a higher id has answered.",)
+            why = ("No node with a higher id has replied.",)
         else:
             why = ("But it has heard from a node with a higher id: {}.", up)
         words, title = ("{} leads.", node), ("{} leads", node)
@@ -101,6 +101,6 @@ ZH = {
         "它已有 {2} 没有收到 {1} 的消息，于是询问编号更大的节点：{3}。"
     ),
     "It has the highest id.": "它的编号最大。",
-    "No node with a higher id has answered.": "没有编号更大的节点回答它。",
+    "No node with a higher id has replied.": "没有编号更大的节点回答它。",
     "But it has heard from a node with a higher id: {}.": "但它收到过编号更大的节点的消息：{}。",
 }

@@ -15,7 +15,7 @@ def rank(id: str) -> tuple[int, str]:
 def one_leader(grace: float = 0.0) -> Rule:
     """The rule that two running nodes never both lead for longer than `grace` seconds, the time that is allowed for
     announcing a leader."""
-    rule = Rule("One leader", f"No two nodes are both leaders for more than {grace:g} s.")
+    rule = Rule("One leader", f"No two nodes are leaders at the same time for more than {grace:g} s.")
 
     @rule.on_change("role")
     def _elected(past: Past, step: Step) -> None:
@@ -26,7 +26,7 @@ def one_leader(grace: float = 0.0) -> Rule:
             if step not in leading or len(leading) < 2:
                 return None
             first = min(leading, key=lambda one: one.seq).node
-            return Finding(f"{first} is still the leader, and so is {step.node}", [first, step.node], at=step)
+            return Finding(f"{first} and {step.node} are both still leaders", [first, step.node], at=step)
 
         past.after(grace, overlap)
 

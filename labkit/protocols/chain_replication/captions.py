@@ -72,7 +72,7 @@ class ChainServerNarrator(Narrator):
         labels |= {flight.id: said(flight.message) for flight in updates}
         for copy in [flight for flight in step.sent if flight.name.lower() == "copy"]:
             words = ("{} transfers its state to {}.", node, copy.receiver)
-            why = ("A new server can't answer queries without it.",)
+            why = ("A new server needs this state to answer queries.",)
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"} | labels)]
         if caption := self.new_place(step, updates):
             caption.labels = labels
@@ -122,7 +122,7 @@ ZH = {
     "The head decides the order of all updates.": "链头给所有更新排出一个顺序。",
     "{} has reached the tail, {}.": "{} 已到达链尾 {}。",
     "Queries can now see it.": "查询在那里能读到它。",
-    "A new server can't answer queries without it.": "没有这份数据，新服务器无法应答查询。",
+    "A new server needs this state to answer queries.": "没有这份数据，新服务器无法应答查询。",
     "heartbeats": "心跳",
     "acknowledgements": "确认",
 }

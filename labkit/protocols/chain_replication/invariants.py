@@ -31,7 +31,7 @@ def _diverges(past: Past, step: Step) -> Finding | None:
         before, number = state["predecessor"], state["number"]
         if before in servers and servers[before]["successor"] == node and servers[before]["number"] < number:
             text = (
-                f"{node} has received update {number}, but its predecessor {before} only update "
+                f"{node} has received update {number}, but its predecessor {before} is only at update "
                 f"{servers[before]['number']}"
             )
             return Finding(text, [before, node], diagnosis="ahead")

@@ -122,7 +122,7 @@ class MapReduceNarrator(Narrator):
             return [
                 Caption(
                     ("{} runs the map task for chunk {}.", node, new[0]),
-                    ("It stores the chunk, so no input crosses the network.",),
+                    ("The chunk is stored locally, so no input crosses the network.",),
                     [node],
                 )
             ]
@@ -157,7 +157,7 @@ ZH = {
     "{} creates the file {}.": "{} 创建文件 {}。",
     "{} gets a new chunk, {}.": "{} 得到新的块 {}。",
     "{} runs the map task for chunk {}.": "{} 对块 {} 执行 map。",
-    "It stores the chunk, so no input crosses the network.": "它存有该块，因此输入无需经过网络。",
+    "The chunk is stored locally, so no input crosses the network.": "它存有该块，因此输入无需经过网络。",
     "{} reschedules {} map task(s).": "{} 重新调度 {} 个 map 任务。",
     "Their output was lost with {}.": "它们的输出随 {} 一起丢失。",
     "{} finishes a reduce task.": "{} 完成一个 reduce 任务。",

@@ -47,7 +47,7 @@ def _missing_write(past: Past, server: str) -> Finding | None:
         for offset, data in past.memory[handle].items() if version >= current.get(handle, version + 1) else ():
             if (found := state["chunks"].get(handle, "")[offset : offset + len(data)]) != data:
                 has = show(found.replace(PAD, "")) if found.strip(PAD) else "nothing"
-                text = f"{show(data)} was written to chunk {handle}, and {server} has {has} there"
+                text = f"{show(data)} was written to chunk {handle}, but {server} has {has} there"
                 diagnosis = "different" if found.strip(PAD) else "missing"
                 return Finding(f"{text}, although its version {version} is current", [server], diagnosis=diagnosis)
     return None
@@ -59,7 +59,7 @@ def _too_few(past: Past) -> Finding | None:
     for handle, version in past.state[MASTER]["versions"].items() if past.connected(*past.nodes) else ():
         have = [server for server in servers if past.state[server]["versions"].get(handle, 0) >= version]
         if version and len(have) < min(COPIES, len(servers)):
-            where = f"is only on {' and '.join(have)}" if have else "is gone"
+            where = f"is stored only on {' and '.join(have)}" if have else "is lost"
             return Finding(f"after {HEALED:g} s without a fault, chunk {handle} {where}", have)
     return None
 

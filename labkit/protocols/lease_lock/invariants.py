@@ -74,4 +74,4 @@ def _token_reused(past: Past, grant: Envelope) -> Finding | None:
     if past.up.get(server, 0.0) > time or past.crashed.get(server, -1.0) >= time:
         hint = f"{server} restarted in between. Is each token on disk before its grant is sent?"
         return Finding(text, [server, worker, other], hint, "after-restart")
-    return Finding(text, [server, worker, other], "Each grant needs a higher token than the previous one", "reused")
+    return Finding(text, [server, worker, other], "Each grant must have a higher token than the previous one", "reused")

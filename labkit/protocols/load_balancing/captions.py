@@ -106,7 +106,7 @@ class LoadBalancingNarrator(Narrator):
         if waiting:
             words = "Request {} is queued at {}.", number, node
             return [Caption(words, ("The queue length is {}.", waiting), [node], labels=labels, chapter=chapter)]
-        return [Caption(("{} starts on request {}.", node, number), (), [node], labels=labels, chapter=chapter)]
+        return [Caption(("{} starts processing request {}.", node, number), (), [node], labels=labels, chapter=chapter)]
 
     def length(self, node: str) -> int:
         """How many wait at a server."""
@@ -137,7 +137,7 @@ class LoadBalancingNarrator(Narrator):
             if others and min(others.values()) == 0:
                 idle = [one for one, length in others.items() if length == 0]
                 why = ("The queue at {} is empty.", idle)
-            return [Caption(("The queue reaches {} at {}.", self._longest, node), why, [node])]
+            return [Caption(("The queue length reaches {} at {}.", self._longest, node), why, [node])]
         if not step.changed:
             return None
         return labels_only({}, summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())))
@@ -154,10 +154,10 @@ ZH = {
     "It took {}.": "用时 {}。",
     "Request {} is sent to {}.": "请求 {} 被发送到 {}。",
     "That server has {} outstanding request(s), including this one.": "它有 {} 个未完成的请求，含此请求。",
-    "{} starts on request {}.": "{} 开始处理请求 {}。",
+    "{} starts processing request {}.": "{} 开始处理请求 {}。",
     "The queue at {} is empty.": "{} 处无人等待。",
     "The queue length is {}.": "队列长度为 {}。",
-    "The queue reaches {} at {}.": "{2} 的队列长度达到 {1}。",
-    "The queue reaches {} at {}": "{2} 的队列长度达到 {1}",
+    "The queue length reaches {} at {}.": "{2} 的队列长度达到 {1}。",
+    "The queue length reaches {} at {}": "{2} 的队列长度达到 {1}",
     "Served so far: {}. Waiting: {}.": "至今服务 {} 个，等待 {} 个。",
 }

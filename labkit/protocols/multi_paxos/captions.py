@@ -40,7 +40,7 @@ class MultiPaxosNarrator(Narrator):
             ]
         if role and role[1] == "leader":
             title = ("{} leads", node)
-            return [Caption(("{} leads.", node), ("A majority has promised.",), [node], HEADLINE, title=title)]
+            return [Caption(("{} leads.", node), ("It has promises from a majority.",), [node], HEADLINE, title=title)]
         if log and log[1] and self.get(node, "role") == "leader":
             said = entry_words(log[1][-1]) or "a no-op"
             return [Caption(("Command {} is chosen: {}.", len(log[1]), said), (), [node], HEADLINE)]
@@ -55,6 +55,6 @@ ZH = {
     "It runs phase 1 once for all future commands.": "它为之后的所有命令只执行一次第一阶段。",
     "{} leads.": "{} 成为领导者。",
     "{} leads": "{} 成为领导者",
-    "A majority has promised.": "多数派已承诺。",
+    "It has promises from a majority.": "多数派已承诺。",
     "Command {} is chosen: {}.": "第 {} 条命令被选定：{}。",
 }

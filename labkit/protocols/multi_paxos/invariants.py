@@ -21,7 +21,7 @@ def _disagrees(past: Past, step: Step) -> Finding | None:
             chosen.append((step.node, entry))
         other, first = chosen[index]
         if entry != first:
-            text = f"{other} has {_said(first)} at index {index + 1}, and {step.node} has {_said(entry)}"
+            text = f"{other} has {_said(first)} at index {index + 1}, but {step.node} has {_said(entry)}"
             return Finding(text, [other, step.node])
     return None
 

@@ -64,7 +64,7 @@ class PaxosNarrator(Narrator):
             self._asking[node] = number, []
             words: Phrase = "{} starts phase 1 with ballot {}.", node, short(number)
             promises = any(self.name(other, "promised", has) for other, has in self.run.state.items())
-            why: Phrase = ("An acceptor that promises will reject all lower ballots.",) if promises else ()
+            why: Phrase = ("An acceptor that makes a promise rejects all lower ballots.",) if promises else ()
             return [Caption(words, why, [node], labels=labels, chapter=("{} proposes", node), key="prepare")]
         heard = step.flight
         if heard is not None and heard.name.lower() == "promise" and node in self._asking:
@@ -142,7 +142,7 @@ class SlotNarrator(Narrator):
         sent = {flight.name: flight.message for flight in step.sent if self.wants(flight.message)}
         labels = {flight.id: self.label(flight.message) for flight in step.sent if self.wants(flight.message)}
         if "Prepare" in sent:
-            why: Phrase = ("An acceptor that promises will reject all lower ballots.",)
+            why: Phrase = ("An acceptor that makes a promise rejects all lower ballots.",)
             words: Phrase = "{} starts phase 1 with ballot {}.", step.node, sent["Prepare"]["n"]
             return [Caption(words, why, [step.node], labels=labels, key="prepare")]
         heard = step.flight
@@ -179,7 +179,7 @@ ZH = {
         "{2} 个中有 {1} 个已接受，所以每个多数派都含有接受了它的节点。"
     ),
     "{} starts phase 1 with ballot {}.": "{} 以提案编号 {} 开始第一阶段。",
-    "An acceptor that promises will reject all lower ballots.": "承诺者不再接受编号更小的提案。",
+    "An acceptor that makes a promise rejects all lower ballots.": "承诺者不再接受编号更小的提案。",
     "{} had already accepted this value, so the proposer must adopt it.": "{} 此前已接受它，所以必须沿用这个值。",
     "{} proposes {}.": "{} 提出 {}。",
     "{} proposes {} for slot {}.": "{1} 为第 {3} 格提出 {2}。",

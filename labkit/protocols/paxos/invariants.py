@@ -38,7 +38,7 @@ def _agrees(past: Past, node: str, value: Any) -> Finding | None:
     other, chosen = past.memory.setdefault("first", (node, value))
     if chosen == value:
         return None
-    then = "later" if node == other else f"{node} decided"
+    then = "later decided" if node == other else f"{node} decided"
     return Finding(f"{other} decided {chosen!r}, and {then} {value!r}", [other, node])
 
 

@@ -83,7 +83,7 @@ def unseated(past: Past, step: Step, leader: str) -> tuple[str, str]:
                 f"{node} received a heartbeat {ago:.0f} ms earlier. A heartbeat must reset the election timer",
             )
         if not sent:
-            return "no-heartbeats", f"{leader} had sent {node} no recent heartbeat. A leader sends one every 50 ms"
+            return "no-heartbeats", f"{leader} had not sent {node} a heartbeat recently. A leader sends one every 50 ms"
     return "deposed", "While the leader's heartbeats arrive, why would any server start an election?"
 
 
@@ -97,7 +97,8 @@ def no_leader(past: Past, majority: list[str], since: float) -> tuple[str, str]:
             and ((step.after["term"] or 0) > term or (step.node == leader and step.after["role"] != "leader"))
         )  # fmt: skip
         diagnosis, hint = unseated(past, end, leader)
-        return diagnosis, f"{leader} was the leader until {end.node} ended its term at {end.time:.3f} s. {hint}"
+        how = "it stepped down" if end.node == leader else f"{end.node} forced it to step down"
+        return diagnosis, f"{leader} was the leader until {how} at {end.time:.3f} s. {hint}"
     asked = [one for step in steps for one in step.sent if one.kind == "RequestVote"]
     elections = {(one.sender, one["term"]): one.time for one in reversed(asked)}
     if not elections:
@@ -118,7 +119,7 @@ def no_leader(past: Past, majority: list[str], since: float) -> tuple[str, str]:
         id for id in majority if not any(one.sender == id and one.time > past.now - 3 * LONGEST for one in asked)
     ]:
         return "stopped-trying", f"{silent[0]} has not asked for votes for a second. Is its election timer running?"
-    return "no-winner", "Elections take place, but no candidate wins. Why does each voter refuse?"
+    return "no-winner", "Elections are held, but no candidate wins. Why are the votes refused?"
 
 
 def mismatch(step: Step) -> tuple[str, str]:
@@ -135,7 +136,7 @@ def mismatch(step: Step) -> tuple[str, str]:
         if previous > len(old) or (previous and old[previous - 1]["term"] != message["previous_term"]):
             return (
                 "no-consistency-check",
-                f"{step.node} stored entries although it lacks the preceding entry. Check that entry's index and term",
+                f"{step.node} stored entries although the preceding entry is missing. Check its index and term",
             )
         if new[previous:end] == entries != old[previous:end] and new[end:] == old[end:] != []:
             return (

@@ -112,7 +112,7 @@ def _term_decreases(past: Past, step: Step) -> Finding | None:
 
 def leader_within(seconds: float) -> Rule:
     """The rule that a connected majority has exactly one leader after `seconds` of a stable period, and keeps it."""
-    statement = f"Once the network is stable, a majority has one leader within {seconds:g} s, and keeps it."
+    statement = f"Once the network is stable, a majority elects one leader within {seconds:g} s, and keeps it."
     rule = Rule("Stable leader", statement, "liveness")
 
     @rule.on_stable(seconds)
@@ -201,7 +201,9 @@ class Logs:
 
 LOG = ("log", "discarded", "commit_index")
 log_matching = Rule(
-    "Log Matching", "If two logs hold an entry with the same index and term, they are identical up to it.", memory=Logs
+    "Log Matching",
+    "If two logs hold an entry with the same index and term, they are identical up to that index.",
+    memory=Logs,
 )
 
 
@@ -219,7 +221,7 @@ def _logs_differ(past: Past, step: Step) -> Finding | None:
     return None
 
 
-leader_append_only = Rule("Leader Append-Only", "A leader never overwrites or deletes entries of its log.", memory=Logs)
+leader_append_only = Rule("Leader Append-Only", "A leader never overwrites or deletes entries in its log.", memory=Logs)
 
 
 @leader_append_only.on_change(*LOG)
@@ -259,10 +261,12 @@ def _incomplete(past: Past, step: Step) -> Finding | None:
             place = next(place for place in range(index) if held[place : place + 1] != [prefixes[place]])
             text = (
                 f"{who} committed index {place + 1} in term {since} ({entry_in_words(log[place])}), but {leader} was "
-                f"elected leader of term {later} without it"
+                f"elected leader of term {later} although its log is missing that entry"
             )
             return Finding(
-                text, [who, leader], f"Did a majority hold that entry? If so, why did one of them vote for {leader}?"
+                text,
+                [who, leader],
+                f"Was that entry stored on a majority? If so, why did one of those servers vote for {leader}?",
             )
     return None
 
@@ -280,7 +284,9 @@ def _applied_differently(past: Past, step: Step) -> Finding | None:
     for index, entry in enumerate(logs.logs[node][start : step.after["last_applied"] or 0], start + 1):
         first, other = logs.facts.setdefault(index, (node, entry))
         if other != entry:
-            text = f"at index {index} {first} applied {entry_in_words(other)}, and {node} {entry_in_words(entry)}"
+            text = (
+                f"at index {index}, {first} applied {entry_in_words(other)}, but {node} applied {entry_in_words(entry)}"
+            )
             return Finding(text, [first, node])
     return None
 
@@ -298,7 +304,7 @@ def _committed_entry_lost(past: Past, step: Step) -> Finding | None:
         if step.cause == "boot":
             hint = "Entries must be on disk before they count towards a majority"
             if step.after["discarded"]:
-                hint = "Which snapshot and which log did it find on its disk, and what did it keep of them?"
+                hint = "Which snapshot and log entries did it find on its disk, and which did it keep?"
             return Finding(f"{text} after a restart", [node], hint, "not-durable")
         return Finding(text, [node], "When may a follower delete an entry?", "deleted")
     logs.facts[node] = max(logs.facts.get(node, 0), min(step.after["commit_index"] or 0, len(logs.logs[node])))

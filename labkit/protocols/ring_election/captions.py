@@ -49,7 +49,7 @@ class RingElectionNarrator(Narrator):
         if passed or not isinstance(number, int) or number in self._stopped or mine is None or mine <= number:
             return labels_only(arrived | labels)
         self._stopped[number] = node
-        words = "Number {} is discarded by {}.", number, node
+        words = "Number {} is discarded at {}.", number, node
         why = "{}'s own number, {}, is higher.", node, mine
         return [Caption(words, why, [node], labels=arrived | labels, since=step.flight.time)]
 
@@ -62,7 +62,7 @@ class RingElectionNarrator(Narrator):
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
-    "Number {} is discarded by {}.": "编号 {} 被 {} 丢弃。",
+    "Number {} is discarded at {}.": "编号 {} 被 {} 丢弃。",
     "{}'s own number, {}, is higher.": "{} 的号码是 {}，更大。",
     "{} sends its number around the ring.": "{} 沿环发送自己的号码。",
     "{} send their numbers around the ring.": "{} 沿环发送各自的号码。",

@@ -115,7 +115,9 @@ class TwoPhaseCommitNarrator(Narrator):
         node, said = step.node, self.label(message).removesuffix("?")
         self._ballots[str(message["transaction"])] = Ballot(node, said, asked)
         words: Phrase = "{} asks the participants to prepare {}.", node, said
-        why: Phrase = ("A single no aborts the transaction. A participant that votes yes must wait for the decision.",)
+        why: Phrase = (
+            "A single no vote aborts the transaction. A participant that votes yes must wait for the decision.",
+        )
         return Caption(words, why, [node], labels=labels, chapter=("{}", said))
 
     def decide(self, step: Step, number: str, decision: str, labels: dict[int, str]) -> Caption:
@@ -212,7 +214,7 @@ class BankTransferNarrator(Narrator):
         name, said, banks = str(message["transaction"]), said_of(message), list(message["changes"])
         self._ballots[name] = Ballot(step.node, said, len(banks))
         words: Phrase = "{} asks {} to prepare transaction {}.", step.node, banks, name
-        why: Phrase = ("A single no aborts the transaction. A bank that votes yes must wait for the decision.",)
+        why: Phrase = ("A single no vote aborts the transaction. A bank that votes yes must wait for the decision.",)
         return Caption(words, why, [step.node, *banks], labels=labels, chapter=("{}", said))
 
     def decide(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
@@ -266,7 +268,7 @@ def said_of(message: Mapping[str, Any]) -> str:
 # Chinese translations of the templates above; {} stands for a value, in order or by number.
 ZH = {
     "{} asks the participants to prepare {}.": "{} 要求参与者准备 {}。",
-    "A single no aborts the transaction. A participant that votes yes must wait for the decision.": (
+    "A single no vote aborts the transaction. A participant that votes yes must wait for the decision.": (
         "一个“否”就足以中止。说“是”的必须等待决定。"
     ),
     "{} asks the others for the decision.": "{} 询问其他节点决定是什么。",
@@ -292,7 +294,7 @@ ZH = {
     "The coordinator crashes.": "协调者崩溃。",
     "{} votes no on transaction {}.": "{} 对事务 {} 投反对票。",
     "{} asks {} to prepare transaction {}.": "{} 要求 {} 准备事务 {}。",
-    "A single no aborts the transaction. A bank that votes yes must wait for the decision.": (
+    "A single no vote aborts the transaction. A bank that votes yes must wait for the decision.": (
         "一个“否”就足以取消。说“是”的必须等待决定。"
     ),
     "Transaction {} is committed.": "事务 {} 已提交。",

@@ -25,7 +25,7 @@ def _disagrees(past: Past, step: Step) -> Finding | None:
     for name, made in _decisions(step):
         other, first = past.memory.setdefault(name, (step.node, made))
         if first != made and other != step.node:
-            text = f"{other} decided to {first} transaction {name}, and {step.node} to {made} it"
+            text = f"{other} decided to {first} transaction {name}, but {step.node} decided to {made} it"
             return Finding(text, [other, step.node])
     return None
 
@@ -98,7 +98,8 @@ def all_decide(seconds: float = 2.0) -> Rule:
                 past.when_stable(seconds, undecided)
                 return None
             return Finding(
-                f"{node} voted on transaction {name}, and has not decided {seconds:g} s after the last fault", [node]
+                f"{node} voted on transaction {name}, but has still not decided {seconds:g} s after the last fault",
+                [node],
             )
 
         past.when_stable(seconds, undecided)
@@ -114,5 +115,5 @@ def _ends_differently(past: Past, step: Step) -> Finding | None:
     ended = {str(state["state"]): node for node, state in past.state.items()}
     if "committed" in ended and "aborted" in ended:
         one, other = ended["committed"], ended["aborted"]
-        return Finding(f"{one} commits, and {other} aborts", [one, other])
+        return Finding(f"{one} commits, but {other} aborts", [one, other])
     return None

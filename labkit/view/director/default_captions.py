@@ -203,7 +203,7 @@ def _link(step: Step) -> Sequence[Caption]:
         said: list[Any] = [" to ".join(duration(float(end or 0)) if is_number(end) else short(end) for end in ends)]
     else:
         said = [f"{value:.0%}"] if is_number(value) else []
-    what = _LINKS[name] if name else "messages travel as usual"
+    what = _LINKS[name] if name else "messages are delivered normally"
     if one and other:
         words: Phrase = (f"From {{}} to {{}}, {what}.", one, other, *said)
     elif one or other:
@@ -215,7 +215,7 @@ def _link(step: Step) -> Sequence[Caption]:
 
 
 def _damage(step: Step) -> Sequence[Caption]:
-    return _plain("{} loses its disk." if step.data["how"] == "wiped" else "{}'s disk is damaged.")(step)
+    return _plain("{} loses its disk." if step.data["how"] == "wiped" else "{}'s disk is corrupted.")(step)
 
 
 def _plain(template: str, why: str = "", weight: int = STEP) -> Callable[[Step], Sequence[Caption]]:
@@ -230,11 +230,11 @@ def _plain(template: str, why: str = "", weight: int = STEP) -> Callable[[Step],
 def _slow(step: Step) -> Sequence[Caption]:
     seconds = step.data["seconds"]
     if seconds is None:
-        return [Caption(("{} is as fast as before.", step.node), (), [step.node], STEP, "fault")]
+        return [Caption(("{} is back to normal speed.", step.node), (), [step.node], STEP, "fault")]
     return [
         Caption(
-            ("{} becomes slow.", step.node),
-            ("It needs {} to handle each message.", duration(seconds)),
+            ("{} slows down.", step.node),
+            ("It takes {} to handle each message.", duration(seconds)),
             [step.node],
             STEP,
             "fault",
@@ -287,12 +287,12 @@ _FAULTS: dict[str, Callable[[Step], Sequence[Caption]]] = {
     "drop": _drop,
     "partition": _partition,
     "heal": _plain("The network heals.", "All nodes can reach each other again.", HEADLINE),
-    "pause": _plain("{} pauses.", "Messages to it wait until it resumes."),
+    "pause": _plain("{} pauses.", "Messages to it are queued until it resumes."),
     "resume": _plain("{} resumes.", "It now handles the messages that were waiting."),
     "link": _link,
     "slow": _slow,
     "clock": _clock,
-    "faulty": _plain("{}'s disk gets new faults."),
+    "faulty": _plain("{}'s disk fault settings change."),
     "damage": _damage,
     "error": _nothing,
     "invoke": _invoke,

@@ -123,7 +123,7 @@ class NarratorSet:
         place = f"{file.parent.name}/{file.name}" + (f", line {lines[-1]}" if lines else "")
         self.problems.append(
             f"{place}: the narrator {kind.__name__} failed at {self._run.time:.3f} s with {type(error).__name__}: "
-            f"{error}. The run is not affected, and the animation goes on without this narrator."
+            f"{error}. The run is not affected, and the animation continues without this narrator."
         )
         warnings.warn_explicit(self.problems[-1], CaptionWarning, str(file), lines[-1] if lines else 0)
 
@@ -144,7 +144,7 @@ def _checked_captions(narrator: Narrator, step: Step) -> list[Caption] | None:
     captions = None if result is None else list(result)
     for caption in captions or ():
         if not LABELS_ONLY <= caption.weight <= HEADLINE or not caption.words:
-            raise ValueError("a caption needs words, and a weight from LABELS_ONLY to HEADLINE")
+            raise ValueError("a caption needs text, and a weight from LABELS_ONLY to HEADLINE")
         phrases = [phrase for phrase in (caption.words, caption.why, caption.chapter, caption.title) if phrase]
         for phrase in phrases:
             if isinstance(phrase, str):
