@@ -64,7 +64,7 @@ def _usurps(past: Past, step: Step) -> Finding | None:
 
 few_probes = Rule(
     "Message rate",
-    f"Once the leader is settled, the cluster sends at most {MESSAGES} messages per follower in {WINDOW:g} s.",
+    f"With a stable leader, the cluster sends at most {MESSAGES} messages per follower in {WINDOW:g} s.",
     "cost",
     memory=deque,
 )

@@ -35,7 +35,7 @@ NUMBER = 5  # questions
 LETTERS = "ABCD"
 LOOKING = "Running your program to find a question …"
 NOTHING = (
-    "There are no questions yet, because {nodes} did too little in these runs. Pass a part of check({name!r}) first."
+    "There are no questions yet, because {nodes} did too little in these runs. Get a part of check({name!r}) to pass."
 )
 NONDETERMINISTIC = (
     "**Your program is not deterministic**, so this step cannot be replayed, and a defence in class cannot be marked. "
