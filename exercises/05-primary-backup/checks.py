@@ -63,7 +63,8 @@ MODEL = SystemModel(
     assumptions=(
         "The view service never crashes. No server in the first view crashes before that view is acknowledged.",
         "The `boot` in a Ping is the number of times its sender has started, as counted by `Member`.",
-        "In addition, all servers but one may fail permanently, and both servers of a view may fail at once.",
+        "As exceptions to the limit on crashes, both servers of a view may fail at once, and all servers but one "
+        "may fail permanently.",
         "Progress is required as long as the primary of the latest view has not crashed, or that view is acknowledged "
         f"and its backup has not crashed. Then, {FAILOVER:g} s after the faults end, the view must be complete and "
         f"acknowledged, and each request must be answered within {PROGRESS:g} s.",

@@ -12,6 +12,7 @@ MUTATORS = frozenset((
     "add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem", "popleft", "remove",
     "reverse", "setdefault", "sort", "update",
 ))  # fmt: skip
+RETURNING = ("pop", "popitem", "popleft", "setdefault")  # the mutators that also read
 CONTAINERS = ("set", "list", "dict", "defaultdict", "deque", "Counter", "OrderedDict", "fromkeys")
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -126,7 +127,8 @@ def _shared_state(tree: ast.Module) -> Iterator[str]:
     declared = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
     local = (stored - declared) | {node.arg for node in nodes if isinstance(node, ast.arg)}
     receivers = set(mutated_objects(nodes))
-    changed = set(map(ast.unparse, receivers))
+    changed = {ast.unparse(node).partition("[")[0] for node in receivers}
+    receivers -= {node.value for node in nodes if isinstance(node, ast.Attribute) and node.attr in RETURNING}
     loads = (node for node in nodes if isinstance(getattr(node, "ctx", None), ast.Load) and node not in receivers)
     read = set(map(ast.unparse, loads))  # state that is only written, such as a log for debugging, changes nothing
     for name, line in _assignments(tree.body):

@@ -125,7 +125,7 @@ class SystemModel:
         rate = f" and carries {self.bandwidth:,.0f} bytes per second" if self.bandwidth else ""
         lines = [f"A cluster has {_layouts(self.clusters)}."]
         lines += [f"A healthy link delivers a message in {delay}{rate}.", *(one.describe() for one in self.faults)]
-        lines += ["No other faults occur." if self.faults else "No faults occur."]
+        lines += ["Only the faults listed here occur." if self.faults else "No faults occur."]
         lines += ["Safety must not depend on timing."] * self.asynchronous
         return [*dict.fromkeys(lines), *self.assumptions]
 

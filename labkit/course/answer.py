@@ -125,7 +125,12 @@ def classes(notebook: Mapping[str, Any], lab: Lab, *, as_graded: bool = False) -
     return answer(lab, load(lab.name).nodes, notebook, as_graded=as_graded)[0]
 
 
+def earlier_labs(program: Program) -> list[str]:
+    """The labs from which a program takes classes with `earlier`."""
+    text = "\n".join(source for _, source in program.cells)
+    return list(dict.fromkeys(re.findall(r"""\bearlier\(\s*["']([^"']+)""", text)))
+
+
 def unreleased(program: Program) -> list[str]:
-    """The earlier labs that a program builds on, and whose answers this copy of the course does not have."""
-    imported = re.findall(r"""\bearlier\(\s*["']([^"']+)""", "\n".join(source for _, source in program.cells))
-    return [name for name in dict.fromkeys(imported) if not is_available(current_course().lab(name))]
+    """Those of the `earlier_labs` whose solutions this copy of the course does not have."""
+    return [name for name in earlier_labs(program) if not is_available(current_course().lab(name))]

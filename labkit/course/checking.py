@@ -23,7 +23,7 @@ from labkit.authoring.result_view import sentence
 from labkit.catalog import CourseError, Lab, current_course
 from labkit.check import Violation
 from labkit.course import sealed
-from labkit.course.answer import Find, answer, run_program, unreleased
+from labkit.course.answer import Find, answer, earlier_labs, run_program, unreleased
 from labkit.course.kernel import executed_cells
 from labkit.course.prerequisites import keep
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
@@ -71,15 +71,22 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
         raise CourseError(
             f"{path} contains no solution: {notes[-1]}{reasons}. Save the notebook, and run this cell again."
         )
+    lacking, earlier = unreleased(program), " and ".join(earlier_labs(program))
+    result = _judged(exercise, run_program(program, own_earlier_labs=bool(lacking)), program, None)
+    if lacking:
+        notes.append(f"this used your own solution to {earlier}, but the grader uses the reference solution")
+    elif earlier and result.score < result.max:
+        notes.append(
+            f"like the grader, this used the reference solution to {earlier}, whose attributes may differ from yours"
+        )
+    shown = path.relative_to(course.root).as_posix() if path.is_relative_to(course.root) else path
     executed, _ = assemble(lab, exercise.nodes, executed_cells(notebook), saved=False)
     if file is None and executed.own and _code(executed) != _code(program):
-        notes.append("the saved file differs from the cells as you last ran them: save it, and run this cell again")
-    if lacking := unreleased(program):
-        notes.append(
-            f"this used your own solution to {' and '.join(lacking)}, but the grader uses the reference solution"
-        )
-    result = _judged(exercise, run_program(program, own_earlier_labs=bool(lacking)), program, None)
-    shown = path.relative_to(course.root).as_posix() if path.is_relative_to(course.root) else path
+        slip = f"save the notebook, and run this cell again: {shown} differs from the cells as you last ran them"
+        if result.score < result.max:
+            return replace(result, notes=(*notes, *result.notes), slip=slip)
+        notes.append(slip)
+    record_lab(result, notebook)
     return replace(result, notes=(f"hand in the file {shown}", *notes, *result.notes))
 
 

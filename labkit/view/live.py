@@ -58,7 +58,8 @@ class LiveView(anywidget.AnyWidget):
         focus: Focus | None = None,
     ):
         self._focus = focus or Focus()
-        self._stop = cluster.now if self._focus.outcome and cluster.now else None  # when the outcome is stated
+        has_begun = cluster.now and any(cluster.trace.select("deliver", "drop"))
+        self._stop = cluster.now if self._focus.outcome and has_begun else None  # when the outcome is stated
         self._outcomes: dict[int, dict[str, Any]] = {}  # by run, at that time
         self._cluster = cluster
         self._loop = loop

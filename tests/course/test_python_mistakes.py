@@ -30,6 +30,8 @@ def node(body: str, head: str = "", top: str = "") -> str:
         (node("self.retry()", "async def retry(self): pass"), "is missing an `await`"),
         (node("self.after(1, self.b())"), "calls the timer's method immediately"),
         (node("self.seen.add(1 in self.seen)", "seen = set()"), "Line 3 of A (`seen = set()`) keeps state in a class"),
+        (node("mine = self.seen.setdefault(1, {})", "seen = {}"), "keeps state in a class attribute"),
+        (node("self.seen[1].add(len(self.seen))", "seen = defaultdict(set)"), "keeps state in a class attribute"),
         (node("A.n += 1; return A.n", "n = 0"), "keeps state in a class attribute"),
         (node("SEEN[1] = len(SEEN)", top="SEEN = {}"), "Line 1 (`SEEN = {}`) keeps state in a global"),
         (node("global n; n += 1; return n", top="n = 0"), "keeps state in a global"),

@@ -47,7 +47,7 @@ def test_a_trial_that_fails_below_the_answer_does_not_matter(course: Course, ses
 
 def test_submit_judges_the_file_and_says_when_it_is_not_saved(course: Course, session: Notebook) -> None:
     result, lab = session.run("submit('first')"), course.lab("first")
-    assert result.score < 10 and "differs from the cells as you last ran them" in result.notes[1]
+    assert result.score < 10 and "differs from the cells as you last ran them" in result.slip and not result.notes
     lab.notebook.write_bytes(lab.solved.read_bytes())
     result = session.run("submit('first')")
     assert (result.score, result.notes) == (10, (f"hand in the file {lab.notebook.relative_to(course.root)}",))

@@ -43,7 +43,7 @@ def test_a_page_escapes_everything_and_its_replay_plays(name: str, page: Page, t
         (mark,), _ = write_reports(book, current_course())
     page.goto((tmp_path / (mark.page if name == "feedback" else name)).as_uri())
     page.locator("iframe").first.scroll_into_view_if_needed()
-    page.frame_locator("iframe").first.get_by_text("answer differs").first.wait_for(timeout=15_000)
+    page.frame_locator("iframe").first.get_by_text("Violated here").first.wait_for(timeout=15_000)
     assert all(inside.title() != "owned" for inside in page.frames)
     assert page.locator("main img[onerror], main img[src=x], main script").count() == 0
     assert HOSTILE in page.locator("main").inner_text()

@@ -334,5 +334,5 @@ def _instant(trace: Trace, caption: dict[str, Any]) -> Iterator[Facts]:
 
 
 def _is_true(caption: dict[str, Any], facts: Facts) -> bool:
-    both = (CAPTIONS, caption["words"]), (WHYS, caption.get("why", [""]))
+    both = (CAPTIONS, caption["words"]), (WHYS, caption.get("why") or [""])
     return all(claims[words[0]](facts, *words[1:]) for claims, words in both if words[0] in claims)

@@ -216,6 +216,7 @@ def revealed(question: DefenceQuestion, given: str | None) -> Card:
     try:
         lines = explanation(question, Execution(question.case))
         played = Replay(run.fork(at=min(run.now, step.time + LATER)), at=step.first).fragment()
+        lines += f"<details><summary>The state before this step</summary>{state_shown(question.case)}</details>"
         lines += f"<details><summary>Watch this step</summary>{played}</details>"
     except LabkitError:
         lines = sealed.rendered(NONDETERMINISTIC)

@@ -19,7 +19,7 @@ def cups(cluster: Cluster) -> Replay:
     if pairs:
         reply, request = next((pair for pair in pairs if pair[1].time - pair[0].time < 0.1), pairs[0])
         period = {"start": _ordered_before(cluster, reply.time), "end": request.time + 0.02}
-    says = {"paid": "The shop charges Ann for order {number}.", "cups": "Ann receives coffee {number}.", "drop": _lost}
+    says = {"paid": "The shop charges Ann for order {number}.", "cups": "Ann receives order {number}.", "drop": _lost}
     return Replay(cluster, title="Does Ann get what she pays for?", watch=_watch, says=says, outcome=_outcome, **period)
 
 

@@ -62,7 +62,7 @@ def _unserved(past: Past) -> Finding | None:
     if not past.sent("office", "Seat"):
         if past.sent("office", "Sold") and not past.sent("backup", "Noted"):
             hint = "The backup never replied with Noted. It must acknowledge sales until it sells a seat itself"
-        return Finding("the office itself sold nothing", ["office"], hint, "no-sale")
+        return Finding("the office never sent a seat to a fan", ["office"], hint, "no-sale")
     seats, fan = min((len(past.state[fan]["seats"] or ()), fan) for fan in FANS)
     return Finding(f"{fan} got only {seats} of {SEATS} seats", [fan], hint) if seats < SEATS else None
 
