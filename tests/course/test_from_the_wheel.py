@@ -109,6 +109,6 @@ def test_an_instructor_writes_releases_and_grades_a_lab(wheel: zipfile.ZipFile, 
     nbformat.write(work, tmp_path / "submissions" / "ann.ipynb")
     (tmp_path / "submissions" / "bob.ipynb").write_text(json.dumps(work).replace('self.disk.get(\\"n\\", 0)', "0"))
     shell(grade, course)
-    grades = json.loads((tmp_path / "grades" / "grades.json").read_text())["grades"]
+    grades = json.loads((course / "grades" / "grades.json").read_text())["grades"]
     assert {one["student"]: one["score"] for one in grades} == {"ann": 12, "bob": 6.5}
-    assert "Largest number" in (tmp_path / "grades" / "feedback" / "bob.html").read_text()
+    assert "Largest number" in (course / "grades" / "feedback" / "largest" / "bob.html").read_text()

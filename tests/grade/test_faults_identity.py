@@ -9,6 +9,7 @@ from labkit import Cluster, Fault, Faults, Trace, latency, nemesis
 from labkit.authoring import Adversary
 from labkit.check import Past
 from labkit.course.program import Program
+from labkit.grade.grader import earlier_answers
 from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
@@ -122,9 +123,8 @@ def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str) -> None:
     suite = lab_suite(lab)
     if not isinstance(adversary := suite.exercise.parts[-1], Adversary):
         return
-    program = Program([("given", suite.given), ("solution", suite.solution)], ["given"])
-    for earlier in reversed(COURSE.prerequisites(COURSE.lab(lab))):
-        program.build_on(earlier)
+    given = [*earlier_answers(COURSE.lab(lab)), ("given", suite.given)]
+    program = Program([*given, ("solution", suite.solution)], [name for name, _ in given])
     with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:
         child.load()
         for seed in range(6):

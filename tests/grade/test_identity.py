@@ -12,6 +12,7 @@ import pytest
 from labkit import Cluster, Fault, Faults, LabkitError
 from labkit.authoring.result import ExerciseResult
 from labkit.course.program import Program
+from labkit.grade.grader import earlier_answers
 from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
@@ -192,9 +193,8 @@ def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
     mistake = list(suite.mutants.values())[-1]
     part = [next(iter(mistake.loses))]
     for source in (list(suite.correct.values())[-1], suite.wrong(mistake.name)):
-        program = Program([("given", suite.given), ("solution", str(source))], ["given"])
-        for lab in reversed(COURSE.prerequisites(COURSE.lab(name))):
-            program.build_on(lab)
+        given = [*earlier_answers(COURSE.lab(name)), ("given", suite.given)]
+        program = Program([*given, ("solution", str(source))], [cell for cell, _ in given])
         with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:
             child.load()
             far = suite.only(part).evaluate(builder(child), [mistake.seed], shrinking=4)
