@@ -29,6 +29,8 @@ def new_course(folder: Path, source: Path | None = None) -> Course:
         files = _copy_of(use_course(source))
     _refuse_existing(folder / name for name in files)
     _create({folder / name: content for name, content in files.items()})
+    if not (folder / ".gitignore").exists():  # so that no secret and no mark is committed by accident
+        _create({folder / ".gitignore": f"{handout.KEY}\ngrades/\n".encode()})
     course = use_course(folder)
     release.release(course)
     return course
