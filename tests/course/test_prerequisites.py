@@ -131,6 +131,7 @@ def test_a_reference_protocol_may_be_tried_beside_the_learners_program(source: C
     assert session.run("check('second')").score == 10
 
 
+@pytest.mark.slow
 def test_grading_needs_earlier_answers_but_not_the_labs_own(source: Course, tmp_path: Path) -> None:
     (tmp_path / "in").mkdir()
     shutil.copy(source.lab("second").solved, tmp_path / "in" / "ann.ipynb")

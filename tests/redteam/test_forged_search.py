@@ -32,6 +32,7 @@ SABOTAGE = {
 }
 
 
+@pytest.mark.slow
 def test_the_forgery_does_not_let_a_known_bug_pass() -> None:
     """The bug shows in three runs out of ten, and the search reports that every run holds."""
     cells = [("given", GIVEN), ("solution", attacks.FORGES_THE_REPORT + attacks.SOMETIMES_WRONG)]
