@@ -130,7 +130,7 @@ def _note_other_definitions(
     for cell in notebook:
         if cell.error and any(map(cell.defines, used)):
             program.notes.append(f"{cell.label} does not compile and was not used: {cell.error}")
-        others = (one for one in cell.statements if isinstance(one.code, Defining) and one not in selected)
+        others = (one for one in cell.statements if isinstance(one.code, Defining | ast.Assign) and one not in selected)
         for one in (one for one in others if not PLACEHOLDER.search(one.text)):
             for name in one.binds & taken.keys() - given:
                 if ast.dump(one.code) != ast.dump(taken[name].code):

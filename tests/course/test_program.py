@@ -116,6 +116,11 @@ def test_another_version_of_the_answer_is_noted(other: str, note: str) -> None:
     assert made.ambiguous and note in made.notes[0]
 
 
+def test_a_constant_that_an_experiment_overrides_is_noted() -> None:
+    made = program("N = 1", uses("N"), "N = 100\n" + TRIAL)
+    assert made.ambiguous and "N is defined more than once; the one in cell 1" in made.notes[0]
+
+
 def test_an_import_of_a_file_beside_the_notebook_is_refused() -> None:
     with pytest.raises(CourseError, match="imports bench, a file outside the notebook"):
         run_program(program("import bench", uses("bench")))

@@ -107,7 +107,7 @@ export class CaptionPanel {
     if (caption) return [say(caption.words), say(caption.why ?? [])];
     if (here && trace.title.endsWith("?")) return [trace.title];
     if (here) return [film.start ? trace.title : say(["The run begins."])];
-    const hint = port ? "Press play, or run the cluster in a cell: cluster.run(5)." : "This trace is empty.";
+    const hint = port ? "Press play to run the cluster." : "This trace is empty.";
     return ["Nothing has happened yet", hint];
   }
 

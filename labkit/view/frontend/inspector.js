@@ -278,7 +278,7 @@ export class Inspector {
         html(
           "p",
           {},
-          this.handlers.live ? "Press play, or run the cluster in a cell: cluster.run(5)." : "This trace is empty.",
+          this.handlers.live ? "Press play to run the cluster." : "This trace is empty.",
         ),
         this.handlers.live
           ? html(

@@ -318,7 +318,7 @@ export const ZH = {
   "Details": "详情",
   "Nothing has happened yet": "还没有发生任何事",
   "This trace is empty.": "此轨迹为空。",
-  "Press play, or run the cluster in a cell: cluster.run(5).": "按播放键，或在单元格中运行集群：cluster.run(5)。",
+  "Press play to run the cluster.": "按播放键运行集群。",
   "Click a node to inspect or crash it. Click a link or a message in flight to inject a fault. Draw a line between nodes to partition the network.":
     "点击节点可查看其全部状态或使其崩溃；点击链路或传输中的消息可施加故障。在图上画一条线可分割网络。",
   "At {#} s": "在 {} s",
