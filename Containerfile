@@ -4,7 +4,7 @@
 #   docker run --rm -it --network none -v "${PWD}:/course" labkit grade submissions --out grades
 FROM docker.io/library/python:3.12-slim
 
-COPY pyproject.toml README.md LICENSE /source/
+COPY pyproject.toml hatch_build.py README.md LICENSE /source/
 COPY labkit /source/labkit
 RUN pip install --no-cache-dir /source && rm -r /source
 

@@ -6,7 +6,6 @@ VENV := .venv
 RUN := $(VENV)/bin/python -m
 PYTEST := $(RUN) pytest -n 2 --dist loadgroup
 PIP := $(RUN) pip install --quiet --disable-pip-version-check
-START := notebooks/00-start.ipynb
 
 # A stamp holds for this folder only: a virtual environment does not survive being moved.
 HERE := $(shell pwd | cksum | cut -d ' ' -f 1)
@@ -17,10 +16,6 @@ BENCH := $(VENV)/.installed-bench-$(HERE)
 # The generations of ipykernel that the live view is tested with, each in a folder of its own in .venv.
 KERNELS := 6.31.0 7.1.0 7.4.0
 
-# JupyterLab's own settings, in .venv only: no question about Jupyter's news over a learner's first notebook.
-OVERRIDES := $(VENV)/share/jupyter/lab/settings/overrides.json
-QUIET := '{"@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": false}}'
-
 # The frontend is plain JavaScript with its types in comments. deno checks them and lints it: one program, from PyPI, that needs no network.
 deno = if [ -x $(VENV)/bin/deno ]; then DENO_DIR=$(VENV)/deno DENO_NO_UPDATE_CHECK=1 $(VENV)/bin/deno $(1); \
   elif [ -n "$(CI)" ]; then echo "deno is not in $(VENV), and continuous integration must check the frontend: is there a wheel of it for this machine?" >&2; exit 1; \
@@ -29,11 +24,8 @@ deno = if [ -x $(VENV)/bin/deno ]; then DENO_DIR=$(VENV)/deno DENO_NO_UPDATE_CHE
 help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1\t\2/p' Makefile | awk -F '\t' '{printf "  make %-16s %s\n", $$1, $$2}'
 
-lab: $(LAB) ## Open JupyterLab on the start notebook
-	@echo "Opening JupyterLab on $(START). Ctrl-C here ends it."
-	@$(RUN) jupyter_core trust notebooks/*.ipynb >/dev/null
-	@$(RUN) jupyterlab --ServerApp.root_dir=. --LabApp.default_url=/lab/tree/$(START) --Application.log_level=WARN \
-	  $$(test "$$(id -u)" != 0 || echo --allow-root) $(LAB_ARGS)
+lab: $(LAB) ## Copy the course into labkit-work/, and open it in JupyterLab
+	@$(VENV)/bin/labkit start $(LAB_ARGS)
 
 install: $(LAB) ## Install labkit into .venv
 
@@ -85,8 +77,7 @@ clean: ## Remove .venv and the caches
 
 $(LAB): pyproject.toml | $(VENV)/bin/python
 	@echo "Installing labkit and JupyterLab into $(VENV). The first time this takes a minute or two."
-	@$(PIP) --editable .
-	@mkdir -p $(dir $(OVERRIDES)) && echo $(QUIET) > $(OVERRIDES) && touch $@
+	@$(PIP) --editable . && touch $@
 
 $(DEV): pyproject.toml | $(VENV)/bin/python
 	@echo "Installing labkit and what its tests need into $(VENV)."

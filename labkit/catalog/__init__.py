@@ -5,7 +5,9 @@ This package is the library's only knowledge of how a course is laid out. It nev
 
 from labkit.catalog.course import Course, CourseError, Lab, Unit, read_course
 from labkit.catalog.importer import current_course, find_course, import_file, use_course
+from labkit.catalog.stock import stock_folder
 
 __all__ = [
-    "Course", "CourseError", "Lab", "Unit", "current_course", "find_course", "import_file", "read_course", "use_course",
+    "Course", "CourseError", "Lab", "Unit", "current_course", "find_course", "import_file", "read_course",
+    "stock_folder", "use_course",
 ]  # fmt: skip

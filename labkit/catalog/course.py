@@ -14,6 +14,7 @@ import msgspec
 from labkit.errors import LabkitError
 
 FILE = "course.toml"
+HIDDEN_SOLUTIONS = ".solutions"  # where a self-study copy keeps the answers that later labs build on
 NAME = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")  # of a unit or a lab
 
 
@@ -85,7 +86,8 @@ class Lab:
     @property
     def solved(self) -> Path:
         """The solved notebook, beside `correct/`, `mutants/` and `cheats/`. A handout has it only if it is released."""
-        return self.root / "solutions" / self.folder.name / self.notebook.name
+        hidden = self.root / HIDDEN_SOLUTIONS / self.folder.name / self.notebook.name
+        return hidden if hidden.is_file() else self.root / "solutions" / self.folder.name / self.notebook.name
 
     @property
     def package(self) -> str:

@@ -29,6 +29,7 @@ COMMANDS: Commands = {
     "maelstrom": ("labkit.cli:maelstrom", "Test node programs in any language, or run as a Maelstrom node."),
     "node": ("labkit.cli.transport:node", "Run one node in its own process, on a real network."),
     "release": ("labkit.cli.course:release", "Generate the learners' notebooks, or a handout for a class."),
+    "start": ("labkit.cli.start:start", "Copy the course into your own folder, and open it in JupyterLab."),
     "trace": ("labkit.cli.trace:trace", "Inspect a recorded run, or export it as an HTML page."),
 }
 MAELSTROM: Commands = {
@@ -65,7 +66,7 @@ class LazyGroup(click.Group):
 
 
 @click.group(cls=LazyGroup, lazy=COMMANDS, context_settings={"help_option_names": ["-h", "--help"]})
-@click.version_option(package_name="labkit")
+@click.version_option(package_name="labkit-course")
 def main() -> None:
     """labkit: a distributed-systems laboratory in Jupyter."""
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import click
 
-from labkit.catalog import current_course
+from labkit.catalog import current_course, stock_folder
 from labkit.cli.options import course_option, reporting_errors
 from labkit.course import handout, scaffold
 from labkit.course.generated import Changes
@@ -21,10 +21,13 @@ def course() -> None:
 @course.command("new")
 @click.argument("folder", metavar="DIR", type=click.Path(path_type=Path))
 @click.option("--from", "source", type=click.Path(path_type=Path), help="Copy this course, with its solutions.")
+@click.option("--stock", is_flag=True, help="Copy the course that comes with labkit, with its solutions.")
 @reporting_errors()
-def new_course(folder: Path, source: Path | None) -> None:
+def new_course(folder: Path, source: Path | None, stock: bool) -> None:
     """Start a course in DIR: an empty one, or a copy of an existing one. No existing file is overwritten."""
-    made = scaffold.new_course(folder, source)
+    if stock and source:
+        raise LabkitError("--stock and --from each name a course to copy: give one of them")
+    made = scaffold.new_course(folder, stock_folder() if stock else source)
     click.echo(f"Created {made.file} with {len(made.units)} units and {len(made.labs)} labs.")
     click.echo(f"Next, in {folder}: `labkit lab new NAME` adds a lab.")
 

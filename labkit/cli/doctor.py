@@ -71,11 +71,11 @@ def check_python() -> Diagnosis:
 def check_dependencies() -> Iterator[Diagnosis]:
     """Check that labkit and its dependencies are installed in suitable versions."""
     try:
-        asked = importlib.metadata.requires("labkit") or []
+        asked = importlib.metadata.requires("labkit-course") or []
     except importlib.metadata.PackageNotFoundError:
         yield Diagnosis("labkit", "problem", "not installed", "run this in labkit's folder", pip_install("-e", "."))
         return
-    yield Diagnosis("labkit", "ok", importlib.metadata.version("labkit"), str(HOME))
+    yield Diagnosis("labkit", "ok", importlib.metadata.version("labkit-course"), str(HOME))
     try:
         from packaging.requirements import Requirement
     except ImportError:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from labkit.catalog import Course, CourseError, Lab, cells
-from labkit.catalog.course import public_files, source_files
+from labkit.catalog.course import HIDDEN_SOLUTIONS, public_files, source_files
 from labkit.course import progress
 from labkit.course.generated import Changes, Files, update
 from labkit.course.release import generated_files, start_notebook
@@ -14,26 +14,35 @@ from labkit.course.release import generated_files, start_notebook
 MANIFEST = ".labkit-handout.json"
 KEY = "course.key"  # beside course.toml
 FOLDERS = ("solutions", "exercises", "notebooks")
-PRIVATE = (*FOLDERS, progress.FOLDER)  # what `include` must not name
+PRIVATE = (*FOLDERS, HIDDEN_SOLUTIONS, progress.FOLDER)  # what `include` must not name
 
 
 def write(
-    course: Course, target: Path, *, week: int | None = None, self_study: bool = False, dry_run: bool = False
+    course: Course,
+    target: Path,
+    *,
+    week: int | None = None,
+    self_study: bool = False,
+    hide_answers: bool = False,
+    extra: Files | None = None,
+    dry_run: bool = False,
 ) -> Changes:
     """Build or update a handout of the current course in the folder `target`.
 
     week: leave out the units and labs of later weeks. self_study: include every answer that a later lab builds on.
+    hide_answers: put the answers into a hidden folder. extra: further files, by their relative paths.
     Raises `CourseError`, before anything is written, if `target` holds other files or a secret would be revealed.
     """
     _check_target(course, target.resolve())
-    files = _contents(course, [course.file, *included_files(course)]) | start_notebook(course)
+    files = _contents(course, [course.file, *included_files(course)]) | start_notebook(course) | (extra or {})
     for owner in course.entries:
         if week is None or owner.week <= week:
             files |= _contents(course, public_files(owner)) | generated_files(course, owner)
     answers = _answers(course, week, self_study)
     for lab in answers:
         _check_answer(course, lab, answers)
-        files[lab.solved.relative_to(course.root).as_posix()] = lab.solved.read_bytes()
+        folder = HIDDEN_SOLUTIONS if hide_answers else "solutions"
+        files[f"{folder}/{lab.folder.name}/{lab.notebook.name}"] = lab.solved.read_bytes()
     refuse_key(course, files)
     changes = update(target, files, MANIFEST, dry_run=dry_run)
     stray = {path.relative_to(target).as_posix() for path in source_files(target / "solutions")}

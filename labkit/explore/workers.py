@@ -116,7 +116,7 @@ def _dask(job: Job, scheduler: str) -> Iterator[tuple[int, Submit]]:
     try:
         from distributed import Client
     except ImportError:
-        raise LabkitError("a Dask cluster needs Dask: pip install 'labkit[dask]'") from None
+        raise LabkitError("a Dask cluster needs Dask: pip install distributed") from None
     try:
         client = Client(scheduler, timeout=10, set_as_default=False)
     except (OSError, ValueError, TimeoutError) as error:

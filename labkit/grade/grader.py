@@ -21,7 +21,7 @@ from labkit.grade.grades import UNSCORED, Counterexample, Evidence, Job, PartGra
 from labkit.grade.processes import Child, LoadError, SubmissionError
 from labkit.grade.program import EARLIER
 from labkit.grade.referee import Referee
-from labkit.grade.sandbox import LABKIT, Sandbox
+from labkit.grade.sandbox import LABKIT, Sandbox, library_files
 
 SOURCE_LIMIT = 500_000  # characters of a program
 
@@ -47,7 +47,7 @@ class Outcome:
 def labkit_version() -> str:
     """labkit's version number with a digest of its Python files, so that every change counts."""
     digest = hashlib.sha256()
-    for name in sorted(file.relative_to(LABKIT).as_posix() for file in LABKIT.rglob("*.py")):
+    for name in sorted(file.relative_to(LABKIT).as_posix() for file in library_files() if file.suffix == ".py"):
         digest.update((LABKIT / name).read_bytes().replace(b"\r\n", b"\n"))
     return f"{labkit.__version__}+{digest.hexdigest()[:8]}"
 

@@ -28,7 +28,7 @@ from pathlib import Path
 
 import labkit
 from labkit.catalog import Course, find_course
-from labkit.catalog.course import public_files
+from labkit.catalog.course import public_files, source_files
 from labkit.catalog.importer import VARIABLE
 from labkit.errors import LabkitError
 from labkit.grade import confine
@@ -97,12 +97,17 @@ def _hidden_paths() -> list[str]:
     return sorted({os.path.realpath(folder) for folder in folders if folder.is_dir()})
 
 
+def library_files() -> list[Path]:
+    """The files of this installation of labkit, without the stock course that a wheel carries."""
+    return [path for path in source_files(LABKIT) if not path.is_relative_to(LABKIT / "stock")]
+
+
 def _labkit_paths(course: Course | None) -> list[str]:
     """What there is of labkit: what a node runs on; or, with a course, also what judges a cluster. That includes the
     invariants of the reference protocols, but not their nodes, which are answers to labs."""
     names = set(VISIBLE)
     if course is not None:
-        names |= {path.name for path in LABKIT.iterdir() if path.name not in ("grade", "cli", "protocols")}
+        names |= {path.name for path in LABKIT.iterdir() if path.name not in ("grade", "cli", "protocols", "stock")}
         names |= {"grade/search.py", "protocols/__init__.py"}
         rules = (file for file in LABKIT.glob("protocols/*/*.py") if file.stem not in ("__init__", "captions", "nodes"))
         names |= {str(file.relative_to(LABKIT)) for file in rules}

@@ -1,4 +1,4 @@
-"""A lab's own certificate authority. Needs the package `cryptography` (`pip install labkit[tls]`)."""
+"""A certificate authority for the nodes of one cluster."""
 
 from __future__ import annotations
 
@@ -7,15 +7,12 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from labkit.errors import LabkitError
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-try:
-    from cryptography import x509
-    from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ec
-    from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
-except ImportError:
-    raise LabkitError("creating certificates needs an extra package: pip install 'labkit[tls]'") from None
+from labkit.errors import LabkitError
 
 
 def make_certificates(directory: Path, ids: Sequence[str], days: int) -> list[Path]:

@@ -17,7 +17,7 @@ from nbclient import NotebookClient
 from labkit.catalog import cells
 from labkit.course.scaffold import TEMPLATE
 from tests.grade.course import SANDBOXES
-from tests.harness.suites import LABS, REPOSITORY
+from tests.harness.suites import COURSE, LABS, REPOSITORY
 
 GUIDE = (REPOSITORY / "docs" / "write-a-course.md").read_text("utf-8")
 ANSWER = """
@@ -43,9 +43,27 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
 def test_the_wheel_is_typed_and_names_no_lab(wheel: zipfile.ZipFile) -> None:
     assert "labkit/py.typed" in wheel.namelist()
     # Some labs are called after their topic, which the library must be free to name.
-    names = set(LABS) - {"bully", "paxos", "rpc", "shards", "snapshot", "two-phase-commit"}
+    names = set(LABS) - {
+        "bully",
+        "byzantine",
+        "choose",
+        "gossip",
+        "overload",
+        "paxos",
+        "rpc",
+        "shards",
+        "snapshot",
+        "two-phase-commit",
+    }
     pattern = re.compile("|".join(names).encode())
-    assert not [name for name in wheel.namelist() if name.startswith("labkit/") and pattern.search(wheel.read(name))]
+    library = [name for name in wheel.namelist() if name.startswith("labkit/") and "/stock/" not in name]
+    assert not [name for name in library if pattern.search(wheel.read(name))]
+
+
+def test_the_wheel_carries_the_solved_course_without_mutants_or_cheats(wheel: zipfile.ZipFile) -> None:
+    stock = {name.removeprefix("labkit/stock/") for name in wheel.namelist()}
+    assert {entry.solved.relative_to(REPOSITORY).as_posix() for entry in COURSE.entries} <= stock
+    assert not [name for name in stock if {"mutants", "cheats", "passed", "course.key"} & {*name.split("/")}]
 
 
 def test_the_tutorial_builds_the_checks_of_a_new_lab() -> None:
@@ -71,6 +89,26 @@ def test_every_sandbox_works_from_the_wheel(where: str, wheel: zipfile.ZipFile, 
     code = f"from labkit.grade import sandbox; print(sandbox.LABKIT, sandbox.probe({where!r}).name)"
     done = subprocess.run([python, "-I", "-c", code], capture_output=True, text=True, check=False)
     assert done.stdout.split() == [str(site / "labkit"), where], done.stderr
+
+
+@pytest.mark.slow
+def test_the_wheel_starts_a_learner_and_an_instructor_and_hides_its_answers_from_submissions(
+    wheel: zipfile.ZipFile, tmp_path: Path
+) -> None:
+    python, site = install(wheel, tmp_path / "env")
+    environment = {name: value for name, value in os.environ.items() if name not in ("LABKIT_COURSE", "PYTHONPATH")}
+
+    def run(*arguments: str, folder: str = ".") -> str:
+        done = subprocess.run([python, *arguments], cwd=tmp_path / folder, env=environment, capture_output=True)
+        assert done.returncode == 0, done.stderr.decode()
+        return done.stdout.decode()
+
+    run("-m", "labkit.cli", "start", "--no-lab")
+    run("-c", "from labkit.course import earlier; earlier('rpc', 'StoreNode')", folder="labkit-work/exercises")
+    assert f"{len(LABS)} labs" in run("-m", "labkit.cli", "course", "new", "mine", "--stock")
+    code = "from labkit.grade import sandbox as s; print(s._labkit_paths(s.find_course()), s.library_files())"
+    visible = run("-c", code, folder="mine")
+    assert str(site / "labkit" / "engine") in visible and str(site / "labkit" / "stock") not in visible
 
 
 @pytest.mark.slow

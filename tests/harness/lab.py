@@ -57,7 +57,7 @@ class LabServer:
         self.root = home / "root"
         self.root.mkdir()
         self.token = secrets.token_hex(16)
-        self.port = _free_port()
+        self.port = free_port()
         self.url = f"http://127.0.0.1:{self.port}"
         news = (
             home / "jupyterlab_settings_dir" / "@jupyterlab" / "apputils-extension" / "notification.jupyterlab-settings"
@@ -251,7 +251,7 @@ class Lab:
         page.evaluate("() => window.jupyterapp.commands.execute('docmanager:save')")
 
 
-def _free_port() -> int:
+def free_port() -> int:
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         return probe.getsockname()[1]

@@ -26,4 +26,4 @@ def test_the_container_gets_the_files_of_the_package_and_nothing_of_the_course()
     lines = (REPOSITORY / "Containerfile").read_text().splitlines()
     copied = {name for line in lines if line.startswith("COPY") for name in line.split()[1:-1]}
     sent = {line[1:] for line in (REPOSITORY / ".dockerignore").read_text().splitlines() if line.startswith("!")}
-    assert copied == sent == {"pyproject.toml", "README.md", "LICENSE", "labkit"}
+    assert copied == sent == {"pyproject.toml", "hatch_build.py", "README.md", "LICENSE", "labkit"}

@@ -10,10 +10,10 @@ from pathlib import Path
 
 from labkit.authoring.labs import with_imported
 from labkit.catalog import Course, CourseError, Lab
-from labkit.catalog.course import public_files, source_files
+from labkit.catalog.course import public_files
 from labkit.course.handout import KEY
 from labkit.errors import LabkitError
-from labkit.grade.sandbox import LABKIT
+from labkit.grade.sandbox import LABKIT, library_files
 
 SCRIPTS = ("setup.sh", "run_autograder")
 
@@ -27,7 +27,7 @@ def write(course: Course, lab: Lab, key: str, target: Path) -> None:
     if target.suffix != ".zip":
         raise LabkitError(f"{target} is not the name of a zip file. Give a name that ends in .zip.")
     files = {name: Path(__file__).with_name(name).read_bytes().replace(b"\r\n", b"\n") for name in SCRIPTS}
-    files |= _contents("labkit", LABKIT, source_files(LABKIT))
+    files |= _contents("labkit", LABKIT, library_files())
     files |= _contents("course", course.root, _course_files(course, lab))
     texts = {
         KEY: key,
@@ -61,7 +61,7 @@ def _contents(prefix: str, root: Path, paths: Iterable[Path]) -> dict[str, bytes
 
 
 def _requirements() -> list[str]:
-    return [text for text in importlib.metadata.requires("labkit") or () if "extra ==" not in text]
+    return [text for text in importlib.metadata.requires("labkit-course") or () if "extra ==" not in text]
 
 
 def _course_files(course: Course, lab: Lab) -> list[Path]:

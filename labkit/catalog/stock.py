@@ -1,0 +1,21 @@
+"""Where the stock course is: the course that comes with labkit."""
+
+from pathlib import Path
+
+from labkit.catalog.course import FILE, CourseError
+
+PACKAGED = Path(__file__).resolve().parents[1] / "stock"  # exists only in an installed wheel
+
+
+def stock_folder() -> Path:
+    """The folder with the stock course and `docs/`: a data folder in an installed wheel, or else the clone.
+
+    Only commands that are asked for the stock course call this; `find_course` never falls back on it. Raises
+    `CourseError` if this installation has no course.
+    """
+    clone = PACKAGED.parents[1]
+    if (PACKAGED / FILE).is_file():
+        return PACKAGED
+    if (clone / FILE).is_file() and (clone / "hatch_build.py").is_file():
+        return clone
+    raise CourseError("this installation of labkit has no stock course. Install it from a complete clone or its wheel.")

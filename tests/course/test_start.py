@@ -1,0 +1,115 @@
+"""`labkit start` gives a learner a copy of the course, and never overwrites their work."""
+
+import os
+import secrets
+import signal
+import subprocess
+import sys
+import time
+import urllib.request
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner, Result
+
+from labkit.catalog import read_course
+from labkit.cli import main
+from labkit.course import handout, release, scaffold
+from labkit.course.prerequisites import is_available
+from tests.harness.lab import free_port
+
+NOTEBOOK, CHECKS = "exercises/01-first/first.ipynb", "exercises/01-first/checks.py"
+
+
+def start(*arguments: object) -> Result:
+    return CliRunner().invoke(main, ["start", "--no-lab", *map(str, arguments)])
+
+
+def contents(folder: Path) -> dict[Path, bytes]:
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+@pytest.fixture
+def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The working directory: the source of a course whose second lab builds on its first."""
+    monkeypatch.setenv("LABKIT_COURSE", "")  # so that it is restored
+    folder = scaffold.new_course(tmp_path / "课程 1").root
+    for name in ("first", "second"):
+        scaffold.new_lab(read_course(folder), name)
+    with (folder / "course.toml").open("a") as file:
+        file.write('builds_on = ["first"]\n')
+    monkeypatch.chdir(folder)
+    return folder
+
+
+def test_a_copy_hides_the_answers_that_later_labs_need_and_has_no_others(source: Path) -> None:
+    assert "Copied the course" in start().output
+    copy = read_course(source / "labkit-work")
+    assert [path for path, text in contents(copy.root).items() if b"BEGIN SOLUTION" in text] == [copy.labs[0].solved]
+    assert is_available(copy.labs[0]) and not (copy.root / "solutions").exists()
+
+
+def test_a_second_start_updates_all_but_the_learners_work(source: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    start()
+    copy = source / "labkit-work"
+    (copy / NOTEBOOK).write_text("my work")
+    (copy / "notes.txt").write_text("my notes")
+    (source / CHECKS).write_text((source / CHECKS).read_text() + "# corrected\n")
+    for lab in read_course(source).labs:
+        lab.solved.write_text(lab.solved.read_text().replace("largest number", "greatest number"))
+    monkeypatch.chdir(copy / "exercises")
+    said = start()
+    assert said.exit_code == 0 and NOTEBOOK in said.output and "rename yours" in said.output
+    assert [(copy / name).read_text() for name in (NOTEBOOK, "notes.txt")] == ["my work", "my notes"]
+    assert "# corrected" in (copy / CHECKS).read_text()
+    assert "greatest number" in (copy / "exercises/02-second/second.ipynb").read_text()
+
+
+def test_an_instructors_handout_is_opened_unchanged(source: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    handout.write(read_course(source), target := source.parent / "handout")
+    (target / handout.MANIFEST).unlink()  # as some archivers do
+    before = contents(target)
+    monkeypatch.chdir(target / "exercises")
+    assert start().exit_code == start(target).exit_code == 0
+    assert contents(target) == before
+
+
+def test_a_copy_still_opens_after_its_source_has_gone(source: Path) -> None:
+    start()
+    copy = (source / "labkit-work").rename(source.parent / "moved")
+    (source / "course.toml").unlink()
+    before = contents(copy)
+    assert start(copy).exit_code == 0 and contents(copy) == before
+
+
+def test_a_folder_with_other_files_is_refused(source: Path) -> None:
+    (source / "thesis").mkdir()
+    (source / "thesis" / "draft.tex").touch()
+    said = start("thesis")
+    assert said.exit_code == 2 and "Choose a new or empty folder" in said.output
+    assert os.listdir(source / "thesis") == ["draft.tex"]
+
+
+@pytest.mark.slow
+def test_jupyterlab_opens_on_the_start_page_of_the_copy(source: Path) -> None:
+    port, token = free_port(), secrets.token_hex(8)
+    options = ["--no-browser", f"--port={port}", f"--IdentityProvider.token={token}"]
+    environment = os.environ | {name: str(source / ".jupyter") for name in ("JUPYTER_CONFIG_DIR", "JUPYTER_DATA_DIR")}
+    server = subprocess.Popen([sys.executable, "-m", "labkit.cli", "start", *options], env=environment)
+
+    def get(path: str):
+        headers = {"Authorization": f"token {token}"}
+        return urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}{path}", headers=headers))
+
+    try:
+        while server.poll() is None:
+            try:
+                get("/api/status")
+                break
+            except OSError:
+                time.sleep(0.2)
+        assert release.START in get("/").url
+        assert b"solutions" not in get("/api/contents").read()
+    finally:
+        server.send_signal(signal.SIGTERM)
+        server.wait()
