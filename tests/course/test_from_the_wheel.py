@@ -61,7 +61,7 @@ def test_the_wheel_is_typed_and_names_no_lab(wheel: zipfile.ZipFile) -> None:
 
 
 def test_the_wheel_carries_the_solved_course_without_mutants_or_cheats(wheel: zipfile.ZipFile) -> None:
-    stock = {name.removeprefix("labkit/stock/") for name in wheel.namelist()}
+    stock = {name.removeprefix("labkit/stock/") for name in wheel.namelist() if "/stock/" in name}
     assert {entry.solved.relative_to(REPOSITORY).as_posix() for entry in COURSE.entries} <= stock
     assert not [name for name in stock if {"mutants", "cheats", "passed", "course.key"} & {*name.split("/")}]
 

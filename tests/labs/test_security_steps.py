@@ -1,0 +1,66 @@
+"""The tasks of the unit on security reject the usual mistakes, and accept other correct designs."""
+
+import nbformat
+import pytest
+
+from labkit.course.steps import check_step, find_step
+from tests.notebooks.executor import SOLUTIONS
+
+MAC = """
+def make_tag(key, p):
+    return {tag}
+
+def is_authentic(key, me, p):
+    return {accepts}
+"""
+ALL, CHECK = (
+    "f'{p.sender}|{p.receiver}|{p.number}|{p.payload}'.encode()",
+    "p.receiver == me and p.tag == make_tag(key, p)",
+)
+FRESH = """
+class Guarded(Authenticating):
+    def is_fresh(self, p):
+        {store}.setdefault("seen", [])
+        seen = {store}["seen"]
+        {store}["seen"] = [*seen, {entry}]
+        return {fresh}
+"""
+
+
+def mac(data: str = ALL, accepts: str = CHECK, tag: str = "hmac.new(key, {}, 'sha256').hexdigest()") -> tuple[str, str]:
+    return "authenticate", MAC.format(tag=tag.format(data), accepts=accepts)
+
+
+def fresh(entry: str = "p.tag", rule: str = "{} not in seen", store: str = "self.disk") -> tuple[str, str]:
+    return "reject replays", FRESH.format(store=store, entry=entry, fresh=rule.format(entry))
+
+
+@pytest.mark.parametrize(
+    ("answer", "said"),
+    [
+        (mac(), "✓ The genuine packet"),
+        (mac(tag="hashlib.blake2b({}, key=key).hexdigest()"), "✓ The genuine packet"),
+        (mac("p.payload.encode()"), "changes the sender"),
+        (mac("repr(p).encode()"), "rejects a genuine packet"),
+        (mac(ALL.replace("|", "")), "into packet 12"),
+        (mac(accepts="p.tag == make_tag(key, p)"), "to n3, unchanged"),
+        (mac(accepts="p.receiver == me and make_tag(key, p).startswith(p.tag)"), "removes the tag"),
+        (mac(tag="hashlib.sha256({}).hexdigest()"), "a key of her own"),
+        (mac(tag="hashlib.sha256(key + {}).hexdigest()"), "not computed by a standard MAC"),
+        (mac(tag="hmac.new(key, {}, 'sha256').hexdigest()[:4]"), "too short"),
+        (fresh(), "✓ Every payment"),
+        (fresh(store="vars(self)"), "again after a restart"),
+        (fresh(rule="True"), "a second time"),
+        (fresh("p.payload"), "Which fields identify a packet?"),
+        (fresh("p.number"), "Each sender counts for itself"),
+        (fresh("p.number", "all({} > one for one in seen)"), "It was overtaken"),
+    ],
+)
+def test_an_answer_is_told_what_mallory_does_with_it(answer: tuple[str, str], said: str) -> None:
+    step, code = answer
+    names = {"__name__": "__main__", "_ih": [code]}
+    for cell in nbformat.read(SOLUTIONS / "26-security.ipynb", as_version=4).cells:
+        if cell.id in ("bank", "hmac", "mac", "authenticating"):
+            exec(cell.source, names)
+    exec(code, names)
+    assert said in check_step(find_step(step), names).html
