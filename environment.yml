@@ -1,11 +1,17 @@
-# conda env create -f environment.yml && conda activate labkit
-# Python comes from conda; labkit and all it needs come from pyproject.toml, the one list of dependencies.
+# For conda, mamba and Binder:  conda env create -f environment.yml && conda activate labkit
+# pyproject.toml has the complete list of dependencies; docs/install.md says where these six are used.
 name: labkit
 channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - python>=3.11
+  - python=3.12  # Binder needs one version; labkit runs on 3.11 and later
+  - jupyterlab>=4.4
+  - ipywidgets>=7.7.1
+  - matplotlib>=3.8
+  - networkx>=3.2
+  - nest-asyncio2>=1.7  # the maintained fork of nest-asyncio
+  - pytest>=8.2
   - pip
   - pip:
       - -e .

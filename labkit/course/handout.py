@@ -7,6 +7,7 @@ from pathlib import Path
 
 from labkit.catalog import Course, CourseError, Lab, cells
 from labkit.catalog.course import HIDDEN_SOLUTIONS, public_files, source_files
+from labkit.catalog.stock import PACKAGED
 from labkit.course import progress
 from labkit.course.generated import Changes, Files, update
 from labkit.course.release import generated_files, start_notebook
@@ -37,7 +38,8 @@ def write(
     files = _contents(course, [course.file, *included_files(course)]) | start_notebook(course) | (extra or {})
     for owner in course.entries:
         if week is None or owner.week <= week:
-            files |= _contents(course, public_files(owner)) | generated_files(course, owner)
+            files |= _contents(course, public_files(owner))
+            files |= _contents(course, [owner.notebook]) if course.root == PACKAGED else generated_files(course, owner)
     answers = _answers(course, week, self_study)
     for lab in answers:
         _check_answer(course, lab, answers)
@@ -108,6 +110,8 @@ def _contents(course: Course, paths: Iterable[Path]) -> Files:
 
 
 def _check_answer(course: Course, lab: Lab, answers: list[Lab]) -> None:
+    if all(earlier in answers for earlier in course.prerequisites(lab)):
+        return
     earlier = cells.continued_lab(cells.read(lab.solved))
     if earlier and course.lab(earlier) not in answers:
         raise CourseError(

@@ -10,8 +10,6 @@ import re
 from pathlib import Path
 from typing import Any
 
-import nbformat
-
 from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
 from labkit.course.generated import Changes, Files, update
@@ -44,6 +42,8 @@ def start_notebook(course: Course) -> Files:
 
 def generated_files(course: Course, owner: Unit | Lab) -> Files:
     """The files that are generated for a unit or a lab of the current course."""
+    import nbformat  # slow to import, and a copy of the packaged course does not need it
+
     solved = cells.read(owner.solved)
     if (owner.folder / "captions.py").is_file():
         import_file(owner, "captions")

@@ -12,10 +12,10 @@ PROJECT = tomllib.loads(PYPROJECT.read_text())["project"]
 EVERYTHING = PROJECT["dependencies"] + [text for extra in PROJECT["optional-dependencies"].values() for text in extra]
 
 
-def test_conda_takes_python_from_its_channel_and_the_rest_from_pyproject() -> None:
-    *packages, pip = yaml.safe_load((REPOSITORY / "environment.yml").read_text())["dependencies"]
-    assert packages == [f"python{PROJECT['requires-python']}", "pip"]
-    assert pip == {"pip": ["-e ."]}
+def test_conda_gets_the_versions_that_pyproject_asks_for_and_the_rest_from_there() -> None:
+    python, *packages, _, pip = yaml.safe_load((REPOSITORY / "environment.yml").read_text())["dependencies"]
+    assert python.startswith("python=3.") and pip == {"pip": ["-e ."]}
+    assert len(packages) == 6 and set(packages) <= set(PROJECT["dependencies"])
 
 
 @pytest.mark.parametrize("dependency", EVERYTHING)
