@@ -67,6 +67,8 @@ class Program:
 
     async def start(self, command: list[str]) -> None:
         """Start it. Raises CannotStart if the system refuses."""
+        if not hasattr(os, "killpg"):
+            raise CannotStart("running node programs needs Linux or macOS; on Windows, use WSL")
         self.log.parent.mkdir(parents=True, exist_ok=True)
         try:
             self._process = await asyncio.create_subprocess_exec(

@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import pytest
+
 PAGE = (Path(__file__).parents[2] / "docs" / "first-cluster.md").read_text("utf-8")
 PROGRAM = "\n".join(re.findall(r"^```python\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE))
 
@@ -13,6 +15,7 @@ def test_the_search_finds_the_reordering_that_the_text_describes() -> None:
     assert "n2 goes back to 1" in str(names["found"])
 
 
+@pytest.mark.slow
 def test_the_suggested_fix_passes_the_search() -> None:
     (fix,) = re.findall(r"`(self\.count = [^`]+)`", PAGE)
     fixed = PROGRAM.replace("self.count = msg.value", fix).replace("assert found", "assert not found")

@@ -6,9 +6,11 @@ from pathlib import Path
 import pytest
 
 from labkit.cli import COMMANDS
+from tests.harness.suites import COURSE
 
 REPOSITORY = Path(__file__).parents[2]
 README = (REPOSITORY / "README.md").read_text()
+CONTRIBUTING = (REPOSITORY / "CONTRIBUTING.md").read_text()
 TARGETS = set(re.findall(r"^([a-z-]+):.*##", (REPOSITORY / "Makefile").read_text(), re.MULTILINE))
 (PROGRAM,) = re.findall(r"^```python\n(.*?)^```", README, re.DOTALL | re.MULTILINE)
 
@@ -22,18 +24,27 @@ def test_its_program_runs(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_every_make_target_and_command_that_it_names_exists() -> None:
-    text = README.replace(PROGRAM, "")
+    text = README.replace(PROGRAM, "") + CONTRIBUTING
     assert (
         set(re.findall(r"\bmake ([a-z-]+)`", text)) | set(re.findall(r"^make ([a-z-]+)$", text, re.MULTILINE))
         <= TARGETS
     )
-    assert set(re.findall(r"`(?:\.venv/bin/)?labkit ([a-z-]+)", text)) <= set(COMMANDS)
+    assert set(re.findall(r"(?:`|^(?=labkit [a-z]+(?:$| .*#)))labkit ([a-z-]+)", text, re.MULTILINE)) <= set(COMMANDS)
+
+
+def test_its_table_links_to_every_unit_and_lab_in_order() -> None:
+    for entries, folder in ((COURSE.units, "notebooks"), (COURSE.labs, "exercises")):
+        links = re.findall(rf"\]\(({folder}/[^)]+)\)", README)
+        assert [REPOSITORY / link for link in links] == [entry.notebook for entry in entries]
 
 
 @pytest.mark.parametrize(
     "path",
     sorted(
-        set(re.findall(r"`((?:labkit|notebooks|exercises|solutions|tests|bench|\.ci)/[\w./-]*)`", README))
+        set(
+            re.findall(r"`((?:labkit|notebooks|exercises|solutions|tests|bench|\.ci)/[\w./-]*)`", README + CONTRIBUTING)
+        )
+        | set(re.findall(r"\]\(([\w/-]+\.md)\)", README + CONTRIBUTING))
         | set(re.findall(r"(?:src|srcset)=\"([^\"]+)\"", README))
         | {"LICENSE", "environment.yml", "notebooks/00-start.ipynb"}
     ),
