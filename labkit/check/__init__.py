@@ -1,7 +1,8 @@
 """Checkers: functions from a trace, or the history of its clients, to a verdict with evidence.
 
 `linearizable`, `consistent` (one weaker model) and `consistency` (a table of all) check a `History` of operations on
-single objects, and `serializable` checks transactions. A `Rule` is a property of a whole run.
+single objects, and `serializable` checks transactions. `timeline` shows a history over time, with its faults and what
+went wrong. A `Rule` is a property of a whole run.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -18,7 +19,9 @@ from labkit.check.operation import Op, show
 from labkit.check.past import Past
 from labkit.check.rules import Finding, Rule, first_violation
 from labkit.check.semantics import by_name
+from labkit.check.staleness import lost_writes, stale_reads
 from labkit.check.steps import Call, Envelope, Fields, Step, encoded_size
+from labkit.check.timeline import Timeline, timeline
 from labkit.check.verdict import VIOLATED, Verdict
 from labkit.engine.state import ClusterState
 from labkit.errors import Undecided
@@ -43,6 +46,7 @@ __all__ = [
     "Rule",
     "Specification",
     "Step",
+    "Timeline",
     "Undecided",
     "Verdict",
     "Violation",
@@ -55,10 +59,13 @@ __all__ = [
     "encoded_size",
     "first_violation",
     "linearizable",
+    "lost_writes",
     "no_errors",
     "serializable",
     "session_history",
     "show",
+    "stale_reads",
+    "timeline",
 ]  # fmt: skip
 
 

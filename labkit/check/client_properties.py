@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit.check.explain import explain_violation
+from labkit.check.fault_periods import TRACE_KINDS, nemesis_events
 from labkit.check.history import History
 from labkit.check.invariants import Violation
 from labkit.check.linearizability import Linearizability, linearizable
@@ -45,7 +46,7 @@ def session_history(trace: Trace, meaning: Meaning = by_name, until: int | None 
         else:
             latest[event.node] = [event]
             commands.append(latest[event.node])
-    lines: list[tuple[int, dict[str, Any]]] = []
+    lines = [(e.seq, line) for e in trace.select(*TRACE_KINDS) if e.seq <= last_seq for line in nemesis_events(e)]
     for attempts in commands:
         outcomes = []
         for attempt in attempts:

@@ -17,8 +17,9 @@ from typing import Any
 
 import networkx as nx
 
+from labkit.check.anomalies import Anomaly, Dependency
 from labkit.check.operation import show
-from labkit.check.versions import Anomaly, Dependency, Txn, VersionHistory
+from labkit.check.versions import Txn, VersionHistory
 
 KINDS = ("ww", "wr", "rw", "process", "realtime")
 
@@ -202,19 +203,32 @@ def _explain(facts: VersionHistory, cycle: Cycle, name: str, suffix: str) -> Ano
     cycle = cycle[start:] + cycle[:start]
     steps = tuple(_step(facts, *edge) for edge in cycle)
     names = tuple(step.source for step in steps)
-    keys = {why[0] for _, _, kind, why in cycle if kind in ("ww", "wr", "rw")}
-    alone = {kind for _, _, kind, _ in cycle} <= {"ww", "wr", "rw"}
-    alias = {"G0": "write cycle", "G1c": "circular information flow"}.get(name, "") if alone else ""
-    if name == "G-single" and alone:
-        kinds = sorted(kind for _, _, kind, _ in cycle)
-        alias = "lost update" if len(keys) == 1 and kinds == ["rw", "ww"] and _both_read(facts, cycle) else "read skew"
-    elif name == "G-nonadjacent" and alone:
-        two = sorted(kind for _, _, kind, _ in cycle) == ["rw", "rw", "wr", "wr"]
-        alias = "long fork" if two and len(keys) == 2 else ""
-    elif name == "G2-item" and alone and len(cycle) == 2:
-        alias = "write skew" if len(keys) == 2 else ""
+    alias = _common_name(facts, cycle, name)
     around = " before ".join([*names, names[0]])
+    name = "G2" if alias == "write skew on a predicate" else name
     return Anomaly(name + suffix, alias, names, f"{around}: no order can satisfy this cycle", steps)
+
+
+def _common_name(facts: VersionHistory, cycle: Cycle, name: str) -> str:
+    kinds = sorted(kind for _, _, kind, _ in cycle)
+    keys = {why[0] for _, _, kind, why in cycle if kind in ("ww", "wr", "rw")}
+    if not set(kinds) <= {"ww", "wr", "rw"}:
+        return "stale read" if name == "G-single" and not {"ww", "wr"} & set(kinds) else ""
+    if len(keys) == 1 and kinds in (["rw", "ww"], ["rw", "rw"]) and _both_read(facts, cycle):
+        return "lost update"
+    if name == "G-single":
+        if kinds == ["rw", "wr"] and len(keys) == 2:
+            (reader, _, _, (missed, *_)), (_, _, _, (seen, *_)) = sorted(cycle, key=lambda edge: edge[2])
+            order = [key for f, key, _ in facts.txns[reader - 1].steps if f == "r"]
+            return "observed transaction vanishes" if order.index(seen) < order.index(missed) else "read skew"
+        return "read skew" if len(keys) > 1 else "non-repeatable read" if kinds == ["rw", "wr"] else ""
+    if name == "G-nonadjacent":
+        return "long fork" if kinds == ["rw", "rw", "wr", "wr"] and len(keys) == 2 else ""
+    if name == "G2-item" and len(cycle) == 2 and len(keys) == 2:
+        # Where some rows exist from the start, to find that another does not is the simplest query by a predicate.
+        inserts = facts.initial and all(key not in facts.initial and old is None for *_, (key, old, _) in cycle)
+        return "write skew on a predicate" if inserts else "write skew"
+    return {"G0": "write cycle", "G1c": "circular information flow"}.get(name, "")
 
 
 def _both_read(facts: VersionHistory, cycle: Cycle) -> bool:

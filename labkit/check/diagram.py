@@ -15,7 +15,7 @@ from labkit.display import STYLE, SVG_STYLE, bundle, ink
 from labkit.engine.descriptions import brief
 
 if TYPE_CHECKING:
-    from labkit.check.versions import Anomaly
+    from labkit.check.anomalies import Anomaly
 
 ROW, BAR, RIGHT, TOP = 40, 24, 24, 14
 STEP, CHARACTER = 26.0, 7.0  # between two events; the width of a letter

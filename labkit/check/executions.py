@@ -18,7 +18,7 @@ class _Accesses:
 
     def __init__(self, facts: VersionHistory, numbers: list[int]):
         keys = {key: n for n, key in enumerate(dict.fromkeys(key for txn in facts.txns for _, key, _ in txn.steps))}
-        self.start: tuple[Any, ...] = (None,) * len(keys)
+        self.start: tuple[Any, ...] = tuple(map(facts.first, keys))
         self.reads: dict[int, list[tuple[int, Any]]] = {number: [] for number in numbers}
         for txn, key, version in facts.reads:
             if txn.number in self.reads:

@@ -14,26 +14,28 @@ the shape that Jepsen uses (Kingsbury, jepsen-io/jepsen)::
 | key | the object, where there are several; the processes and the keys are strings or numbers |
 | value | of an invoke: the argument ("cas": [old, new]); of an ok: what was read, if something was |
 | result | of an ok: what was returned, where that is not its value (of "cas": false or 0 if the comparison failed) |
-| time | for the reader and the picture only: the order of the events is what counts. It must not go back |
+| time | for the reader and the picture only: the order of the events is what counts |
 
 Values and keys compare as in JSON: 1 and 1.0 are the same, 1 and true are not.
 
 A transaction has "f": "txn", and its value is a list of ["r", key, value read], ["w", key, value] and ["append", key,
-value]. The events of Jepsen's nemesis are left out. A small history of reads and writes can be drawn as text instead
-(`labkit.check.notation`).
+value]. Faults are events of the process "nemesis" (`labkit.check.fault_periods`). A small history of reads and writes
+can be drawn as text instead (`labkit.check.notation`).
 """
 
 from __future__ import annotations
 
+import gzip
 import json
-import sys
-from array import array
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any
 
+from labkit.check.fault_periods import TRACE_KINDS, FaultPeriod, fault_periods, nemesis_events
+from labkit.check.history_files import read
 from labkit.check.notation import events_of, text_of
-from labkit.check.operation import READS, Op
+from labkit.check.operation import READS, Op, freeze
 from labkit.check.pairing import pair
 from labkit.check.runner import collector_paused
 from labkit.check.semantics import Meaning, by_name
@@ -53,31 +55,33 @@ class History(Displayable):
 
     events: dicts as in the module's table, or a text diagram. independent: whether each value is a pair [key, value],
     as in Jepsen's independent workloads and Maelstrom's lin-kv. None assumes so if no event has a key and some read is
-    invoked with [key, null].
+    invoked with [key, null]. initial: the value of every key before the first operation, or, for transactions, a dict
+    of the keys that have one.
 
     Raises LabkitError, naming the event, if the history is malformed.
     """
 
-    def __init__(self, events: Iterable[dict[str, Any]] | str, *, independent: bool | None = None):
-        self._place: tuple[str, array[int]] | None = None
+    def __init__(self, events: Iterable[dict[str, Any]] | str, *, independent: bool | None = None, initial: Any = None):
+        self.initial = initial
+        self._place: tuple[str, Sequence[int]] | None = None
         self._take(events_of(events) if isinstance(events, str) else list(events), independent)
 
     @classmethod
-    def open(cls, path: str | Path, *, independent: bool | None = None) -> History:
-        """Read a file of JSON lines, or standard input for "-". Raises LabkitError, naming an invalid line."""
+    def open(cls, path: str | Path, *, independent: bool | None = None, initial: Any = None) -> History:
+        """Read a file, or standard input for "-": JSON, EDN or Jepsen's text log, compressed with gzip or not.
+
+        independent, initial: as for `History`; `initial` replaces that of a saved history. Raises LabkitError, naming
+        an invalid line.
+        """
         history = cls.__new__(cls)
         name = "standard input" if str(path) == "-" else str(path)
         with collector_paused():
-            try:
-                if name != str(path):
-                    events, lines = _read(sys.stdin.buffer, name)
-                else:
-                    with open(path, "rb") as file:
-                        events, lines = _read(file, name)
-            except OSError as error:
-                raise LabkitError(f"{path} cannot be read as a history: {error.strerror}") from None
-            history._place = (name, lines)
-            history._take(events, independent)
+            events, lines = read(path, name)
+        saved = None
+        if events and isinstance(events[0], dict) and list(events[0]) == ["initial"]:
+            saved, events, lines = events[0]["initial"], events[1:], lines[1:]
+        history.initial, history._place = saved if initial is None else initial, (name, lines)
+        history._take(events, independent)
         return history
 
     def _take(self, events: list[Any], independent: bool | None) -> None:
@@ -85,17 +89,27 @@ class History(Displayable):
             self.events = events
             self.operations: list[Op] = pair(events, self.place, independent)
 
+    @cached_property
+    def faults(self) -> list[FaultPeriod]:
+        """The faults that the nemesis injected, in order."""
+        return fault_periods(self.events)
+
+    def initial_value(self, key: Any) -> Any:
+        """What a key holds before the first operation; None for nothing. In a dict, "1" also names the key 1."""
+        initial = self.initial
+        return freeze(initial.get(key, initial.get(str(key))) if isinstance(initial, dict) else initial)
+
     def place(self, number: int) -> str:
         """Where an event is, by its number, in words: "event 3", or "h.jsonl, line 4"."""
         return f"event {number}" if self._place is None else f"{self._place[0]}, line {self._place[1][number]}"
 
     @classmethod
-    def of(cls, run: Cluster | Trace, meaning: Meaning = by_name) -> History:
-        """The history of the clients of a cluster or a trace.
+    def of(cls, run: Cluster | Trace, meaning: Meaning = by_name, *, initial: Any = None) -> History:
+        """The history of the clients of a cluster or a trace, with its partitions, crashes, pauses and broken links.
 
         meaning: maps a request and its reply to an operation; the default uses their class and field names
-        (`labkit.check.semantics.by_name`). Raises LabkitError for a request that `meaning` cannot interpret, and for a
-        cluster without a trace.
+        (`labkit.check.semantics.by_name`). initial: as for `History`. Raises LabkitError for a request that `meaning`
+        cannot interpret, and for a cluster without a trace.
         """
         trace = run if isinstance(run, Trace) else run.trace
         if not isinstance(run, Trace) and run.history and not len(trace):
@@ -103,7 +117,10 @@ class History(Displayable):
         replies = {(event.node, event.id): event for event in trace.select("ok", "info")}
         meant: dict[tuple[Any, Any], dict[str, Any] | None] = {}
         events: list[dict[str, Any]] = []
-        for event in trace.select("invoke", "ok", "info"):
+        for event in trace.select("invoke", "ok", "info", *TRACE_KINDS):
+            if event.kind in TRACE_KINDS:
+                events += nemesis_events(event)
+                continue
             call = (event.node, event.id)
             if event.kind == "invoke":
                 reply = replies.get(call)
@@ -118,16 +135,17 @@ class History(Displayable):
                 if line["type"] == "ok" and "result" in said:
                     line["value" if line["f"] in READS or line["f"] == "txn" else "result"] = plain(said["result"])
             events.append(line)
-        return cls(events, independent=False)
+        return cls(events, independent=False, initial=initial)
 
     def drawing(self) -> str:
         """The history as text, a line for each client. Raises LabkitError if it has more than reads and writes."""
         return text_of(self)
 
     def save(self, path: str | Path) -> None:
-        """Write the history as JSON lines."""
-        with open(path, "w", encoding="utf-8") as file:
-            file.writelines(json.dumps(plain(event)) + "\n" for event in self.events)
+        """Write the history as JSON lines, with its faults and initial values; with gzip if the name ends in .gz."""
+        header = [] if self.initial is None else [{"initial": self.initial}]
+        data = "".join(json.dumps(plain(line)) + "\n" for line in [*header, *self.events]).encode()
+        Path(path).write_bytes(gzip.compress(data, mtime=0) if str(path).endswith(".gz") else data)
 
     def __iter__(self) -> Iterator[Op]:
         return iter(self.operations)
@@ -141,26 +159,13 @@ class History(Displayable):
 
     def _as_html(self) -> str:
         from labkit.check.diagram import MOST, figure, picture
+        from labkit.check.timeline_picture import STATUS, draw
 
         words = f"{len(self)} operations by {len({op.process for op in self.operations})} processes"
-        return figure(picture(self.operations), words + (f": the first {MOST}" if len(self) > MOST else ""))
+        if len(self) <= MOST and not self.faults:
+            return figure(picture(self.operations), words)
+        return figure(draw(self, {op: STATUS[op.type] for op in self}, [], words), words)
 
     def _as_text(self) -> str:
         more = [f"  … and {len(self) - SHOWN} more"] if len(self) > SHOWN else []
         return "\n".join([repr(self), *(f"  {op}" for op in self.operations[:SHOWN]), *more])
-
-
-def _read(file: IO[bytes], name: str) -> tuple[list[Any], array[int]]:
-    """The events in a file of JSON lines, and the number of each one's line."""
-    events, numbers = [], array("L")
-    for number, line in enumerate(file, 1):
-        if line.isspace():
-            continue
-        try:
-            events.append(json.loads(line))
-        except RecursionError:
-            raise LabkitError(f"{name}, line {number}: the lists are nested too deeply") from None
-        except ValueError as error:  # also UnicodeDecodeError
-            raise LabkitError(f"{name}, line {number}: invalid JSON ({error})") from None
-        numbers.append(number)
-    return events, numbers

@@ -221,9 +221,6 @@ class SetModel(Specification):
                 unseen.discard(op.value)
         return unseen.isdisjoint
 
-    def show(self, state: Any) -> str:
-        return "{" + ", ".join(sorted(map(show, state))) + "}"
-
 
 class QueueModel(Specification):
     """A first-in first-out queue: "enqueue" of a value; "dequeue" returns the oldest, or null if there is none."""

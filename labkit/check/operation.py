@@ -9,6 +9,7 @@ from labkit.engine.values import in_order, plain
 from labkit.errors import LabkitError
 
 READS = frozenset({"read", "get", "r", "dequeue", "contains", "peek"})  # their invocation has no value of its own
+ITEMS, LETTERS = 16, 120  # of a list and of a string that is shown in full
 
 
 class _Unknown:
@@ -97,9 +98,16 @@ class Op:
 
 
 def show(value: Any) -> str:
-    """Format a value for a verdict: tuples as lists, strings without quotes."""
-    if isinstance(value, tuple):
-        return "[" + ", ".join(show(item) for item in value) + "]"
+    """Format a value for a verdict: tuples as lists, strings without quotes, long ones without their middle."""
+    if isinstance(value, tuple | frozenset):
+        items = value if isinstance(value, tuple) else in_order(value)
+        if len(items) <= ITEMS:
+            words = list(map(show, items))
+        else:
+            words = [*map(show, items[:3]), f"… {len(items) - 9:,} more …", *map(show, items[-6:])]
+        return ("[{}]" if isinstance(value, tuple) else "{{{}}}").format(", ".join(words))
+    if isinstance(value, str) and len(value) > LETTERS:
+        return repr(f"{value[:20]} … {value[-60:]}")
     if isinstance(value, str) and value and all(c.isalnum() or c in "_-." for c in value):
         return value
     return "nil" if value is None else repr(value)

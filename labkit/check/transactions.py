@@ -10,13 +10,14 @@ from typing import Any
 
 import networkx as nx
 
+from labkit.check.anomalies import ALLOWED, Anomaly, Dependency
 from labkit.check.dependencies import cycles, dependencies, part
 from labkit.check.executions import serial_order, snapshot_order, versions_known
 from labkit.check.history import History
 from labkit.check.operation import Op
 from labkit.check.runner import MAX_STEPS, Budget, collector_paused
 from labkit.check.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED, Verdict
-from labkit.check.versions import Anomaly, Dependency, VersionHistory, gather
+from labkit.check.versions import VersionHistory, gather
 from labkit.errors import LabkitError
 
 CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
@@ -24,13 +25,12 @@ CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
 LEVELS: dict[str, tuple[str, ...]] = {
     "read-uncommitted": ("G0", "duplicate elements", "cyclic versions", "garbage read"),
     "read-committed": ("G1a", "G1b", "G1c", "dirty update", "incompatible order", "future read"),
-    "snapshot-isolation": ("internal", "G-single", "G-nonadjacent", "lost update", "no snapshots"),
-    "serializable": ("G2-item", "no serial order"),
+    "snapshot-isolation": ("internal", "G-single", "G-nonadjacent", "lost update", "fractured read", "no snapshots"),
+    "serializable": ("G2-item", "G2", "no serial order"),
     "strong-session-serializable": tuple(f"{name}-process" for name in (*CYCLES, "no serial order")),
     "strict-serializable": tuple(f"{name}-realtime" for name in (*CYCLES, "no serial order")),
 }
 WORKLOADS = ("list-append", "rw-register")
-SHOWN = 8  # anomalies that are told in words; the data has all
 
 
 @dataclass(frozen=True, repr=False)
@@ -47,15 +47,35 @@ class Isolation(Verdict):
     transactions: dict[str, Op]
     order: tuple[str, ...] = ()
 
+    def examples(self) -> dict[str, Anomaly]:
+        """The simplest anomaly of each kind, by its common name or else Adya's, worst first. A cycle without a common
+        name is left out if an anomaly that has one rules out the same levels."""
+
+        def size(anomaly: Anomaly) -> tuple[int, bool, int]:
+            calls = (self.transactions[name].call for name in anomaly.transactions)
+            return len(anomaly.transactions), any(step.kind == "ww" for step in anomaly.steps), sum(map(len, calls))
+
+        named = {rules_out(anomaly.name)[0] for anomaly in self.anomalies if anomaly.known_as}
+        kinds: dict[str, list[Anomaly]] = {}
+        for anomaly in sorted(self.anomalies, key=lambda a: (-len(rules_out(a.name)), a.rank)):
+            if anomaly.known_as or not anomaly.steps or rules_out(anomaly.name)[0] not in named:
+                kinds.setdefault(anomaly.kind, []).append(anomaly)
+        return {kind: min(some, key=size) for kind, some in kinds.items()}
+
+    def explain(self, anomaly: Anomaly) -> str:
+        """An anomaly in a few lines: its names and meaning, its transactions, and what they did."""
+        names = () if anomaly.exhaustive else anomaly.transactions
+        lines = [
+            f"{name} = process {self.transactions[name].process}: {self.transactions[name].call}" for name in names
+        ]
+        lines += [f"{n}. {step.words}" for n, step in enumerate(anomaly.steps, 1)] or [anomaly.words]
+        allowed = f"Allowed by {ALLOWED[anomaly.kind]}, forbidden" if anomaly.kind in ALLOWED else "Forbidden"
+        return "\n  ".join([f"{anomaly.title}: {anomaly.meaning} {allowed} by {rules_out(anomaly.name)[0]}.", *lines])
+
     def text(self) -> str:
         lines = [super().text()]
         lines += [f"  {SIGNS[outcome]} {level}" for level, outcome in self.levels.items()]
-        shown = self.anomalies[:SHOWN]
-        lines += [line for anomaly in shown for line in f"\n{anomaly}".split("\n")]
-        lines += [f"\n… and {len(self.anomalies) - SHOWN} more"] if len(self.anomalies) > SHOWN else []
-        for name in dict.fromkeys(name for anomaly in shown for name in anomaly.transactions):
-            lines.append(f"  {name} = process {self.transactions[name].process}: {self.transactions[name].call}")
-        return "\n".join(lines)
+        return "\n".join(lines + [f"\n{self.explain(anomaly)}" for anomaly in self.examples().values()])
 
     def document(self) -> dict[str, Any]:
         return super().document() | {
@@ -82,8 +102,8 @@ class Isolation(Verdict):
         rows = "".join(f"<tr><td>{SIGNS[o]} {o}</td><td>{escape(level)}</td></tr>" for level, o in self.levels.items())
         parts = [f'<p class="said {self.outcome}">{SIGNS[self.outcome]} {escape(super().text())}</p>']
         parts.append(f"<table>{rows}</table>")
-        for anomaly in self.anomalies[:SHOWN]:
-            words = escape(str(anomaly)).replace("\n", "<br>")
+        for anomaly in self.examples().values():
+            words = escape(self.explain(anomaly)).replace("\n", "<br>")
             drawn = image(cycle_picture(anomaly, self.transactions), anomaly.words) if anomaly.steps else ""
             parts.append(f"<p>{words}</p>{drawn}")
         return f'<div class="labkit-verdict"><style>{STYLE}</style>{"".join(parts)}</div>'
@@ -105,24 +125,23 @@ def serializable(
     linearizable_keys: whether each key is known to be linearizable, which constrains the order of its versions.
     max_steps: the budget of the search that an ambiguous history needs; beyond it the verdict is "unknown".
 
-    An anomaly is reported only if the history proves it. Raises LabkitError for other kinds of history, and if the same
-    value is written to a key twice.
+    A key starts with its value in `history.initial`, or as null. An anomaly is reported only if the history proves it.
+    Raises LabkitError for other kinds of history, and if the same value is written to a key twice.
     """
     history = history if isinstance(history, History) else History(history)
     if consistency not in LEVELS:
         raise LabkitError(f"unknown isolation level {consistency!r}: choose one of {', '.join(LEVELS)}")
-    operations = list(history)
     if model is None:
-        appends = any(step[0] == "append" for op in operations if op.f == "txn" for step in op.value or ())
+        appends = any(step[0] == "append" for op in history if op.f == "txn" for step in op.value or ())
         model = "list-append" if appends else "rw-register"
     if model not in WORKLOADS:
         raise LabkitError(f"unknown transaction workload {model!r}: choose list-append or rw-register")
     with collector_paused():
-        return _judge(operations, model, consistency, linearizable_keys, Budget(max_steps))
+        return _judge(history, model, consistency, linearizable_keys, Budget(max_steps))
 
 
-def _judge(operations: list[Op], model: str, consistency: str, linearizable_keys: bool, budget: Budget) -> Isolation:
-    facts = gather(operations, model, linearizable_keys)
+def _judge(history: History, model: str, consistency: str, linearizable_keys: bool, budget: Budget) -> Isolation:
+    facts = gather(history, model, linearizable_keys)
     graph = dependencies(facts)
     found = _sorted(_without_doubles([*facts.anomalies, *cycles(facts, graph)]))
     levels, order, more = _levels(facts, graph, found, budget)
@@ -130,7 +149,7 @@ def _judge(operations: list[Op], model: str, consistency: str, linearizable_keys
     outcome = levels[consistency]
     against = [anomaly for anomaly in found if consistency in rules_out(anomaly.name)]
     if outcome == VIOLATED:
-        names = ", ".join(dict.fromkeys(f"{a.name} ({a.known_as})" if a.known_as else a.name for a in against))
+        names = ", ".join(dict.fromkeys(anomaly.kind for anomaly in against))
         why = f"The history contains anomalies that {consistency} forbids: {names}."
     elif outcome == HOLDS:
         why = f"The {len(graph)} transactions that took effect contain no anomaly that {consistency} forbids."
@@ -155,7 +174,8 @@ def _sorted(anomalies: list[Anomaly]) -> list[Anomaly]:
 
 
 def _without_doubles(anomalies: list[Anomaly]) -> list[Anomaly]:
-    """A lost update that is a cycle as well is told once, with its cycle."""
+    """A lost update is told once: with its cycle, if that rules out as much."""
+    anomalies = [a for a in anomalies if (a.name, a.known_as) != ("G2-item", "lost update")]
     told = {frozenset(a.transactions): a for a in anomalies if a.known_as == "lost update"}
     return [a for a in anomalies if not (a.name == "lost update" and frozenset(a.transactions) in told)]
 
@@ -208,7 +228,7 @@ def _impossible(name: str, time_kind: str, graph: nx.DiGraph, facts: VersionHist
     )
     words = f"no execution of the {len(names)} transactions {what}{time_words} explains their reads"
     words += " (the search was exhaustive)"
-    return Anomaly(f"{name}-{time_kind}" if time_kind else name, "", names, words)
+    return Anomaly(f"{name}-{time_kind}" if time_kind else name, "", names, words, exhaustive=True)
 
 
 __all__ = ["LEVELS", "Anomaly", "Dependency", "Isolation", "serializable"]

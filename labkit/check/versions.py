@@ -1,55 +1,23 @@
 """What transactions wrote, which of their writes was read by whom, and in which order the versions of a key came.
 
 Two workloads tell enough (Kingsbury and Alvaro, "Elle", VLDB 2020): with *list-append* each read of a key shows the
-order of all appends before it; with *rw-register* only a part of the order is known: the initial version (null) comes
-first, and within a transaction what was read comes before what is then written. Each value is written to a key once.
+order of all appends before it; with *rw-register* only a part of the order is known: the initial version comes first,
+and within a transaction what was read comes before what is then written. Each value is written to a key once.
 """
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
 import networkx as nx
 
+from labkit.check.anomalies import Anomaly
+from labkit.check.history import History
 from labkit.check.operation import Op, show
 from labkit.errors import LabkitError
-
-NOBODY = -1  # the writer of the initial version
-
-
-@dataclass(frozen=True)
-class Dependency:
-    """One edge of an anomaly: `source` comes before `target`, because of `kind` ("ww", "wr", "rw", "process" or
-    "realtime")."""
-
-    source: str
-    target: str
-    kind: str
-    words: str
-    key: Any = None
-
-
-@dataclass(frozen=True)
-class Anomaly:
-    """A pattern of transactions that an isolation level forbids.
-
-    name: Adya's (1999) where it has one, such as "G-single"; known_as: its common name, such as "lost update";
-    transactions: those concerned, by name; words: what happened; steps: the edges of its cycle, if it is one.
-    """
-
-    name: str
-    known_as: str
-    transactions: tuple[str, ...]
-    words: str
-    steps: tuple[Dependency, ...] = ()
-
-    def __str__(self) -> str:
-        alias = f" ({self.known_as})" if self.known_as else ""
-        lines = [f"{self.name}{alias}: {self.words}", *(f"  {n}. {step.words}" for n, step in enumerate(self.steps, 1))]
-        return "\n".join(lines)
 
 
 @dataclass(eq=False)
@@ -80,6 +48,7 @@ class VersionHistory:
     writer: who wrote each (key, value). reads: what each transaction read that it had not itself written, as (reader,
     key, version), where a version is the value last written. after: for each key, the versions known to follow each
     version directly. anomalies: what can be told without a cycle. complete: whether the order of the versions is known.
+    rereads: like `reads`, where a register had changed since the first read. initial: each key's initial value, if any.
     """
 
     txns: list[Txn]
@@ -89,6 +58,17 @@ class VersionHistory:
     anomalies: list[Anomaly] = field(default_factory=list)
     lists: dict[tuple[int, Any, Any], tuple[Any, ...]] = field(default_factory=dict)
     complete: bool = True
+    rereads: list[tuple[Txn, Any, Any]] = field(default_factory=list)
+    initial: dict[Any, Any] = field(default_factory=dict)
+    reported: set[tuple[Any, ...]] = field(default_factory=set)
+
+    def initial_versions(self, key: Any, lists: bool) -> tuple[Any, ...]:
+        """The versions of a key that precede all transactions: the elements of its initial list, or its value."""
+        return self.initial.get(key, ()) if lists else (self.initial.get(key),)
+
+    def first(self, key: Any) -> Any:
+        """The version that a key has before the first transaction."""
+        return (None, *self.initial_versions(key, self.complete))[-1]
 
     def took_effect(self) -> set[int]:
         """The numbers of the transactions that committed, or of which somebody saw a write."""
@@ -99,45 +79,38 @@ class VersionHistory:
 
     def report(self, name: str, known_as: str, words: str, *txns: Txn) -> None:
         names = tuple(dict.fromkeys(txn.name for txn in txns))
-        if not any(a.name == name and a.transactions == names for a in self.anomalies):
+        if (name, known_as, names) not in self.reported:
+            self.reported.add((name, known_as, names))
             self.anomalies.append(Anomaly(name, known_as, names, words))
 
 
-def transactions_of(operations: Iterable[Op]) -> list[Txn]:
+def transactions_of(operations: Iterable[Op], place: Callable[[int], str]) -> list[Txn]:
     """Number the transactions. Raises LabkitError for an operation that is none."""
     txns = []
     for number, op in enumerate(operations, 1):
         if op.f != "txn":
-            raise LabkitError(f'{op} is not a transaction: its "f" is {op.f!r}, not "txn"')
+            raise LabkitError(f'{place(op.invoked)}: {op} is not a transaction: its "f" is {op.f!r}, not "txn"')
         done = op.result if op.type == "ok" and isinstance(op.result, tuple) else op.value
         steps = [(f, key, value) for f, key, value in done or ()]
         asked = [(f, key, None if f == "r" else value) for f, key, value in op.value or ()]
         if asked and [(f, key, None if f == "r" else value) for f, key, value in steps] != asked:
-            raise LabkitError(f"{op}: the completion does not match the invoked transaction ({show(op.value)})")
+            raise LabkitError(f"{place(op.invoked)}: the completion, {op}, does not match the invocation")
         txns.append(Txn(number, op, {"ok": True, "fail": False, "info": None}[op.type], steps))
     return txns
 
 
-def gather(operations: Iterable[Op], model: str, linearizable_keys: bool = False) -> VersionHistory:
+def gather(history: History, model: str, linearizable_keys: bool = False) -> VersionHistory:
     """The facts of a list-append or rw-register history. Raises LabkitError if it is neither."""
-    facts = VersionHistory(transactions_of(operations))
     lists = model == "list-append"
+    facts = VersionHistory(transactions_of(history, history.place), complete=lists)
+    for key in dict.fromkeys(key for txn in facts.txns for _, key, _ in txn.steps):
+        if (initial := history.initial_value(key)) is not None:
+            if lists and not isinstance(initial, tuple):
+                raise LabkitError(f"the initial value of {show(key)} is {show(initial)}, but list-append needs a list")
+            facts.initial[key] = initial
     for txn in facts.txns:
-        for f, key, value in txn.steps:
-            if f == ("w" if lists else "append"):
-                raise LabkitError(f"{txn}: {f!r} is not allowed in a {model} history")
-            if f == "r":
-                continue
-            if value is None:
-                raise LabkitError(
-                    f"{txn} writes null to {show(key)}, which is every key's initial value; write a different value"
-                )
-            other = facts.writer.setdefault((key, value), txn)
-            if other is not txn or list(txn.writes()).count((key, value)) > 1:
-                raise LabkitError(
-                    f"{other.name} and {txn.name} both write {show(value)} to {show(key)}: the order can be inferred "
-                    "only if each value is written to a key at most once"
-                )
+        if wrong := _register_writes(txn, facts, model):
+            raise LabkitError(f"{history.place(txn.op.invoked)}: {wrong}")
     for txn in facts.txns:
         if txn.committed:
             (_internal_lists if lists else _internal_registers)(txn, facts)
@@ -146,7 +119,31 @@ def gather(operations: Iterable[Op], model: str, linearizable_keys: bool = False
         _order_by_time(facts)
     _read_anomalies(facts)
     _lost_updates(facts)
+    if not lists:
+        _fractured_reads(facts)
     return facts
+
+
+def _register_writes(txn: Txn, facts: VersionHistory, model: str) -> str:
+    """Record what a transaction writes. Returns why it cannot be judged, or ""."""
+    lists = model == "list-append"
+    for f, key, value in txn.steps:
+        if f == ("w" if lists else "append"):
+            return f"{txn}: {f!r} is not allowed in a {model} history"
+        if f == "r":
+            if lists and not isinstance(value, tuple | None):
+                return f"{txn} read {show(value)}: in a list-append history a read must return a list"
+            continue
+        if value is None or value in facts.initial_versions(key, lists):
+            what = "null" if value is None else f"the initial value, {show(value)},"
+            return f"{txn} writes {what} to {show(key)}, which no read could tell from no write; write another value"
+        if (key, value) in facts.writer:
+            return (
+                f"{facts.writer[key, value].name} and {txn.name} both write {show(value)} to {show(key)}: the order "
+                "can be inferred only if each value is written to a key at most once"
+            )
+        facts.writer[key, value] = txn
+    return ""
 
 
 def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
@@ -160,13 +157,16 @@ def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
                 known[key] = (*known[key], value)
             continue
         got = () if value is None else value
-        if not isinstance(got, tuple):
-            raise LabkitError(f"{txn} read {show(value)}: in a list-append history a read must return a list")
         mine = own.get(key, ())
         if (key in known and got != known[key]) or got[len(got) - len(mine) :] != mine:
             wanted = f"{show(known[key])}" if key in known else f"a list that ends in {show(mine)}"
             words = f"{txn.name} read {show(key)} = {show(got)}, but after its own earlier steps it should be {wanted}"
-            facts.report("internal", "internal inconsistency", words, txn)
+            if got[len(got) - len(mine) :] != mine:
+                facts.report("internal", "internal inconsistency", words, txn)
+            elif mine:  # its own appends are there, but what it read of others has changed
+                facts.report("internal", "non-repeatable read", words, txn)
+            else:
+                _report_reread(facts, txn, key, known[key], got)
             mine = ()
         known[key] = got
         if len(set(got)) < len(got):
@@ -194,6 +194,12 @@ def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
             facts.reads.append((txn, key, version))
 
 
+def _report_reread(facts: VersionHistory, txn: Txn, key: Any, before: Any, after: Any) -> None:
+    """A transaction read two values of a key that it had not written. An absent row that appears is a phantom."""
+    words = f"{txn.name} read {show(key)} = {show(before)}, and then {show(key)} = {show(after)}"
+    facts.report("internal", "phantom" if before in (None, ()) else "non-repeatable read", words, txn)
+
+
 def _internal_registers(txn: Txn, facts: VersionHistory) -> None:
     now: dict[Any, Any] = {}
     own: set[Any] = set()
@@ -202,7 +208,10 @@ def _internal_registers(txn: Txn, facts: VersionHistory) -> None:
             now[key] = value
             own.add(key)
             continue
-        if key in now and now[key] != value:
+        if key in now and now[key] != value and key not in own:
+            _report_reread(facts, txn, key, now[key], value)
+            facts.rereads.append((txn, key, value))
+        elif key in now and now[key] != value:
             words = (
                 f"{txn.name} read {show(key)} = {show(value)}, but after its own earlier steps it should be "
                 f"{show(now[key])}"
@@ -241,7 +250,7 @@ def _order_lists(facts: VersionHistory) -> None:
     for key in dict.fromkeys([*longest, *committed]):
         if key in torn:
             continue
-        order = longest[key][0] if key in longest else ()
+        order = max(longest[key][0] if key in longest else (), facts.initial.get(key, ()), key=len)
         chain: list[Any] = [None, *order]
         follows: dict[Any, list[Any]] = {a: [b] for a, b in itertools.pairwise(chain)}
         follows.setdefault(chain[-1], []).extend(committed.get(key, ()))  # committed, and not in the longest read
@@ -270,12 +279,11 @@ def _dirty_updates(facts: VersionHistory, key: Any, order: tuple[Any, ...]) -> N
 
 
 def _order_registers(facts: VersionHistory) -> None:
-    """null comes first; and what a transaction read, or wrote, comes before what it then writes."""
+    """The initial version comes first; and what a transaction read, or wrote, comes before what it then writes."""
     effective = facts.took_effect()
-    facts.complete = False
     for (key, value), txn in facts.writer.items():
         if txn.number in effective:
-            _precedes(facts, key, None, value)
+            _precedes(facts, key, facts.first(key), value)
     for txn in facts.txns:
         now: dict[Any, Any] = {}
         for f, key, value in txn.steps if txn.committed is not False else ():
@@ -290,7 +298,7 @@ def _order_registers(facts: VersionHistory) -> None:
         if not nx.is_directed_acyclic_graph(graph):
             cycle = [a for (a,), _ in nx.find_cycle(graph)]
             words = f"the versions of {show(key)} form a cycle: {' < '.join(show(v) for v in [*cycle, cycle[0]])}"
-            facts.report("cyclic versions", "", words, *(facts.writer[key, v] for v in cycle if v is not None))
+            facts.report("cyclic versions", "", words, *filter(None, (facts.writer.get((key, v)) for v in cycle)))
             facts.after[key] = {}
 
 
@@ -316,13 +324,18 @@ def _precedes(facts: VersionHistory, key: Any, old: Any, new: Any) -> None:
 def _read_anomalies(facts: VersionHistory) -> None:
     """G1a, G1b, and reads of what nobody wrote."""
     last = {(txn.number, key): value for txn in facts.txns for key, value in txn.writes()}
-    for reader, key, version in facts.reads:
+    for reader, key, version in [*facts.reads, *facts.rereads]:
         whole = facts.lists.get((reader.number, key, version))
         shown = show(whole if whole is not None else version)
-        for value in whole if whole is not None else [version]:
+        values, initial = (version,) if whole is None else whole, facts.initial_versions(key, whole is not None)
+        if values[: len(initial)] == initial:
+            values = values[len(initial) :]
+        elif whole is not None or version is None:
+            words = f"{reader.name} read {show(key)} = {shown}, but its initial value is {show(facts.initial[key])}"
+            facts.report("garbage read", "", words, reader)
+            continue
+        for value in values:
             writer = facts.writer.get((key, value))
-            if value is None:
-                continue
             if writer is None:
                 words = f"{reader.name} read {show(key)} = {shown}, but no transaction wrote {show(value)}"
                 facts.report("garbage read", "", words, reader)
@@ -347,3 +360,23 @@ def _lost_updates(facts: VersionHistory) -> None:
             whole = facts.lists.get((txn.number, key, version), version)
             words = f"{other.name} and {txn.name} both read {show(key)} = {show(whole)}, and both wrote {show(key)}"
             facts.report("lost update", "", words, other, txn)
+
+
+def _fractured_reads(facts: VersionHistory) -> None:
+    """Two transactions wrote the same two registers, and a third read one register from each (Bailis and others 2014,
+    "Scalable atomic visibility with RAMP transactions"). No snapshot looks like that, whichever of them came first."""
+    keys = {txn: {key for key, _ in txn.writes()} for txn in facts.txns}
+    for reader, group in itertools.groupby(facts.reads, key=lambda read: read[0]):
+        sources = [(key, value, facts.writer[key, value]) for _, key, value in group if (key, value) in facts.writer]
+        for (x, a, one), (y, b, two) in itertools.combinations(sources, 2):
+            if one is two or not (one.committed and two.committed and {x, y} <= keys[one] & keys[two]):
+                continue
+            first, last = sorted((one.op, two.op), key=lambda op: op.completed or 0)
+            name = "observed transaction vanishes" if last is one.op else "read skew"
+            if last.invoked < (first.completed or 0) and (last.completed or 0) < reader.op.invoked:
+                name = "dirty write"  # they overlapped, and left this mixture behind
+            words = (
+                f"{one.name} and {two.name} both wrote {show(x)} and {show(y)}, but {reader.name} read {show(x)} = "
+                f"{show(a)} from {one.name}, and then {show(y)} = {show(b)} from {two.name}"
+            )
+            facts.report("fractured read", name, words, one, two, reader)
