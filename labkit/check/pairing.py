@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import pairwise
 from typing import Any
 
 from labkit.check.operation import READS, UNKNOWN, Op, freeze
@@ -11,6 +12,7 @@ from labkit.errors import LabkitError
 TYPES = ("invoke", "ok", "fail", "info")
 CONDITIONAL = ("cas", "acquire", "release")  # their result says whether they succeeded
 NEMESIS = ("nemesis", ":nemesis")  # who makes the faults in Jepsen's histories
+FEW = 12  # events among which even a small step back in time may span half of the history
 Place = Callable[[int], str]  # of an event by its number, in words: "h.jsonl, line 3"
 
 
@@ -19,19 +21,13 @@ def pair(events: list[Any], place: Place, independent: bool | None) -> list[Op]:
     or that does not fit those before it."""
     for number, event in enumerate(events):
         _check(event, number, place)
+    _check_order(events, place)
     if independent is None:
         independent = _looks_independent(events)
     pending: dict[Any, tuple[int, dict[str, Any]]] = {}
     found: list[Op] = []
-    last: float | None = None
     for number, event in enumerate(events):
-        time, process, kind = event.get("time"), event["process"], event["type"]
-        if time is not None:
-            if last is not None and time < last:
-                raise LabkitError(
-                    f"{place(number)}: time {time} is earlier than the preceding time {last}; sort the events by time"
-                )
-            last = time
+        process, kind = event["process"], event.get("type")
         if process in NEMESIS:
             continue
         if kind == "invoke":
@@ -51,6 +47,20 @@ def pair(events: list[Any], place: Place, independent: bool | None) -> list[Op]:
         found.append(_op(invoke, start, None, None, independent, place))
     found.sort(key=lambda op: op.invoked)
     return found
+
+
+def _check_order(events: list[Any], place: Place) -> None:
+    """Threads read the clock before they log, so times may step back a little. A leap back over half of the history
+    means that several logs were joined, and then the order of the events says nothing about real time."""
+    timed = [(event["time"], n) for n, event in enumerate(events) if isinstance(event.get("time"), int | float)]
+    if len(timed) < FEW:
+        return
+    half = (max(timed)[0] - min(timed)[0]) / 2
+    for (before, _), (time, number) in pairwise(timed):
+        if before - time > half:
+            raise LabkitError(
+                f"{place(number)}: time {time} is much earlier than the preceding time {before}; sort the events by time"
+            )
 
 
 def _op(

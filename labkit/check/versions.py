@@ -163,11 +163,11 @@ def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
             words = f"{txn.name} read {show(key)} = {show(got)}, but after its own earlier steps it should be {wanted}"
             if got[len(got) - len(mine) :] != mine:
                 facts.report("internal", "internal inconsistency", words, txn)
+                mine = ()
             elif mine:  # its own appends are there, but what it read of others has changed
                 facts.report("internal", "non-repeatable read", words, txn)
             else:
                 _report_reread(facts, txn, key, known[key], got)
-            mine = ()
         known[key] = got
         if len(set(got)) < len(got):
             twice = next(item for item in got if got.count(item) > 1)
