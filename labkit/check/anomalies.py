@@ -7,6 +7,7 @@ from typing import Any
 
 # The anomalies that have a common name, the most telling first: a further name for each, and what it means.
 TEXTBOOK = {
+    "garbage read": ("", "a transaction read a value that nobody wrote (or that is missing from the initial values)."),
     "write cycle": ("dirty write", "each transaction overwrote a write of the other."),
     "aborted read": ("", "a transaction read a write that was then rolled back."),
     "intermediate read": ("", "a transaction read a value that its writer replaced before it committed."),

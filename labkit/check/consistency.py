@@ -103,7 +103,7 @@ def consistent(
     if consistency == "linearizable":
         return linearizable(history, model, max_steps=max_steps)
     operations = [op for op in history if op.type != "fail"]
-    judge = models.find(model, operations)
+    judge = models.find(model, operations, history)
     with judging(judge, operations, history.place):
         return _judge(operations, judge, consistency, max_steps)
 

@@ -10,7 +10,7 @@ the shape that Jepsen uses (Kingsbury, jepsen-io/jepsen)::
 |---|---|
 | process | who asked: one request at a time. A process whose outcome was unknown may go on |
 | type | "invoke"; then "ok", "fail" (it did not happen), or "info" (nobody knows whether it did, or will) |
-| f | what was asked: "read", "write", "cas", "append", "enqueue", "acquire", "txn", … |
+| f | what was asked: "read", "write", "cas", "append", "enqueue", "acquire", "txn", …; a transaction needs none |
 | key | the object, where there are several; the processes and the keys are strings or numbers |
 | value | of an invoke: the argument ("cas": [old, new]); of an ok: what was read, if something was |
 | result | of an ok: what was returned, where that is not its value (of "cas": false or 0 if the comparison failed) |
@@ -25,6 +25,7 @@ can be drawn as text instead (`labkit.check.notation`).
 
 from __future__ import annotations
 
+import copy
 import gzip
 import json
 from collections.abc import Iterable, Iterator, Sequence
@@ -54,12 +55,14 @@ class History(Displayable):
     """The operations of a system's clients. Iteration yields them (`Op`) in order of invocation.
 
     events: dicts as in the module's table, or a text diagram. independent: whether each value is a pair [key, value],
-    as in Jepsen's independent workloads and Maelstrom's lin-kv. None assumes so if no event has a key and some read is
-    invoked with [key, null]. initial: the value of every key before the first operation, or, for transactions, a dict
-    of the keys that have one.
+    as in Jepsen's independent workloads and Maelstrom's lin-kv. None assumes so if no event has a key and even reads
+    are invoked with pairs. initial: the value of every key before the first operation, or, for transactions, a dict of
+    the keys that have one.
 
     Raises LabkitError, naming the event, if the history is malformed.
     """
+
+    from_jepsen = False  # whether it was read from a file in one of Jepsen's formats
 
     def __init__(self, events: Iterable[dict[str, Any]] | str, *, independent: bool | None = None, initial: Any = None):
         self.initial = initial
@@ -76,7 +79,7 @@ class History(Displayable):
         history = cls.__new__(cls)
         name = "standard input" if str(path) == "-" else str(path)
         with collector_paused():
-            events, lines = read(path, name)
+            events, lines, history.from_jepsen = read(path, name)
         saved = None
         if events and isinstance(events[0], dict) and list(events[0]) == ["initial"]:
             saved, events, lines = events[0]["initial"], events[1:], lines[1:]
@@ -86,7 +89,7 @@ class History(Displayable):
 
     def _take(self, events: list[Any], independent: bool | None) -> None:
         with collector_paused():
-            self.events = events
+            self.events, self._independent = events, independent
             self.operations: list[Op] = pair(events, self.place, independent)
 
     @cached_property
@@ -98,6 +101,14 @@ class History(Displayable):
         """What a key holds before the first operation; None for nothing. In a dict, "1" also names the key 1."""
         initial = self.initial
         return freeze(initial.get(key, initial.get(str(key))) if isinstance(initial, dict) else initial)
+
+    def with_unknown_nil(self) -> History:
+        """The same history as Knossos reads it: a read that returned nil does not say what it saw."""
+        nil = {op.completed for op in self if op.f in ("read", "get") and op.type == "ok" and op.result is None}
+        other = copy.copy(self)
+        events = [event | {"type": "info"} if number in nil else event for number, event in enumerate(self.events)]
+        other._take(events, self._independent)
+        return other
 
     def place(self, number: int) -> str:
         """Where an event is, by its number, in words: "event 3", or "h.jsonl, line 4"."""

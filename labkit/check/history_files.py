@@ -8,6 +8,7 @@ import re
 import sys
 import zlib
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -20,12 +21,14 @@ STRING = r'"(?:[^"\\]|\\.)*"'
 # What matters for finding where an EDN value ends: strings, characters, comments and brackets.
 STRUCTURE = re.compile(rf"{STRING}|\\.|;[^\n]*|[\[\](){{}}\"]", re.DOTALL)
 BETWEEN = re.compile(r"(?:[\s,]+|;[^\n]*|#[A-Za-z][\w./-]*)*")  # two events: also tags, such as #jepsen.history.Op
+PLAIN = re.compile(r"\{([\w\s,:\[\]./-]*)\}")  # a map of keywords, numbers and vectors, as most events are
 # A line of history.txt, or of jepsen.log after the logger's prefix: process, type, f, and the rest.
 LOGGED = re.compile(r"(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+(\S+)\s*(.*)")
 
 
-def read(path: str | Path, name: str) -> tuple[list[Any], list[int]]:
-    """The events in a file ("-": standard input), and the number of each one's line. name: the file's, for errors."""
+def read(path: str | Path, name: str) -> tuple[list[Any], list[int], bool]:
+    """The events in a file ("-": standard input), the number of each one's line, and whether the format is one of
+    Jepsen's rather than JSON lines. name: the file's, for errors."""
     try:
         data = sys.stdin.buffer.read() if str(path) == "-" else Path(path).read_bytes()
         data = gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data
@@ -35,13 +38,13 @@ def read(path: str | Path, name: str) -> tuple[list[Any], list[int]]:
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise LabkitError(f"{name}, line {line}: this is not UTF-8 text, as JSON, EDN and Jepsen's logs are") from None
-    if re.match(r'[\s\[]*(\{\s*("|$)|$)', text):
+    if is_json := re.match(r'[\s\[]*(\{\s*("|$)|$)', text):
         found = list(_values(text, name, "JSON", json.JSONDecoder().raw_decode))
     elif text[_skip(text, 0) :][:1] in ("[", "(", "{", ""):
         found = list(_values(text, name, "EDN", _next_edn))
     else:
         found = list(_logged(text, name))
-    return [event for _, event in found], [line for line, _ in found]
+    return [event for _, event in found], [line for line, _ in found], not is_json or "[" in is_json[0]
 
 
 def _skip(text: str, at: int) -> int:
@@ -73,12 +76,23 @@ def _values(text: str, name: str, language: str, decode: Callable[[str, int], tu
 def _next_edn(text: str, start: int) -> tuple[Any, int]:
     if text[start] != "{":
         raise ValueError(f"an event must be a map, but here is {text[start : start + 20].split()[0]!r}")
+    if plain := PLAIN.match(text, start):
+        with suppress(ValueError, TypeError):
+            return _by_json(plain[1]), plain.end()
     depth = 0
     for found in STRUCTURE.finditer(text, start):
         depth += (found[0] in "[({") - (found[0] in "])}")
         if not depth:
             return _edn(text[start : found.end()])[0], found.end()
     raise ValueError("this map is never closed")
+
+
+def _by_json(body: str) -> dict[Any, Any]:
+    """A shortcut for a `PLAIN` map, several times as fast as the EDN parser. Raises ValueError if it does not apply."""
+    words = body.replace(",", " ").replace("[", " [ ").replace("]", " ] ").split()
+    text = ",".join(f'"{word[1:]}"' if word[0] == ":" else "null" if word == "nil" else word for word in words)
+    items = json.loads(f"[{text}]".replace("[,", "[").replace(",]", "]"))
+    return dict(zip(items[::2], items[1::2], strict=True))
 
 
 @cache

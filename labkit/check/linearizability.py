@@ -4,17 +4,19 @@ and Wing 1990)."""
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labkit.check import models
+from labkit.check.diagram import MOST, figure, violation_picture
 from labkit.check.greedy import decide
 from labkit.check.history import History
-from labkit.check.operation import Op, show, thaw
+from labkit.check.operation import ITEMS, Op, show, thaw
 from labkit.check.pruning import clusters, reads_ahead
 from labkit.check.runner import MAX_STEPS, Budget, judging
 from labkit.check.search import Linearization, SearchPlan, follow, prepare, search
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, describe
+from labkit.display import bundle
 
 MEMORY = 600_000_000  # bytes for what is remembered, about
 REPEATED = 200  # steps per operation to find the largest prefix, where the verdict needed a look at later answers
@@ -28,7 +30,7 @@ class Linearizability(Verdict):
     linearizations: for each object (by its key) its operations in an order that explains the answers: all of them if
     the history is linearizable, else the largest prefix that can be explained. key: the object that is at fault.
     operation: the operation whose answer cannot be explained. states: what the object could hold, in words, when
-    that operation had to have taken effect.
+    that operation had to have taken effect. history: the history, if it is too long to draw and has a violation.
     """
 
     linearizations: dict[Any, list[Op]]
@@ -37,6 +39,7 @@ class Linearizability(Verdict):
     operation: Op | None = None
     states: tuple[str, ...] = ()
     decisions: int = 0
+    history: History | None = field(default=None, compare=False)
 
     @property
     def linearization(self) -> list[Op]:
@@ -44,7 +47,8 @@ class Linearizability(Verdict):
         return self.linearizations.get(self.key) or next(iter(self.linearizations.values()), [])
 
     def text(self) -> str:
-        lines = [super().text()]
+        overview = self._overview()
+        lines = [super().text().replace(self.why, f"{overview.sentence} {self.why}") if overview else super().text()]
         if self.operation is not None:
             before = self.linearization
             if len(before) > 8:
@@ -64,10 +68,16 @@ class Linearizability(Verdict):
         }  # fmt: skip
 
     def _as_html(self) -> str:
-        from labkit.check.diagram import figure, violation_picture
-
         svg = violation_picture(self.operations, self.linearization, self.operation)
-        return figure(svg, self.text().splitlines()[0], self.outcome)
+        overview = self._overview()
+        return (bundle(overview)["text/html"] if overview else "") + figure(svg, super().text(), self.outcome)
+
+    def _overview(self) -> Any:
+        """The `Timeline` of a long history with lost writes or stale reads; otherwise None."""
+        from labkit.check.timeline import timeline
+
+        found = self.history and timeline(self.history, self.model, max_steps=0)
+        return found if found and (found.lost or found.stale) else None
 
 
 def linearizable(
@@ -85,9 +95,11 @@ def linearizable(
     """
     history = history if isinstance(history, History) else History(history)
     operations = [op for op in history if op.type != "fail"]
-    model = models.find(model, operations)
+    model = models.find(model, operations, history)
     with judging(model, operations, history.place):
-        return _judge(operations, model, max_steps)
+        verdict = _judge(operations, model, max_steps)
+    long = verdict.outcome == VIOLATED and len(history) > MOST and type(model) in models.MODELS.values()
+    return replace(verdict, history=history) if long else verdict
 
 
 def _judge(operations: list[Op], model: Any, max_steps: int) -> Linearizability:
@@ -172,6 +184,14 @@ def _may_be_unobserved(plan: SearchPlan, found: Linearization, model: Any) -> bo
     return plan.observable is not None and any(state is not None and not plan.observable(state) for state in states)
 
 
+def _lacking(read: Op, states: list[Any]) -> frozenset[Any]:
+    """What a read lacks of a set that is too large to show."""
+    large = states and all(isinstance(state, frozenset) and len(state) > ITEMS for state in states)
+    return (
+        frozenset.intersection(*states).difference(read.result) if large and type(read.result) is tuple else frozenset()
+    )
+
+
 def _violation(
     key: Any,
     plan: SearchPlan,
@@ -188,7 +208,8 @@ def _violation(
     states = tuple(dict.fromkeys(words(state) for state, _ in found.states))
     if _may_be_unobserved(plan, found, model):
         states += ("a value that no client saw",)
-    listed = ", ".join(states[:SHOWN]) + (f" and {len(states) - SHOWN} more" if len(states) > SHOWN else "")
+    most = SHOWN if max(map(len, states), default=0) < 30 else 3
+    listed = ", ".join(states[:most]) + (f" and {len(states) - most} more" if len(states) > most else "")
     where = "" if key is None else f" of {show(key)}"
     could = "the only possible value" if len(states) == 1 else "the possible values"
     why = (
@@ -198,6 +219,8 @@ def _violation(
     if _is_unheard(plan, found):
         value = wrong.value[0] if wrong.f == "cas" else wrong.result
         why = f"{wrong} cannot take effect: no client had tried to write {show(value)} before it returned."
+    elif lacking := _lacking(wrong, [state for state, _ in found.states]):
+        why = f"{wrong} lacks elements that the set{where} held by then: {show(lacking)}."
     elif not alone:
         why = f"No order explains {wrong} together with the later results; values tried{where}: {listed}."
     return Linearizability(

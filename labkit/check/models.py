@@ -27,6 +27,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from labkit.check.history import History
 from labkit.check.operation import UNKNOWN, Op, freeze, show
 from labkit.errors import LabkitError
 
@@ -293,14 +294,12 @@ MODELS: dict[str, Callable[..., Specification]] = {
 }
 
 
-def find(model: Any, operations: Iterable[Op]) -> Any:
+def find(model: Any, operations: Iterable[Op], history: History | None = None) -> Any:
     """Resolve a model's name, or validate a custom model. Raises LabkitError if it is invalid or does not support an
-    operation of the history."""
+    operation. history: that of the operations; it gives a named model its initial value, and errors their place."""
     operations = list(operations)
     if isinstance(model, str):
-        if model not in MODELS:
-            raise LabkitError(f"unknown model {model!r}: choose one of {', '.join(MODELS)}, or write your own class")
-        model = _store_of(operations) if model == "kv" else MODELS[model]()
+        model = _named(model, operations, history)
     if isinstance(model, type):
         model = model()
     if not hasattr(model, "start") or not callable(getattr(model, "step", None)):
@@ -312,23 +311,48 @@ def find(model: Any, operations: Iterable[Op]) -> Any:
             f"{type(model).__name__}.start is None, which step returns for an impossible result: use a different "
             "initial state"
         )
-    known = getattr(model, "operations", ())
     for op in operations:
-        if known and op.f not in known:
-            raise LabkitError(f"the model {model.name} has no operation {op.f!r} ({op}); it has {', '.join(known)}")
-        if known and op.f == "cas" and not (isinstance(op.value, tuple) and len(op.value) == 2):
-            raise LabkitError(f"the value of a cas must be [old, new], not {show(op.value)} ({op})")
-        if isinstance(model, QueueModel) and op.f == "enqueue" and op.value is None:
-            raise LabkitError(f"null is what an empty queue returns, so it cannot be enqueued ({op})")
+        if wrong := _unsupported(model, op):
+            raise LabkitError(wrong if history is None else f"{history.place(op.invoked)}: {wrong}")
     return model
 
 
-def _store_of(operations: list[Op]) -> KeyValueModel:
+def _unsupported(model: Any, op: Op) -> str:
+    known = getattr(model, "operations", ())
+    if known and op.f not in known:
+        return f"the model {model.name} has no operation {op.f!r} ({op}); it has {', '.join(known)}"
+    if known and op.f == "cas" and not (isinstance(op.value, tuple) and len(op.value) == 2):
+        return f"the value of a cas must be [old, new], not {show(op.value)} ({op})"
+    if isinstance(model, QueueModel) and op.f == "enqueue" and op.value is None:
+        return f"null is what an empty queue returns, so it cannot be enqueued ({op})"
+    if isinstance(model, SetModel) and op.f in ("read", "get") and op.type == "ok":
+        return "" if isinstance(op.result, Iterable | None) else f"a read of a set must return a list ({op})"
+    return ""
+
+
+def _named(name: str, operations: list[Op], history: History | None) -> Specification:
+    if name not in MODELS:
+        raise LabkitError(f"unknown model {name!r}: choose one of {', '.join(MODELS)}, or write your own class")
+    initial, *others = {history.initial_value(op.key) for op in operations} if history and operations else [None]
+    if others:
+        raise LabkitError(f"the model {name} needs one initial value for all keys; only transactions can have several")
+    if name == "kv":
+        return _store_of(operations, initial)
+    if initial is None:
+        return MODELS[name]()
+    if name in ("lock", "mutex"):
+        raise LabkitError(f"a {name} starts free, so it can have no initial value")
+    if name in ("set", "queue") and not isinstance(initial, tuple | frozenset):
+        raise LabkitError(f"the initial value of a {name} must be a list, such as [1, 2], not {show(initial)}")
+    return MODELS[name](initial)
+
+
+def _store_of(operations: list[Op], initial: Any) -> KeyValueModel:
     """The key-value store of a history: whether it holds lists, and how a missing key reads."""
     got = [op.result for op in operations if op.f in ("get", "read") and op.type == "ok"]
     put = {op.value for op in operations if op.f in ("put", "write")}
-    empty = "" in got and None not in got and "" not in put
-    return KeyValueModel("" if empty else None, lists=any(isinstance(value, tuple) for value in got))
+    empty = initial is None and "" in got and None not in got and "" not in put
+    return KeyValueModel("" if empty else initial, lists=any(isinstance(value, tuple) for value in got))
 
 
 def start_of(model: Any) -> Any:

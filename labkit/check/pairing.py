@@ -20,7 +20,8 @@ def pair(events: list[Any], place: Place, independent: bool | None) -> list[Op]:
     """The operations of events, in order of invocation. Raises LabkitError, with its place, for an event that is none,
     or that does not fit those before it."""
     for number, event in enumerate(events):
-        _check(event, number, place)
+        if wrong := _what_is_wrong(event):
+            raise LabkitError(f"{place(number)}: {wrong}")
     _check_order(events, place)
     if independent is None:
         independent = _looks_independent(events)
@@ -31,6 +32,8 @@ def pair(events: list[Any], place: Place, independent: bool | None) -> list[Op]:
         if process in NEMESIS:
             continue
         if kind == "invoke":
+            if event.get("f") in (None, "read", "write") and "key" not in event and _has_steps(event.get("value")):
+                event = event | {"f": "txn", "alias": event.get("f")}
             if process in pending:
                 raise LabkitError(
                     f"{place(number)}: process {process} invokes {event['f']!r} while its "
@@ -58,9 +61,7 @@ def _check_order(events: list[Any], place: Place) -> None:
     half = (max(timed)[0] - min(timed)[0]) / 2
     for (before, _), (time, number) in pairwise(timed):
         if before - time > half:
-            raise LabkitError(
-                f"{place(number)}: time {time} is much earlier than the preceding time {before}; sort the events by time"
-            )
+            raise LabkitError(f"{place(number)}: the time leaps back from {before} to {time}; sort the events by time")
 
 
 def _op(
@@ -87,8 +88,10 @@ def _op(
 
 
 def _what_does_not_fit(invoke: dict[str, Any], event: dict[str, Any]) -> str:
-    if event["f"] != invoke["f"]:
+    if event.get("f") not in (None, invoke["f"], invoke.get("alias")):
         return f"process {invoke['process']} invoked {invoke['f']!r}, but {event['f']!r} completes"
+    if event["type"] == "ok" and invoke["f"] == "txn" and (wrong := _what_is_wrong_in_transaction(event)):
+        return wrong
     if event["type"] == "ok" and "key" in event and freeze(event["key"]) != freeze(invoke.get("key")):
         return f"the invocation has key {invoke.get('key')!r}, but the completion has key {event['key']!r}"
     return ""
@@ -96,7 +99,7 @@ def _what_does_not_fit(invoke: dict[str, Any], event: dict[str, Any]) -> str:
 
 def _split(event: dict[str, Any], number: int, place: Place) -> tuple[Any, Any]:
     value = event.get("value")
-    if not isinstance(value, list | tuple) or len(value) != 2:
+    if not isinstance(value, list | tuple) or not _is_pair(value):
         raise LabkitError(
             f"{place(number)}: in this history a value must be a pair [key, value], but here it is {value!r}"
         )
@@ -108,16 +111,25 @@ def _looks_independent(events: list[Any]) -> bool:
     if any("key" in event for event in own):
         return False
     values = [event.get("value") for event in own if event["type"] in ("invoke", "ok")]
-    reads = [event.get("value") for event in own if event["type"] == "invoke" and event["f"] in READS]
-    pairs = all(isinstance(value, list | tuple) and len(value) == 2 for value in values)
-    return pairs and any(value[1] is None for value in reads)
+    if not all(map(_is_pair, values)):
+        return False
+    return any(
+        event.get("f") in (*READS, "acquire", "release") or (event.get("f") == "cas" and _is_pair(event["value"][1]))
+        for event in own
+        if event["type"] == "invoke"
+    )
 
 
-def _check(event: Any, number: int, place: Place) -> None:
-    """Raises LabkitError unless this is an event."""
-    wrong = _what_is_wrong(event)
-    if wrong:
-        raise LabkitError(f"{place(number)}: {wrong}")
+def _is_pair(value: Any) -> bool:
+    return isinstance(value, list | tuple) and len(value) == 2
+
+
+def _is_step(step: Any) -> bool:
+    return isinstance(step, list | tuple) and len(step) == 3 and step[0] in ("r", "w", "append")
+
+
+def _has_steps(value: Any) -> bool:
+    return isinstance(value, list | tuple) and bool(value) and all(map(_is_step, value))
 
 
 def _what_is_wrong(event: Any) -> str:
@@ -126,31 +138,31 @@ def _what_is_wrong(event: Any) -> str:
     process, kind, f = event.get("process"), event.get("type"), event.get("f")
     if process in NEMESIS:
         return ""
-    for name in ("process", "type", "f"):
+    for name in ("process", "type"):
         if name not in event:
             return f"the event has no {name!r}"
+    if f is None and kind == "invoke" and not _has_steps(event.get("value")):
+        return "the event has no 'f', and its value is not a transaction"
     if kind not in TYPES:
         return f"type {kind!r} is not one of {', '.join(TYPES)}"
-    if not isinstance(f, str):
+    if not isinstance(f, str | None):
         return f"f is {f!r}; it must be the operation's name, such as 'read'"
     if isinstance(process, bool) or not isinstance(process, str | int):
         return f"process {process!r} is neither a string nor an integer"
     time = event.get("time")
     if time is not None and (isinstance(time, bool) or not isinstance(time, int | float)):
         return f"time {time!r} is not a number"
-    if f == "txn":
+    if f == "txn" and kind == "invoke":
         return _what_is_wrong_in_transaction(event)
     return ""
 
 
 def _what_is_wrong_in_transaction(event: dict[str, Any]) -> str:
     steps = event.get("value")
-    if steps is None and event["type"] in ("fail", "info"):
-        return ""
     if not isinstance(steps, list | tuple):
         return 'a transaction\'s value must be a list such as [["r", "x", null], ["w", "x", 1]]'
     for step in steps:
-        if not isinstance(step, list | tuple) or len(step) != 3 or step[0] not in ("r", "w", "append"):
+        if not _is_step(step):
             return (
                 f'{step!r} is not a valid step of a transaction: use ["r", key, value], ["w", key, value] or '
                 '["append", key, value]'

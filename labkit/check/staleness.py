@@ -97,7 +97,7 @@ def _missed_additions(writes: list[Op], reads: list[Op]) -> Missed:
     spans = []  # from when, and until when, each addition has to be visible
     for op in additions:
         undoing = (o for o in others if _end(o) > op.invoked and (o.f not in ("remove", "delete") or _removes(o, op)))
-        shown = seen.get(op.value, inf) if times[op.value] == 1 else inf
+        shown = seen.get(op.value, inf) if times[op.value] == 1 and not others else inf
         since = min(_end(op), shown if shown > op.invoked else inf)
         spans.append((op, since, min((other.invoked for other in undoing), default=inf)))
     for read in reads:

@@ -10,7 +10,7 @@ from typing import Any
 from labkit.check.diagram import image
 from labkit.check.history import History
 from labkit.check.linearizability import linearizable
-from labkit.check.models import MODELS
+from labkit.check.models import MODELS, KeyValueSpec
 from labkit.check.operation import Op
 from labkit.check.runner import MAX_STEPS_PER_RUN
 from labkit.check.staleness import Staleness
@@ -118,7 +118,7 @@ def _model_of(history: History) -> str | None:
 def _objects(found: Timeline, model: Any, max_steps: int) -> None:
     """Fill in what a history of reads and writes shows; if no read misses a write, ask the checker."""
     history, clock = found.history, Clock(found.history)
-    if isinstance(model, str) or type(model) in MODELS.values():
+    if isinstance(model, str) or type(model) in (*MODELS.values(), KeyValueSpec):
         _missed(found, Staleness(history), clock)
     if found.examples:
         found.outcome = VIOLATED
@@ -132,10 +132,7 @@ def _objects(found: Timeline, model: Any, max_steps: int) -> None:
         found.sentence = f"The history is not linearizable, as a result shows {_when(history, clock, [wrong])}"
         return
     said = "The history is linearizable." if verdict else "The search could not decide whether it is linearizable."
-    if found.reads and found.acknowledged:
-        reads, writes = _count(found.reads, "read"), _count(found.acknowledged, "acknowledged write")
-        said = f"{reads} found nothing stale and nothing lost among {writes}. {said}"
-    found.sentence = said
+    found.sentence = f"{found.sentence} {said}".strip()
 
 
 def _missed(found: Timeline, staleness: Staleness, clock: Clock) -> None:
@@ -169,6 +166,10 @@ def _missed(found: Timeline, staleness: Staleness, clock: Clock) -> None:
             "Stale read: a read misses a write that had taken effect before the read began.\n"
             f"{told(write)}{seen}\n{told(read)}"
         )
+    if not sentences and found.reads and found.acknowledged:
+        if all(staleness.final[write.key] for write in staleness.acknowledged):
+            sentences.append(f"0 of {_count(found.acknowledged, 'acknowledged write')} are gone.")
+        sentences.append(f"0 of {_count(found.reads, 'read')} are stale.")
     found.sentence = " ".join(sentences)
 
 
