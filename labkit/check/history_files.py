@@ -38,7 +38,7 @@ def read(path: str | Path, name: str) -> tuple[list[Any], list[int], bool]:
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise LabkitError(f"{name}, line {line}: this is not UTF-8 text, as JSON, EDN and Jepsen's logs are") from None
-    if is_json := re.match(r'[\s\[]*(\{\s*("|$)|$)', text):
+    if is_json := re.match(r'[\s\[]*(\{\s*("|$)|(?<=\[)\d|$)', text):
         found = list(_values(text, name, "JSON", json.JSONDecoder().raw_decode))
     elif text[_skip(text, 0) :][:1] in ("[", "(", "{", ""):
         found = list(_values(text, name, "EDN", _next_edn))

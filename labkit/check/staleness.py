@@ -2,8 +2,8 @@
 
 A read *misses* a write if the write was acknowledged, or seen by another read, before the read began, and the read
 returns a state from before the write. No linearizable history has such a read. The *final reads* of a key are each
-process's last, among those that began after the last acknowledged write of the history. An acknowledged write is *lost*
-if all final reads miss it. A read is *stale* if it misses a write that is not lost.
+process's last, among those that began after the last acknowledged write of the history and not during a partition. An
+acknowledged write is *lost* if all final reads miss it. A read is *stale* if it misses a write that is not lost.
 """
 
 from __future__ import annotations
@@ -38,6 +38,7 @@ class Staleness:
         self.missed: dict[Op, list[Op]] = {}
         self.final: dict[Any, list[Op]] = {}
         quiet = max(map(_end, self.acknowledged), default=-1)
+        partitions = [(fault.start, fault.end or inf) for fault in history.faults if fault.kind == "partition"]
         for key, ops in by_key.items():
             reads, writes = [op for op in ops if op.f in READS and op.type == "ok"], [o for o in ops if o.f in WRITES]
             if any(op.f not in (*READS, *WRITES, "contains") for op in ops):
@@ -46,14 +47,16 @@ class Staleness:
                 self.missed.update(_missed_additions(writes, reads))
             else:
                 self.missed.update(_missed_overwrites(writes, reads, history.initial_value(key)))
-            self.final[key] = list({read.process: read for read in reads if read.invoked > quiet}.values())
-        self.lost = self._lost()
+            late = [op for op in reads if op.invoked > quiet and not any(a < op.invoked < b for a, b in partitions)]
+            self.final[key] = list({read.process: read for read in late}.values())
+        self.lost = self._lost(bool(history.faults))
         lost = set(self.lost)
         firsts = ((read, next((w for w in self.missed.get(read, ()) if w not in lost), None)) for read in history)
         self.stale = {read: write for read, write in firsts if write is not None}
 
-    def _lost(self) -> list[Op]:
-        """A reader that has lagged before may simply lack the last writes yet. They do not count on its word alone."""
+    def _lost(self, faults: bool) -> list[Op]:
+        """Unless a later write has survived, a missed write may be merely late. It is taken to be, if all its final
+        readers have lagged before, or if it is a register's and there was no fault."""
         lagged, before = set(), dict[Any, list[Op]]()
         for read, writes in self.missed.items():
             if not set(before.get((read.process, read.key), ())) <= set(writes):
@@ -62,12 +65,12 @@ class Staleness:
         misses = Counter(write for reads in self.final.values() for read in reads for write in self.missed[read])
         checked = [write for write in self.acknowledged if self.final[write.key]]
         newest = max((write.invoked for write in checked if not misses[write]), default=-1)
-        return [
-            write
-            for write in checked
-            if misses[write] == len(self.final[write.key])
-            and (_end(write) < newest or any(read.process not in lagged for read in self.final[write.key]))
-        ]
+
+        def may_be_late(write: Op) -> bool:
+            lagging = all(read.process in lagged for read in self.final[write.key])
+            return _end(write) > newest and (lagging or not (faults or write.f in ADDITIONS))
+
+        return [write for write in checked if misses[write] == len(self.final[write.key]) and not may_be_late(write)]
 
 
 def lost_writes(history: History) -> list[Op]:

@@ -14,7 +14,7 @@ from labkit.check.models import MODELS, KeyValueSpec
 from labkit.check.operation import Op
 from labkit.check.runner import MAX_STEPS_PER_RUN
 from labkit.check.staleness import Staleness
-from labkit.check.timeline_picture import LOOKS, STATUS, Clock, draw
+from labkit.check.timeline_picture import LOOKS, STATUS, Clock, draw, process_name
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict
 from labkit.display import STYLE, Displayable
 from labkit.errors import LabkitError
@@ -129,7 +129,7 @@ def _objects(found: Timeline, model: Any, max_steps: int) -> None:
         found.statuses[wrong] = "anomaly"
         found.numbered.append(wrong)
         found.examples["not linearizable"] = f"Not linearizable: no order explains every result.\n{verdict.why}"
-        found.sentence = f"The history is not linearizable, as a result shows {_when(history, clock, [wrong])}"
+        found.sentence = f"The history is not linearizable: an impossible result came {_when(history, clock, [wrong])}"
         return
     said = "The history is linearizable." if verdict else "The search could not decide whether it is linearizable."
     found.sentence = f"{found.sentence} {said}".strip()
@@ -141,7 +141,8 @@ def _missed(found: Timeline, staleness: Staleness, clock: Clock) -> None:
     found.statuses |= dict.fromkeys(found.lost, "lost") | dict.fromkeys(found.stale, "stale")
 
     def told(op: Op) -> str:
-        return f"{op}, {'answered' if op.type == 'ok' else 'sent'} {clock.words(op.completed or op.invoked)}"
+        when = clock.words(op.completed or op.invoked)
+        return f"{process_name(op.process)}: {op.call}, {'answered' if op.type == 'ok' else 'sent'} {when}"
 
     sentences = []
     if lost := found.lost:
@@ -209,8 +210,10 @@ def _when(history: History, clock: Clock, operations: list[Op]) -> str:
     during = [fault for fault in history.faults if fault.start < last and (fault.end is None or fault.end > first)]
     following = [fault for fault in history.faults if fault.start > last and operations[0].f not in ("read", "get")]
     named = [
-        f"{fault.label} {clock.words(fault.start, fault.end)}" + (", never repaired" if fault.end is None else "")
+        f"{fault.label}, {clock.words(fault.start, fault.end)}" + (" and to the end" if fault.end is None else "")
         for fault in during[:2] or following[:1]
     ] + ([f"and {len(during) - 2} more"] if len(during) > 2 else [])
-    faults = f" ({'at that time' if during else 'next fault'}: {'; '.join(named)})" if named else ""
-    return f"{clock.words(min(ends), last)}{faults}."
+    faults = f" {'Meanwhile' if during else 'Afterwards'}: {'; '.join(named)}." if named else ""
+    processes = {op.process for op in operations}
+    only = f", all for {process_name(*processes)}" if len(processes) == 1 and len(operations) > 1 else ""
+    return f"{clock.words(min(ends), last)}{only}.{faults}"

@@ -1,4 +1,4 @@
-"""A whole history along a time axis, as SVG. Marks that touch are merged, so their number does not grow with it."""
+"""A whole history along a time axis, as SVG. Marks that touch are merged, so that any length stays readable."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ STATUS = {"ok": "ok", "fail": "failed", "info": "unknown"}  # of an operation th
 # For each status, in drawing order: its colour, its bar's top and height in the row, and its words in the legend.
 LOOKS = {
     "ok": ("blue", 6, 12, "ok"),
-    "failed": ("line", 20, 5, "failed: did not happen"),
+    "failed": ("muted", 20, 3, "failed: did not happen"),
     "unknown": ("amber", 20, 5, "unknown: no answer"),
     "stale": ("fault", 6, 12, "stale"),
     "lost": ("fault", 6, 12, "acknowledged, then lost"),
-    "anomaly": ("fault", 6, 12, "in an anomaly"),
+    "anomaly": ("fault", 6, 12, "in an anomaly that was found"),
 }
 # So that colour is not the only difference: a dot, a cross and a triangle above the bar.
 SIGNS = {"stale": "m-2.5 0a2.5 2.5 0 1 0 5 0a2.5 2.5 0 1 0 -5 0", "lost": "m-3 -3l6 6m0 -6l-6 6",
@@ -67,14 +67,14 @@ class _Canvas:
         self.by_process = len({op.process for op in history}) <= ROWS
         names = list(dict.fromkeys(map(self.row_name, history)))
         self.rows = {name: row for row, name in enumerate(sorted(names, key=_natural))}
-        self.left = 24 + LETTER * max(map(len, names), default=4)
+        self.left = 24 + LETTER * max([6, *map(len, names)])
         times = [time for op in history for time in clock.span(op) if time is not None] or [0.0]
         times += [clock.at[fault.start] for fault in history.faults if clock.at[fault.start] < max(times)][-1:]
         self.first, self.last = min(times), max(times) if max(times) > min(times) else min(times) + 1
         self.parts: list[str] = []
 
     def row_name(self, op: Op) -> str:
-        return brief(str(op.process) if self.by_process else f"every {op.f}", 24)
+        return brief(process_name(op.process) if self.by_process else f"every {op.f}", 24)
 
     def x(self, time: float | None) -> float:
         share = 1.0 if time is None else (time - self.first) / (self.last - self.first)
@@ -90,6 +90,11 @@ class _Canvas:
     def sign(self, x: float, y: float, status: str) -> None:
         colours = ink(fill="fault", stroke="fault")
         self.parts.append(f'<path d="M{x:.1f} {y:.0f}{SIGNS[status]}" stroke-width="1.5" {colours}/>')
+
+
+def process_name(process: str | int) -> str:
+    """A process in words: Jepsen's are mere numbers."""
+    return process if isinstance(process, str) else f"process {process}"
 
 
 def _natural(name: str) -> tuple[str, int, str]:
@@ -141,7 +146,7 @@ def _faults(canvas: _Canvas, history: History) -> int:
         lane = next((n for n, taken in enumerate(lanes) if taken <= min(x, start)), len(lanes))
         if lane < LANES:
             lanes[lane : lane + 1] = [max(end, x + LETTER * len(label))]
-        bands.append((start, max(1.5, end - start), lane, x, label))
+        bands.append((start, max(1.5, end - start - 1.5), lane, x, label))
     top = 16 + LINE * len(lanes)
     for start, width, lane, _, _ in bands:
         y = 8 + LINE * min(lane, LANES)
@@ -184,7 +189,8 @@ def _operations(canvas: _Canvas, statuses: dict[Op, str], top: int) -> None:
             if status in SIGNS and start - signed >= 7:
                 canvas.sign(start + 1, y + 1, status)
                 signed = start
+        shapes = (f"M{a:.1f} {y + offset}H{b - (b - a > 4):.1f}v{height}H{a:.1f}z" for a, b, _ in bars)
+        canvas.parts.append(f'<path d="{"".join(shapes)}" {ink(fill=colour)}/>')
         for start, end, call in bars:
-            canvas.box(start, y + offset, end - start - (end - start > 4), height, colour)
             if call and 5.8 * len(call) + 6 < end - start:
                 canvas.text(start + 3, y + offset + 10, call, "on-blue", 'font-size="10"')

@@ -103,7 +103,8 @@ def gather(history: History, model: str, linearizable_keys: bool = False) -> Ver
     """The facts of a list-append or rw-register history. Raises LabkitError if it is neither."""
     lists = model == "list-append"
     facts = VersionHistory(transactions_of(history, history.place), complete=lists)
-    for key in dict.fromkeys(key for txn in facts.txns for _, key, _ in txn.steps):
+    listed = history.initial if isinstance(history.initial, dict) else ()
+    for key in dict.fromkeys([*listed, *(key for txn in facts.txns for _, key, _ in txn.steps)]):
         if (initial := history.initial_value(key)) is not None:
             if lists and not isinstance(initial, tuple):
                 raise LabkitError(f"the initial value of {show(key)} is {show(initial)}, but list-append needs a list")

@@ -49,7 +49,7 @@ def test_status_1_says_that_it_does_not_and_why(stale, skewed):
     result = run(skewed, "--model", "list-append")
     assert result.exit_code == 1
     assert (
-        "G2-item (write skew)" in result.stdout and "1. T1 read y = [], and did not see the 2 that T2" in result.stdout
+        "Write skew (G2-item)" in result.stdout and "1. T1 read y = [], and did not see the 2 that T2" in result.stdout
     )
 
 
@@ -62,7 +62,7 @@ def test_status_2_says_that_it_is_unknown(tmp_path):
 @pytest.mark.parametrize(
     ("text", "options", "complaint"),
     [
-        ("nonsense", ["--model", "kv"], "h.jsonl, line 1: invalid JSON"),
+        ("nonsense", ["--model", "kv"], "h.jsonl, line 1: this is not JSON or EDN"),
         ("", ["--model", "kv"], "has no operations"),
         ('{"process": 1, "type": "invoke", "f": "jump"}', ["--model", "kv"], "the model kv has no operation 'jump'"),
         (READ, ["--model", "list-append"], "is not a transaction"),
@@ -97,7 +97,7 @@ def test_an_answer_that_the_model_cannot_read_is_bad_input(tmp_path):
     answer = READ.replace("invoke", "ok").replace("}", ', "value": 5}')
     (tmp_path / "h.jsonl").write_text(f"{READ}\n{answer}")
     result = run(tmp_path / "h.jsonl", "--model", "set")
-    assert result.exit_code == 3 and "h.jsonl, line 1: 1: read() -> 5, in state frozenset()" in result.stderr
+    assert result.exit_code == 3 and "h.jsonl, line 1: a read of a set must return a list" in result.stderr
 
 
 def test_the_json_says_what_python_says(stale, skewed):

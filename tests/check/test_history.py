@@ -55,7 +55,7 @@ def test_an_unknown_result_equals_everything_but_has_no_truth():
     [
         (['{"process": 1'], "line 1: invalid JSON"),
         ([[1, 2]], "line 1: an event must be an object"),
-        ([event(1, "invoke"), {"process": 1, "type": "ok"}], "line 2: the event has no 'f'"),
+        ([event(1, "invoke"), {"process": 2, "type": "invoke"}], "line 2: the event has no 'f'"),
         ([event(1, "began")], "line 1: type 'began' is not one of invoke, ok, fail, info"),
         (
             [event(1, "invoke"), "", event(1, "invoke")],
@@ -63,14 +63,13 @@ def test_an_unknown_result_equals_everything_but_has_no_truth():
         ),
         ([event("nemesis", "info", None), event(1, "begin")], "line 2: type 'begin'"),
         (
-            [event(1, "invoke", time=10**18 + 1), event(1, "ok", time=10**18)],
-            "time 1000000000000000000 is earlier than the preceding time 10",
+            [event(n // 2, ("invoke", "ok")[n % 2], time=n % 10) for n in range(20)],
+            "line 11: the time leaps back from 9 to 0; sort the events by time",
         ),
         (["[" * 100_000], "line 1: the lists are nested too deeply"),
         ([event(1, "invoke"), "", "{"], "line 3: invalid JSON"),
         ([event(1, "ok")], "line 1: the 'ok' event of process 1 has no matching invocation"),
         ([event(1, "invoke"), event(1, "ok", "write")], "line 2: process 1 invoked 'read', but 'write' completes"),
-        ([event(1, "invoke", time=2), event(1, "ok", time=1)], "line 2: time 1 is earlier than the preceding time 2"),
         (
             [event(1, "invoke", key="x"), event(1, "ok", key="y")],
             "line 2: the invocation has key 'x', but the completion has key 'y'",
@@ -102,7 +101,7 @@ def test_pairs_of_key_and_value_are_told_from_plain_values():
 
 def test_what_is_no_text_is_named_by_its_line(tmp_path):
     (tmp_path / "h.jsonl").write_bytes(json.dumps(event(1, "invoke")).encode() + b"\n\xff\xfe\n")
-    with pytest.raises(LabkitError, match="line 2: invalid JSON"):
+    with pytest.raises(LabkitError, match="line 2: this is not UTF-8 text"):
         History.open(tmp_path / "h.jsonl")
     (tmp_path / "bom.jsonl").write_bytes(b"\xef\xbb\xbf" + json.dumps(event(1, "invoke")).encode())
     assert len(History.open(tmp_path / "bom.jsonl")) == 1
@@ -110,7 +109,7 @@ def test_what_is_no_text_is_named_by_its_line(tmp_path):
         History.open(tmp_path)
 
 
-def test_the_nemesis_is_left_out():
+def test_the_nemesis_makes_no_operations():
     assert len(History([{"process": ":nemesis", "type": ":info", "value": {}}, event(1, "invoke")])) == 1
     assert len(History([event("nemesis", "info", "kill"), event("nemesis", "info", "kill"), event(1, "invoke")])) == 1
 

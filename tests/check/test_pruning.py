@@ -1,7 +1,5 @@
 """Pruning and the greedy algorithms decide large histories, and agree with a search that tries everything."""
 
-import gzip
-import json
 from collections import Counter
 from itertools import count
 from pathlib import Path
@@ -130,8 +128,7 @@ def test_a_failed_cas_may_depend_on_a_write_that_nobody_saw():
 
 def recorded(name):
     """A history recorded from a real system."""
-    with gzip.open(Path(__file__).parent / "histories" / f"{name}.jsonl.gz") as file:
-        return History(map(json.loads, file))
+    return History.open(Path(__file__).parent / "histories" / f"{name}.jsonl.gz")
 
 
 def test_the_stale_read_of_etcd_is_found():

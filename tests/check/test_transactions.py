@@ -59,7 +59,7 @@ LISTS = {
     "long fork": ("A ax1\nB ay1\nC rx1 ry-\nD rx- ry1", "G-nonadjacent", "long fork", "read-committed"),
     "write skew": ("A rx- ry- ax1\nB rx- ry- ay1", "G2-item", "write skew", "snapshot-isolation"),
     "internal": ("A ax1 rx-", "internal", "internal inconsistency", "read-committed"),
-    "internal, read before": ("A rx- ax1 rx21\nB ax2", "internal", "internal inconsistency", "read-committed"),
+    "internal, read before": ("A rx- ax1 rx21\nB ax2", "internal", "non-repeatable read", "read-committed"),
     "duplicate elements": ("A ax1\nB rx11", "duplicate elements", "", None),
     "incompatible order": ("A ax1\nB ax2\nC rx12\nD rx21", "incompatible order", "", "read-uncommitted"),
     "dirty update": ("A! ax1\nB ax2\nC rx12", "dirty update", "", "read-uncommitted"),
@@ -94,11 +94,11 @@ REGISTERS = {
     "future read": ("A rx1 wx1", "future read", "", "read-uncommitted"),
     "half of one and half of the other": (
         "A wx1 wy1\nB wx2 wy2\nC rx1 ry2",
-        "no snapshots",
-        "",
+        "fractured read",
+        "read skew",
         "read-committed",
     ),
-    "stale read": ("A wx1\nthen\nB rx-", "G-single-realtime", "", "strong-session-serializable"),
+    "stale read": ("A wx1\nthen\nB rx-", "G-single-realtime", "stale read", "strong-session-serializable"),
 }
 
 
