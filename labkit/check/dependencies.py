@@ -23,7 +23,6 @@ from labkit.check.versions import Txn, VersionHistory
 
 KINDS = ("ww", "wr", "rw", "process", "realtime")
 
-MOST = 8  # cycles reported under one name
 LOOKED_AT = 300  # cycles among which the shortest are chosen
 
 
@@ -117,12 +116,12 @@ def _named(whole: nx.DiGraph, extra: tuple[str, ...]) -> Iterator[tuple[str, Cyc
 
 def _first_of(candidates: Iterable[Cycle]) -> list[Cycle]:
     """The shortest of the first cycles, no two of them among the same transactions."""
-    chosen: list[tuple[set[int], Cycle]] = []
+    chosen, taken = [], set[int]()
     for cycle in sorted(itertools.islice(candidates, LOOKED_AT), key=len):
-        members = {a for a, *_ in cycle}
-        if not any(other & members for other, _ in chosen):
-            chosen.append((members, cycle))
-    return [cycle for _, cycle in chosen[:MOST]]
+        if taken.isdisjoint(members := {a for a, *_ in cycle}):
+            chosen.append(cycle)
+            taken |= members
+    return chosen
 
 
 def _without_anti(graph: nx.DiGraph, first: str) -> Iterator[Cycle]:

@@ -11,9 +11,9 @@ from labkit.check.diagram import image
 from labkit.check.history import History
 from labkit.check.linearizability import linearizable
 from labkit.check.models import MODELS, KeyValueSpec
-from labkit.check.operation import Op
+from labkit.check.operation import Op, show
 from labkit.check.runner import MAX_STEPS_PER_RUN
-from labkit.check.staleness import Staleness
+from labkit.check.staleness import ADDITIONS, Staleness
 from labkit.check.timeline_picture import LOOKS, STATUS, Clock, draw, process_name
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict
 from labkit.display import STYLE, Displayable
@@ -105,6 +105,9 @@ def timeline(
         )
     else:
         _objects(found, model, max_steps)
+    for kind, words in (("info", "got no answer"), ("fail", "failed")):
+        if found.outcome == HOLDS and (ops := [op for op in history if op.type == kind]):
+            found.sentence += f" {len(ops):,} of {_count(len(history), 'operation')} {words}."
     return found
 
 
@@ -153,11 +156,11 @@ def _missed(found: Timeline, staleness: Staleness, clock: Clock) -> None:
         found.numbered.append(lost[0])
         found.examples["lost write"] = (
             f"Lost write: a client was told that its write had succeeded, but the final reads do not show it.\n"
-            f"{told(lost[0])}\n{told(read)}"
+            f"{told(lost[0])}\n{told(read)}" + (f", lacks {show(lost[0].value)}" if lost[0].f in ADDITIONS else "")
         )
     if stale := found.stale:
         are, they = ("is", "It was") if len(stale) == 1 else ("are", "They were")
-        sentences.append(f"{len(stale):,} of {_count(found.reads, 'read')} {are} stale.")
+        sentences.append(f"{len(stale):,} of {_count(found.reads, 'read')} {are} stale (out of date).")
         sentences.append(f"{they} answered {_when(found.history, clock, list(stale))}")
         read = max(stale, key=lambda op: clock.at[op.invoked] - clock.at[staleness.stale[op].invoked])
         write = staleness.stale[read]
@@ -170,7 +173,7 @@ def _missed(found: Timeline, staleness: Staleness, clock: Clock) -> None:
     if not sentences and found.reads and found.acknowledged:
         if all(staleness.final[write.key] for write in staleness.acknowledged):
             sentences.append(f"0 of {_count(found.acknowledged, 'acknowledged write')} are gone.")
-        sentences.append(f"0 of {_count(found.reads, 'read')} are stale.")
+        sentences += [f"0 of {found.reads:,} reads are stale."] * (found.reads > 1)
     found.sentence = " ".join(sentences)
 
 
@@ -179,7 +182,7 @@ def _transactions(found: Timeline, model: str | None, consistency: str, max_step
 
     found.verdict = verdict = serializable(found.history, model, consistency=consistency, max_steps=max_steps)
     found.outcome = verdict.outcome
-    involved = [verdict.transactions[name] for a in verdict.anomalies if not a.exhaustive for name in a.transactions]
+    involved = [verdict.transactions[name] for name in verdict.involved]
     found.statuses |= dict.fromkeys(involved, "anomaly")
     for name, anomaly in verdict.examples().items():
         found.examples[name] = verdict.explain(anomaly)
@@ -191,8 +194,8 @@ def _transactions(found: Timeline, model: str | None, consistency: str, max_step
     if involved:
         when = _when(found.history, Clock(found.history), involved)
         found.sentence = (
-            f"At least {len(set(involved)):,} of {_count(len(found.history), 'transaction')} take part in an anomaly "
-            f"({', '.join(found.examples)}), {when} {said}"
+            f"At least {len(involved):,} of {_count(len(found.history), 'transaction')} take part in an anomaly "
+            f"({', '.join(found.examples)}), found {when} {said}"
         )
     else:
         committed = _count(sum(op.type == "ok" for op in found.history), "committed transaction")

@@ -22,7 +22,7 @@ LOOKS = {
     "unknown": ("amber", 20, 5, "unknown: no answer"),
     "stale": ("fault", 6, 12, "stale"),
     "lost": ("fault", 6, 12, "acknowledged, then lost"),
-    "anomaly": ("fault", 6, 12, "in an anomaly that was found"),
+    "anomaly": ("fault", 6, 12, "in an anomaly"),
 }
 # So that colour is not the only difference: a dot, a cross and a triangle above the bar.
 SIGNS = {"stale": "m-2.5 0a2.5 2.5 0 1 0 5 0a2.5 2.5 0 1 0 -5 0", "lost": "m-3 -3l6 6m0 -6l-6 6",

@@ -39,13 +39,15 @@ class Isolation(Verdict):
 
     levels: for each level whether it holds ("holds", "violated" or "unknown"), weakest first. anomalies: what was
     found, worst first; an anomaly's steps are the edges of its cycle. order: the transactions by name in an order that
-    explains every answer, where one was found.
+    explains every answer, where one was found. involved: the transactions that are in one of the anomalies or on any
+    other cycle of ww, wr and rw edges.
     """
 
     levels: dict[str, str]
     anomalies: tuple[Anomaly, ...]
     transactions: dict[str, Op]
     order: tuple[str, ...] = ()
+    involved: tuple[str, ...] = ()
 
     def examples(self) -> dict[str, Anomaly]:
         """The simplest anomaly of each kind, by its common name or else Adya's, worst first. A cycle without a common
@@ -156,7 +158,11 @@ def _judge(history: History, model: str, consistency: str, linearizable_keys: bo
     else:
         why = "The checker found no anomaly, but also no order that explains every result."
     named = {txn.name: txn.op for txn in facts.txns}
-    return Isolation(consistency, model, outcome, why, levels, tuple(found), named, tuple(order))
+    knots = nx.strongly_connected_components(part(graph, "ww", "wr", "rw")) if found else ()
+    blamed = {facts.txns[n - 1].name for knot in knots if len(knot) > 1 for n in knot}
+    blamed |= {name for anomaly in found if not anomaly.exhaustive for name in anomaly.transactions}
+    involved = tuple(name for name in named if name in blamed)
+    return Isolation(consistency, model, outcome, why, levels, tuple(found), named, tuple(order), involved)
 
 
 def rules_out(name: str) -> list[str]:

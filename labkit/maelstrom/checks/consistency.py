@@ -50,9 +50,6 @@ def check_transactions(history: History, models: Sequence[str], workload: str) -
         return Verdict(True, found.why, [], details)
     if found.outcome == "unknown":
         return Verdict(None, f"Whether it is {strongest} is unknown. {found.why}", [], details)
-    findings = []
-    for anomaly in found.anomalies:
-        lines = [f"{name} = {found.transactions[name]}" for name in anomaly.transactions]
-        findings.append("\n    ".join([str(anomaly), *lines]))
+    findings = [found.explain(anomaly) for anomaly in found.examples().values()]
     kept = f"It does keep to {holds[-1]}." if holds else "It keeps to none of the models that labkit checks."
     return Verdict(False, f"Not {strongest}: {found.why} {kept}", findings, details)
