@@ -24,6 +24,7 @@ from labkit.check.versions import Txn, VersionHistory
 KINDS = ("ww", "wr", "rw", "process", "realtime")
 
 LOOKED_AT = 300  # cycles among which the shortest are chosen
+TRIED = 1_000  # paths that are tried for them; one that gives no cycle of the kind sought counts as an empty cycle
 
 
 def dependencies(facts: VersionHistory) -> nx.DiGraph:
@@ -117,7 +118,7 @@ def _named(whole: nx.DiGraph, extra: tuple[str, ...]) -> Iterator[tuple[str, Cyc
 def _first_of(candidates: Iterable[Cycle]) -> list[Cycle]:
     """The shortest of the first cycles, no two of them among the same transactions."""
     chosen, taken = [], set[int]()
-    for cycle in sorted(itertools.islice(candidates, LOOKED_AT), key=len):
+    for cycle in sorted(itertools.islice(filter(None, itertools.islice(candidates, TRIED)), LOOKED_AT), key=len):
         if taken.isdisjoint(members := {a for a, *_ in cycle}):
             chosen.append(cycle)
             taken |= members
@@ -130,7 +131,7 @@ def _without_anti(graph: nx.DiGraph, first: str) -> Iterator[Cycle]:
         inside = graph.subgraph(group)
         for a, b, data in inside.edges(data=True) if len(group) > 1 else ():
             if first in data["why"]:
-                yield _walk(graph, [a, *nx.shortest_path(inside, b, a)], {0: first})
+                yield _walk(graph, [a, *nx.shortest_path(graph, b, a)], {0: first})
 
 
 def _walk(graph: nx.DiGraph, nodes: list[int], kinds: dict[int, str]) -> Cycle:
@@ -177,11 +178,10 @@ def _far_apart(graph: nx.DiGraph, reads: nx.DiGraph, anti: list[tuple[int, int]]
         for a, b, data in inside.edges(data=True) if len(group) > 1 else ():
             if len(data["by"]) == 3:
                 nodes = [a]
-                for x, y in itertools.pairwise([a, *nx.shortest_path(inside, b, a)]):
+                for x, y in itertools.pairwise([a, *nx.shortest_path(steps, b, a)]):
                     nodes += steps.edges[x, y]["by"][1:]
                 anti_at = {n: "rw" for n, (x, y) in enumerate(itertools.pairwise(nodes)) if not reads.has_edge(x, y)}
-                if len(anti_at) > 1:
-                    yield _walk(graph, nodes, anti_at)
+                yield _walk(graph, nodes, anti_at) if len(anti_at) > 1 else []
 
 
 def _adjacent(graph: nx.DiGraph, anti: list[tuple[int, int]]) -> Iterator[Cycle]:
@@ -192,8 +192,7 @@ def _adjacent(graph: nx.DiGraph, anti: list[tuple[int, int]]) -> Iterator[Cycle]
     for a, b in anti:
         for c in follows.get(b, ()):
             way = [a] if c == a else nx.shortest_path(graph, c, a)
-            if b not in way:
-                yield _walk(graph, [a, b, *way], {0: "rw", 1: "rw"})
+            yield _walk(graph, [a, b, *way], {0: "rw", 1: "rw"}) if b not in way else []
 
 
 def _explain(facts: VersionHistory, cycle: Cycle, name: str, suffix: str) -> Anomaly:

@@ -39,8 +39,8 @@ class Isolation(Verdict):
 
     levels: for each level whether it holds ("holds", "violated" or "unknown"), weakest first. anomalies: what was
     found, worst first; an anomaly's steps are the edges of its cycle. order: the transactions by name in an order that
-    explains every answer, where one was found. involved: the transactions that are in one of the anomalies or on any
-    other cycle of ww, wr and rw edges.
+    explains every answer, where one was found. involved: the transactions that are in one of the anomalies or on
+    any other cycle of two.
     """
 
     levels: dict[str, str]
@@ -158,8 +158,8 @@ def _judge(history: History, model: str, consistency: str, linearizable_keys: bo
     else:
         why = "The checker found no anomaly, but also no order that explains every result."
     named = {txn.name: txn.op for txn in facts.txns}
-    knots = nx.strongly_connected_components(part(graph, "ww", "wr", "rw")) if found else ()
-    blamed = {facts.txns[n - 1].name for knot in knots if len(knot) > 1 for n in knot}
+    conflicts = part(graph, "ww", "wr", "rw") if found else nx.DiGraph()
+    blamed = {facts.txns[a - 1].name for a, b in conflicts.edges if conflicts.has_edge(b, a)}
     blamed |= {name for anomaly in found if not anomaly.exhaustive for name in anomaly.transactions}
     involved = tuple(name for name in named if name in blamed)
     return Isolation(consistency, model, outcome, why, levels, tuple(found), named, tuple(order), involved)
