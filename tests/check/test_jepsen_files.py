@@ -27,7 +27,7 @@ FILES = {
     "vector": "; a comment with {\n[" + "\n ; another ]\n".join(MAPS) + "]",
     "list": "(" + ", ".join(MAPS) + ")",
     "records": "\n".join(f"#jepsen.history.Op{event}" for event in MAPS),
-    "history.txt": "\n".join(LINES),
+    "history.txt": "\r\n".join(LINES),
     "jepsen.log": "INFO jepsen.db - Setting up\n" + "\n".join(f"INFO [worker 7] jepsen.util - {x}" for x in LINES),
 }
 

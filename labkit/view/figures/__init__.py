@@ -4,7 +4,6 @@ matplotlib is imported only when a figure is drawn.
 """
 
 from labkit.view.figures.events import event_diagram
-from labkit.view.figures.operations import history
 from labkit.view.figures.style import COLOURS, LINES, MARKERS, use_style
 
-__all__ = ["COLOURS", "LINES", "MARKERS", "event_diagram", "history", "use_style"]
+__all__ = ["COLOURS", "LINES", "MARKERS", "event_diagram", "use_style"]
