@@ -32,7 +32,7 @@ def read(path: str | Path, name: str) -> tuple[list[Any], list[int], bool]:
     try:
         data = sys.stdin.buffer.read() if str(path) == "-" else Path(path).read_bytes()
         data = gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data
-        text = data.decode("utf-8-sig")
+        text = data.decode("utf-8-sig").replace("\r\n", "\n")
     except (OSError, EOFError, zlib.error) as error:
         raise LabkitError(f"{name} cannot be read as a history: {getattr(error, 'strerror', None) or error}") from None
     except UnicodeDecodeError as error:
