@@ -380,25 +380,24 @@ def _crowded(past: Past, message: Envelope) -> Finding | None:
 # --- measures
 
 
-def latencies(trace: Trace, refused: float = math.inf) -> list[float]:
-    """The seconds that each order took: `refused` for one that was refused, and math.inf without an answer."""
-    past = Past.of(trace)
+def latencies(past: Past, refused: float = math.inf) -> dict[Envelope, float]:
+    """The seconds that each of the crowd's orders took: `refused` if it was refused, and math.inf without a reply."""
     told = {repr(one["number"]): one for one in reversed(past.received(CROWD)) if one.kind in ANSWERS}
     pairs = ((order, told.get(repr(order["number"]))) for order in past.sent(CROWD, "Order"))
-    return [
-        math.inf if answer is None else (answer.delivered or 0) - order.time if answer.kind == "Done" else refused
-        for order, answer in pairs
-    ]
+    return {
+        order: math.inf if reply is None else (reply.delivered or 0) - order.time if reply.kind == "Done" else refused
+        for order, reply in pairs
+    }
 
 
 def slowest(trace: Trace) -> float:
     """The mean latency of the slowest 5% of the orders, in seconds."""
-    took = sorted(latencies(trace, REFUSED))
+    took = sorted(latencies(Past.of(trace), REFUSED).values())
     worst = took[-math.ceil(len(took) / 20) :]
     return sum(worst) / len(worst)
 
 
 def unserved(trace: Trace, patience: float) -> float:
     """The share of the orders that were not done within `patience` seconds."""
-    took = latencies(trace)
+    took = latencies(Past.of(trace)).values()
     return sum(seconds > patience for seconds in took) / len(took)

@@ -1,49 +1,23 @@
-"""Load balancing: nobody is lost, policies keep what their papers promise, hashing moves few keys, and a storm of
-retries goes on until something ends it."""
+"""Load balancing: nobody is lost, policies keep what their papers promise, and a storm of retries goes
+on until something ends it."""
 
-import hashlib
 from collections import Counter
-from math import ceil
 from random import Random as Source
 from statistics import fmean
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import Cluster
-from labkit.protocols.load_balancing import (
-    Announcing,
-    Crowd,
-    JoinIdleQueue,
-    Ring,
-    Server,
-    bounded_owner,
-    by,
-    modulo,
-    position,
-    rendezvous,
-    shop,
-)
+from labkit.protocols.load_balancing import Crowd, Server, by, shop
 from labkit.protocols.load_balancing.nodes import balancing, health, policies, retrying
 
-BALANCERS = {
-    policy.__name__: (by(policy), Server)
-    for policy in (
-        policies.Random,
-        policies.RoundRobin,
-        policies.LeastConnections,
-        policies.TwoChoices,
-        policies.BoundedHashing,
-    )
-} | {
-    "SmoothWeighted": (by(policies.SmoothWeighted, weights={"s1": 3, "s2": 1, "s3": 1, "s4": 1}), Server),
-    "JoinIdleQueue": (JoinIdleQueue, Announcing),
-}
+POLICIES = policies.Random, policies.RoundRobin, policies.LeastConnections, policies.TwoChoices
 
 
 class Morning(Crowd):
-    """A crowd of which the last one comes at some time. Each is about one of many things."""
+    """A crowd of which the last one comes at some time."""
 
     LAST = 150
 
@@ -51,15 +25,11 @@ class Morning(Crowd):
         if self.asked < self.LAST:
             super().arrive()
 
-    def key(self):
-        return f"basket {self.random.randrange(40)}"
 
-
-@pytest.mark.parametrize("name", BALANCERS)
+@pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("seed", range(3))
-def test_everybody_is_served_once_by_every_policy(name, seed):
-    balancer, server = BALANCERS[name]
-    cluster = Cluster(nodes=shop(balancer, crowd=Morning, server=server), seed=seed)
+def test_everybody_is_served_once_by_every_policy(policy, seed):
+    cluster = Cluster(nodes=shop(by(policy), crowd=Morning), seed=seed)
     cluster.run(60.0)
     crowd, answered = cluster.nodes["crowd"], Counter(message.number for message in responses(cluster))
     assert (crowd.asked, crowd.served) == (150, 150)
@@ -122,86 +92,6 @@ def test_two_choices_never_takes_the_worst_of_all(loads, seed):
     assert open[policies.TwoChoices(open, Source(seed)).choose(open)] < max(loads)
 
 
-@given(st.lists(st.integers(1, 7), min_size=1, max_size=5))
-def test_weighted_turns_come_as_often_as_their_weight_in_every_cycle(weights):
-    named = {f"s{n}": weight for n, weight in enumerate(weights)}
-    policy = policies.SmoothWeighted(named, None, named)
-    for _ in range(3):
-        assert Counter(policy.choose({}) for _ in range(sum(weights))) == named
-
-
-def test_weighted_turns_are_spread_as_nginx_spreads_them():
-    policy = policies.SmoothWeighted("abc", None, {"a": 5, "b": 1, "c": 1})
-    assert "".join(policy.choose({}) for _ in range(7)) == "aabacaa"
-
-
-def test_join_idle_queue_never_lets_a_known_idle_server_wait():
-    cluster = Cluster(nodes=shop(JoinIdleQueue, crowd=Morning, server=Announcing), seed=4)
-    idle = []
-    cluster.run(40.0)
-    for event in cluster.trace.select("state", "send", node="balancer"):
-        if event.kind == "state":
-            idle = event.data.get("idle", idle)
-        elif isinstance(event.data, balancing.Request) and idle:
-            assert event.peer == idle[0]
-
-
-# --- hashing
-
-KEYS = [f"basket {n}" for n in range(400)]
-names = st.lists(st.integers(0, 999).map(lambda n: f"s{n}"), min_size=2, max_size=8, unique=True)
-
-
-def test_a_position_is_the_same_in_every_process():
-    assert position("basket 1") == int(hashlib.sha256(b"basket 1").hexdigest()[:8], 16)
-
-
-@settings(max_examples=30, deadline=None)
-@given(names)
-def test_a_server_that_comes_takes_keys_and_moves_no_others(servers):
-    *before, comer = servers
-    ring = Ring(before, virtual_nodes=20)
-    old = {key: ring.owner(key) for key in KEYS}
-    ring.add(comer)
-    new = {key: ring.owner(key) for key in KEYS}
-    assert all(new[key] in (old[key], comer) for key in KEYS)
-    ring.remove(comer)
-    assert {key: ring.owner(key) for key in KEYS} == old
-    for key in KEYS[:40]:
-        assert rendezvous(key, servers) in (rendezvous(key, before), comer)
-
-
-def test_about_one_key_in_n_moves_on_a_ring_and_nearly_all_by_modulo():
-    servers = [f"s{n}" for n in range(10)]
-    keys = [f"k{n}" for n in range(5000)]
-    small, large = Ring(servers[:9]), Ring(servers)
-    assert 0.07 < fmean(small.owner(key) != large.owner(key) for key in keys) < 0.13  # 1/10
-    assert 0.87 < fmean(modulo(key, servers[:9]) != modulo(key, servers) for key in keys) < 0.93  # 9/10
-    assert 0.08 < fmean(rendezvous(key, servers[:9]) != rendezvous(key, servers) for key in keys) < 0.12
-
-
-@given(names, st.randoms(use_true_random=False))
-def test_a_ring_does_not_depend_on_who_came_first(servers, random):
-    shuffled = random.sample(servers, len(servers))
-    assert Ring(servers, 5).points == Ring(shuffled, 5).points
-    assert sorted(Ring(servers, 5).walk("basket")) == sorted(servers)
-
-
-@settings(max_examples=60, deadline=None)
-@given(names, st.floats(1.0, 3.0), st.lists(st.integers(0, 5), max_size=60))
-def test_no_server_ever_has_more_than_its_bound(servers, c, keys):
-    ring, load = Ring(servers, virtual_nodes=3), dict.fromkeys(servers, 0)
-    for number, key in enumerate(keys, 1):
-        load[bounded_owner(ring, f"basket {key}", load, c)] += 1
-        assert max(load.values()) <= ceil(c * number / len(servers))
-
-
-def test_without_pressure_bounded_loads_change_nothing():
-    ring = Ring(["s1", "s2", "s3"])
-    for key in KEYS[:50]:
-        assert bounded_owner(ring, key, {"s1": 0, "s2": 0, "s3": 0}, 2.0) == ring.owner(key)
-
-
 # --- retries
 
 
@@ -214,10 +104,6 @@ class Insistent(retrying.Impatient):
 
 class Thrifty(Insistent):
     BUDGET = 0.1
-
-
-class Patient(retrying.Considerate):
-    PATIENCE = Insistent.PATIENCE
 
 
 def after_a_short_stop(crowd, server=Server, seed=1):
@@ -245,12 +131,12 @@ class Small(Server):
     ROOM = 3
 
 
-CURES = {"budget": (Thrifty, Server), "dropping": (Insistent, Patient), "bounded queue": (Insistent, Small)}
+CURES = {"budget": (Thrifty, Server), "bounded queue": (Insistent, Small)}
 
 
 @pytest.mark.parametrize("cure", CURES)
 @pytest.mark.parametrize("seed", range(2))
-def test_a_budget_ends_the_storm_and_so_does_not_working_for_nobody(cure, seed):
+def test_a_budget_ends_the_storm_and_so_does_a_bounded_queue(cure, seed):
     assert after_a_short_stop(*CURES[cure], seed=seed)[0] > 0.9
 
 

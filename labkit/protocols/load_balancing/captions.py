@@ -29,7 +29,7 @@ class LoadBalancingNarrator(Narrator):
         "served": ("served", "done"),
     }
     types = {"queue": list | dict | int | None}
-    minor = ("asked", "served", "refused", "failed", "done", "idle", "policy", "servers", "sent", "gave_up", "dropped")
+    minor = ("asked", "served", "refused", "failed", "done", "policy", "servers", "sent", "gave_up")
 
     def __init__(self, run: RunState):
         super().__init__(run)

@@ -1,7 +1,7 @@
 """Load balancing: customers who come at random, a balancer, and servers with a queue each.
 
 Customers arrive as a Poisson process (the time between two of them is exponential) and each brings work, exponential
-too: with one server this is the queue M/M/1, with one queue for several servers M/M/c (Leonard Kleinrock, "Queueing
+too: with one server this is the queue M/M/1 (Leonard Kleinrock, "Queueing
 Systems", volume 1, 1975, chapter 3). The work comes with the request, from the crowd's own random numbers, so that two
 policies compared under the same seed serve the same customers. How to choose a server is in `policies`.
 """
@@ -13,11 +13,10 @@ from labkit.protocols.load_balancing.nodes.policies import RoundRobin
 
 
 class Request(Message):
-    """A customer wants something. `work`: seconds that it takes at a server of speed 1; `key`: what it is about."""
+    """A customer wants something. `work`: seconds that it takes at a server."""
 
     number: int
     work: float
-    key: str = ""
 
 
 class Response(Message):
@@ -58,13 +57,10 @@ class Crowd(Node):
     def work(self):
         return self.random.expovariate(1 / self.WORK)
 
-    def key(self):
-        return ""
-
     def arrive(self):
         self.asked += 1
         self._since[self.asked] = self.now
-        self.ask(Request(number=self.asked, work=self.work(), key=self.key()))
+        self.ask(Request(number=self.asked, work=self.work()))
         self.after(self.between(), self.arrive)
 
     def ask(self, request):
@@ -95,7 +91,6 @@ class Crowd(Node):
 class Server(Node):
     """Serves one request at a time, in order of arrival. If `ROOM` is set, at most that many may wait."""
 
-    SPEED = 1.0
     ROOM = None
     drawn = {"badge": "queue"}
 
@@ -118,7 +113,7 @@ class Server(Node):
         if self._line and not self.active:
             msg, sender = self._line.popleft()
             self.active = 1
-            self.after(msg.work / self.SPEED, self.finish, msg.number, sender)
+            self.after(msg.work, self.finish, msg.number, sender)
         self.queue = len(self._line)
 
     def finish(self, number, sender):
@@ -151,7 +146,7 @@ class Balancer(Node):
         self.pass_on(msg)
 
     def pass_on(self, msg):
-        server = self._policy.choose(self.open, msg.key)
+        server = self._policy.choose(self.open)
         self.open[server] += 1
         self.send(server, msg)
 
@@ -162,12 +157,12 @@ class Balancer(Node):
             self.send(self._asked.pop(msg.number), msg)
 
 
-def by(policy, **options):
+def by(policy):
     """A balancer's class with this policy: `by(TwoChoices)`."""
 
     class Chosen(Balancer):
         def choose_policy(self):
-            return policy(self.servers, self.random, **options)
+            return policy(self.servers, self.random)
 
     Chosen.__name__ = Chosen.__qualname__ = f"{policy.__name__}Balancer"
     return Chosen

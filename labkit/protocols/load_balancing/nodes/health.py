@@ -61,7 +61,7 @@ class Watchful(Balancer):
         """To a server that seems well. If none does, better any than none ("panic mode")."""
         out = {*self.down, *self.ejected, *without}
         self._policy.servers = [id for id in self.servers if id not in out] or list(self.servers)
-        server = self._policy.choose(self.open, msg.key)
+        server = self._policy.choose(self.open)
         self.open[server] += 1
         timer = self.after(self.TIMEOUT, self.timed_out, msg.number, server)
         self._waiting[msg.number] = (msg, server, timer)

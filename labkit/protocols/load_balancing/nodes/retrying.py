@@ -7,7 +7,7 @@ retries do to a system that was overloaded for a moment).
 """
 
 from labkit import on
-from labkit.protocols.load_balancing.nodes.balancing import Busy, Crowd, Request, Response, Server
+from labkit.protocols.load_balancing.nodes.balancing import Busy, Crowd, Response
 
 
 class Impatient(Crowd):
@@ -70,26 +70,3 @@ class Impatient(Crowd):
             request, attempt, timer = self._open.pop(msg.number)
             timer.cancel()
             self.no_answer(request, attempt)
-
-
-class Considerate(Server):
-    """A server that drops a request whose client has already timed out. Work that nobody waits for is what sustains a
-    metastable failure."""
-
-    PATIENCE = Impatient.PATIENCE
-
-    def start(self):
-        super().start()
-        self.dropped = 0
-        self._came = {}  # number -> when
-
-    @on(Request)
-    def request(self, msg, sender):
-        self._came[msg.number] = self.now
-        return super().request(msg, sender)
-
-    def work(self):
-        while self._line and not self.active and self.now - self._came[self._line[0][0].number] > self.PATIENCE:
-            self._line.popleft()
-            self.dropped += 1
-        super().work()

@@ -1,0 +1,174 @@
+"""Checks for the overload lab. The learner's client is judged against a server without admission control, and the
+learner's server against clients without a retry budget, so that neither can cover for the other."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from labkit.authoring import (
+    Adversary,
+    Crashes,
+    Exercise,
+    Measure,
+    MessageLoss,
+    Part,
+    Pauses,
+    Scenario,
+    SystemModel,
+    scenario,
+)
+
+from ..load_balancer.checks import tell
+from . import rules
+from .given import PATIENCE
+from .rules import CROWD, DATABASE, SERVER, amplification, availability, honesty, retries, tiers
+
+NORMAL, SURGE = 11.0, 40.0  # orders a second; the database can process 20
+SLOWDOWN = 3.0  # times the usual service time
+LOSS = 0.03  # of the messages between clients and server, in normal operation
+STALL = 3.0  # seconds that the database pauses at most
+RECOVERY, QUICKLY = 15.0, 3.0  # seconds from the end of the trouble to normal operation; the same for the server alone
+
+
+def roles(client: str = "Client", server: str = "Server", clients: int = 2) -> dict[str, str]:
+    front = {f"client{n}": client for n in range(1, clients + 1)}
+    return {CROWD: "Crowd", **front, SERVER: server, DATABASE: "Database"}
+
+
+MODEL = SystemModel(
+    clusters=(roles(clients=1), roles(), roles(clients=3)),
+    faults=(
+        Crashes(of=("Server", "Database"), downtime=(0.0, STALL)),
+        Pauses(of=("Database",), up_to=STALL),
+        MessageLoss(of=("Client", "Server", "Database")),
+    ),
+    assumptions=(
+        f"Users may place up to {SURGE:g} orders a second, and the database may be up to {SLOWDOWN:g} times slower.",
+        "All clocks agree. An order fails unless its user gets Done by its deadline.",
+        f"In normal operation, users place at most {NORMAL:g} orders a second, and the only fault is the loss of up to "
+        f"{LOSS:.0%} of the messages between clients and server. It begins {RECOVERY:g} s after any other trouble has "
+        f"ended, or after {QUICKLY:g} s in the parts that test only your server.",
+        availability.statement,
+        retries.statement,
+        amplification.statement,
+        tiers.statement,
+    ),
+)
+
+
+def phase(s: Scenario, seconds: float, rate: float = NORMAL) -> None:
+    """Run for `seconds` with `rate` orders a second."""
+    tell(s, CROWD, "Today", rate=rate)
+    s.wait(seconds)
+
+
+def lose_some(s: Scenario) -> None:
+    for client in s.nodes("Client"):
+        s.cluster.link(client, SERVER, loss=LOSS)
+
+
+def return_to_normal(s: Scenario, recovery: float, seconds: float) -> None:
+    """Allow for the recovery, operate normally for `seconds`, and wait for the last deadline."""
+    phase(s, recovery)
+    phase(s, seconds)
+    phase(s, PATIENCE + 0.1, rate=0.0)
+
+
+def stall(s: Scenario) -> None:
+    """After a while the database pauses. The orders that it gets meanwhile join its queue."""
+    phase(s, s.random.uniform(2.0, 8.0))
+    s.cluster.pause(DATABASE)
+    phase(s, STALL)
+    s.cluster.resume(DATABASE)
+
+
+def crash(s: Scenario, seconds: float) -> None:
+    """After a while the database crashes, and loses its queue."""
+    phase(s, s.random.uniform(2.0, 8.0))
+    s.crash(DATABASE)
+    phase(s, seconds)
+    s.restart(DATABASE)
+
+
+@scenario
+def lossy(s: Scenario) -> None:
+    """Nothing but normal operation."""
+    lose_some(s)
+    phase(s, 25.0)
+    phase(s, PATIENCE + 0.1, rate=0.0)
+
+
+@scenario
+def long_outage(s: Scenario) -> None:
+    """No attempt can succeed for ten seconds."""
+    lose_some(s)
+    crash(s, 10.0)
+    return_to_normal(s, RECOVERY, 15.0)
+
+
+@scenario
+def short_outage(s: Scenario) -> None:
+    """The trigger of a metastable failure. Two attempts for each order are more than the database can process."""
+    lose_some(s)
+    stall(s)
+    return_to_normal(s, RECOVERY, 15.0)
+
+
+@scenario
+def outages(s: Scenario) -> None:
+    """The database pauses, and later it crashes."""
+    stall(s)
+    crash(s, 2.0)
+    return_to_normal(s, QUICKLY, 8.0)
+
+
+@scenario
+def surge(s: Scenario) -> None:
+    """Users place twice as many orders as the database can process."""
+    phase(s, s.random.uniform(1.0, 3.0))
+    phase(s, 6.0, rate=SURGE)
+    return_to_normal(s, QUICKLY, 8.0)
+
+
+@scenario
+def slowdown(s: Scenario) -> None:
+    """The demand stays the same, and the capacity falls below it."""
+    phase(s, s.random.uniform(1.0, 3.0))
+    tell(s, DATABASE, "Pace", times=SLOWDOWN)
+    phase(s, 12.0)
+    tell(s, DATABASE, "Pace", times=1.0)
+    return_to_normal(s, QUICKLY, 8.0)
+
+
+@scenario
+def adversary(s: Scenario) -> None:
+    phase(s, s.random.uniform(0.5, 2.0))
+    tell(s, DATABASE, "Pace", times=s.random.choice([1.0, 1.0, SLOWDOWN]))
+    phase(s, 0.1, rate=s.random.choice([NORMAL, NORMAL, SURGE]))
+    s.attack(MODEL, s.random.choice([2.0, 6.0]))
+    tell(s, DATABASE, "Pace", times=1.0)
+    return_to_normal(s, RECOVERY, 4.0)
+
+
+ATTEMPTS = Measure("load amplification", "attempts per order", rules.attempts_per_order, 1.2, full=1.25, none=1.6)
+RECOVERED = Measure("time to recover", "s", rules.time_to_recover, 4.0, full=2.5, none=3.5)
+goodput = partial(Measure, "time per successful order (1 / goodput)", "ms", rules.time_per_success)
+SERVED = (tiers, honesty, availability)
+client = partial(Part, properties=(*SERVED, retries, amplification), roles=roles(server="NaiveServer"))
+server = partial(Part, properties=SERVED, roles=roles(client="NaiveClient"))
+
+exercise = Exercise(
+    "Surviving overload", ("Client", "Server"),
+    (
+        client("retries", "Client: orders succeed although some messages are lost", 1, lossy),
+        client("amplification", "Client: a long outage causes few extra requests", 1.25, long_outage, measure=ATTEMPTS),
+        client("recovery", "Client: the service recovers soon after a short outage", 1.25, short_outage,
+               measure=RECOVERED),
+        server("outages", "Server: the service recovers although the clients keep retrying", 1.5, outages),
+        server("surge", "Server: goodput stays high at twice the database's capacity", 1.25, surge,
+               measure=goodput(52.0, full=1.2, none=2.0)),
+        server("slowdown", "Server: goodput stays high when the database slows down", 1.25, slowdown,
+               measure=goodput(160.0, full=1.3, none=2.5)),
+        Adversary(2.5, MODEL, adversary, (*SERVED, amplification), runs=300),
+    ),
+)  # fmt: skip

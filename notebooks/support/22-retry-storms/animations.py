@@ -1,0 +1,53 @@
+"""The animations and the timeline of the unit "Retry storms"."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.view import Replay
+from labkit.view.director import Label, Step
+from labkit.view.figures.style import LINES, axes, use_style
+
+CAPACITY = 10  # requests a second, and so the longest queue that is served within a client's timeout of 1 s
+BIN = 4  # seconds over which the timeline averages
+
+
+def outage(cluster: Cluster, title: str) -> Replay:
+    """The server's queue, from just before its pause to the end of the run."""
+    paused, resumed = (next(cluster.trace.select(kind)).time for kind in ("pause", "resume"))
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        if "queue" not in state:
+            return f"{state['served']} served", None
+        return f"{state['queue']} waiting", "red" if state["queue"] >= CAPACITY else "green"
+
+    def queue(step: Step) -> str | None:
+        if step.time > resumed + 1.5 and step.changed["queue"] >= CAPACITY:
+            return "The server is healthy, but its queue is longer than a client will wait."
+        return "The queue is empty again." if step.time > resumed and not step.changed["queue"] else None
+
+    waiting = cluster.nodes["server"].queue
+    outcome = (
+        f"{cluster.now - resumed:.0f} s after the pause, the queue length is {waiting}.",
+        f"When the pause ended, it was {cluster.trace.at(resumed + 0.001).state['server']['queue']}.",
+    )
+    return Replay(
+        cluster, title=title, views=["cluster", "load"], watch=watch, says={"queue": queue}, start=paused - 1,
+        speed=(cluster.now - paused + 1) / 9, outcome=outcome,
+    )  # fmt: skip
+
+
+def timeline(counts: Mapping[str, list[int]], pause: tuple[float, float]) -> Any:
+    """A figure of rates over time. counts: for each curve, a running total after each second, from 0 on."""
+    use_style()
+    ax = axes(None, 7.0, 3.2)
+    ax.axvspan(*pause, color="#cccccc", label="pause")
+    for (name, totals), line in zip(counts.items(), LINES, strict=False):
+        ends = range(BIN, len(totals), BIN)
+        rates = [(totals[end] - totals[end - BIN]) / BIN for end in ends]
+        ax.plot([end - BIN / 2 for end in ends], rates, linestyle=line, label=name)
+    ax.set(xlabel="time (s)", ylabel="requests a second")
+    ax.legend(frameon=False, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=4)
+    return ax.figure
