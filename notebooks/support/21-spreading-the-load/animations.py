@@ -11,25 +11,27 @@ from labkit.protocols.load_balancing.nodes.balancing import Failed, Request
 from labkit.view import Replay
 from labkit.view.director import Label, Step, join_names
 
-LONG = 4  # orders: a queue that is drawn in red
+LONG = 3  # waiting orders: a queue that is drawn in red
 
 
 def busy(cluster: Cluster) -> Replay:
     """Round robin leaves one server idle while another has a long queue. The run ends at such a moment."""
     held = queues(cluster)
     longest, idle = max(held, key=held.__getitem__), [id for id in held if not held[id]]
-    outcome = f"{longest} has {held[longest]} orders.", f"Idle at the same moment: {join_names(idle) or 'none'}."
-    says = {"queue": _grows, "active": lambda step: None if step.changed["active"] else f"{step.node} is idle."}
-    title, start = "Do equal turns give equal queues?", max(0.0, cluster.now - 6)
-    return Replay(cluster, title=title, watch=_orders, says=says, start=start, speed=0.75, outcome=outcome)
+    outcome = (
+        f"{held[longest] - 1} orders are waiting at {longest}.",
+        f"Idle at the same moment: {join_names(idle) or 'none'}.",
+    )
+    title, start = "Do equal turns give equal queues?", max(0.0, cluster.now - 4)
+    return Replay(cluster, title=title, watch=_orders, says={"queue": _grows}, start=start, outcome=outcome)
 
 
 def stale(cluster: Cluster, start: float) -> Replay:
     """Between two reports, all orders go to the server that had the shortest queue."""
     ((server, count),) = (given := _given(cluster, start)).most_common(1)
-    outcome = f"{server} got {count} of the last {given.total()} orders.", "It had the shortest queue in the report."
-    title = "Where do orders go between two reports?"
-    return Replay(cluster, title=title, watch=_orders, says={"queue": _grows}, start=start, speed=0.5, outcome=outcome)
+    outcome = f"{server} got {count} of the last {given.total()} orders.", "Its queue was empty in the latest report."
+    title = "Where does the herd go?"
+    return Replay(cluster, title=title, watch=_orders, says={"queue": _grows}, start=start, outcome=outcome)
 
 
 def faulty(cluster: Cluster, start: float) -> Replay:
@@ -39,10 +41,10 @@ def faulty(cluster: Cluster, start: float) -> Replay:
         return ("fails at once", "violet") if node == "s1" else _orders(node, state)
 
     given = _given(cluster, start)
-    outcome = f"s1 got {given['s1']} of {given.total()} orders, and failed them.", "A fair share is a quarter."
-    says = {Failed.__name__: lambda step: "s1 fails an order at once, so its queue is empty again."}
+    outcome = f"The faulty server s1 got {given['s1']} of {given.total()} orders.", "A fair share is a quarter."
+    says = {Failed.__name__: lambda step: "s1 fails an order at once, so its queue is empty again.", "queue": _grows}
     title = "Which server looks least busy?"
-    return Replay(cluster, title=title, watch=watch, says=says, start=start, speed=0.75, outcome=outcome)
+    return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)
 
 
 def queues(cluster: Cluster) -> dict[str, int]:
@@ -58,9 +60,10 @@ def _given(cluster: Cluster, start: float) -> Counter[str | None]:
 def _orders(node: str, state: Mapping[str, Any]) -> Label:
     if "queue" not in state:
         return "", None
-    held = state["queue"] + state["active"]
-    return (f"{held} order{'s' * (held > 1)}", "red" if held >= LONG else "amber") if held else ("idle", "green")
+    if not state["active"]:
+        return "idle", "green"
+    return f"{state['queue']} waiting", "red" if state["queue"] >= LONG else "amber"
 
 
 def _grows(step: Step) -> str | None:
-    return f"A queue builds up at {step.node}." if step.changed["queue"] >= LONG - 1 else None
+    return f"A queue builds up at {step.node}." if step.changed["queue"] >= LONG else None

@@ -24,8 +24,8 @@ def outage(cluster: Cluster, title: str) -> Replay:
         return f"{state['queue']} waiting", "red" if state["queue"] >= CAPACITY else "green"
 
     def queue(step: Step) -> str | None:
-        if step.time > resumed + 1.5 and step.changed["queue"] >= CAPACITY:
-            return "The server is healthy, but its queue is longer than a client will wait."
+        if step.time > resumed + 1.5 and step.changed["queue"] >= 3 * CAPACITY:
+            return "The server is healthy, but its queue is far longer than a client will wait."
         return "The queue is empty again." if step.time > resumed and not step.changed["queue"] else None
 
     waiting = cluster.nodes["server"].queue
@@ -33,10 +33,8 @@ def outage(cluster: Cluster, title: str) -> Replay:
         f"{cluster.now - resumed:.0f} s after the pause, the queue length is {waiting}.",
         f"When the pause ended, it was {cluster.trace.at(resumed + 0.001).state['server']['queue']}.",
     )
-    return Replay(
-        cluster, title=title, views=["cluster", "load"], watch=watch, says={"queue": queue}, start=paused - 1,
-        speed=(cluster.now - paused + 1) / 9, outcome=outcome,
-    )  # fmt: skip
+    views, says = ["cluster", "load"], {"queue": queue}
+    return Replay(cluster, title=title, views=views, watch=watch, says=says, start=paused - 0.1, outcome=outcome)
 
 
 def timeline(counts: Mapping[str, list[int]], pause: tuple[float, float]) -> Any:
