@@ -186,8 +186,8 @@ def _failures(past: Past, lossy: bool, share: float) -> Finding | None:
         return None
     ((cause, count),) = Counter(_cause(past, order) for order in failed).most_common(1)
     what, hint = CAUSES[cause]
-    which = "orders whose first attempt or reply was lost" if lossy else "orders"
-    text = f"from {begin:.0f} to {end:.0f} s, in normal operation, {len(failed)} of {len(placed)} {which} failed"
+    lost = " after their first attempt or reply was lost" * lossy
+    text = f"from {begin:.0f} to {end:.0f} s, in normal operation, {len(failed)} of {len(placed)} orders failed{lost}"
     last = next(order for order in failed if _cause(past, order) == cause).messages[-1]
     return Finding(f"{text}; {count} of them {what}", [last.sender, last.receiver], hint, cause, at=last.step)
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.protocols.load_balancing.nodes.balancing import Failed, Request
+from labkit.protocols.load_balancing import Request
 from labkit.view import Replay
 from labkit.view.director import Label, Step, join_names
 
@@ -42,7 +42,7 @@ def faulty(cluster: Cluster, start: float) -> Replay:
 
     given = _given(cluster, start)
     outcome = f"The faulty server s1 got {given['s1']} of {given.total()} orders.", "A fair share is a quarter."
-    says = {Failed.__name__: lambda step: "s1 fails an order at once, so its queue is empty again.", "queue": _grows}
+    says = {"Failed": lambda step: "s1 fails an order at once, so its queue is empty again.", "queue": _grows}
     title = "Which server looks least busy?"
     return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)
 
