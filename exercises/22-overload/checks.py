@@ -67,10 +67,10 @@ def lose_some(s: Scenario) -> None:
         s.cluster.link(client, SERVER, loss=LOSS)
 
 
-def return_to_normal(s: Scenario, recovery: float, seconds: float) -> None:
+def return_to_normal(s: Scenario, recovery: float, seconds: float, rate: float = NORMAL) -> None:
     """Allow for the recovery, operate normally for `seconds`, and wait for the last deadline."""
     phase(s, recovery)
-    phase(s, seconds)
+    phase(s, seconds, rate)
     phase(s, PATIENCE + 0.1, rate=0.0)
 
 
@@ -147,7 +147,7 @@ def adversary(s: Scenario) -> None:
     phase(s, 0.1, rate=s.random.choice([NORMAL, NORMAL, SURGE]))
     s.attack(MODEL, s.random.choice([2.0, 6.0]))
     tell(s, DATABASE, "Pace", times=1.0)
-    return_to_normal(s, RECOVERY, 4.0)
+    return_to_normal(s, RECOVERY, 5.0, rate=6.0)  # in hundreds of runs, bursts at a higher rate would fail by chance
 
 
 ATTEMPTS = Measure("load amplification", "attempts per order", rules.attempts_per_order, 1.2, full=1.25, none=1.6)
