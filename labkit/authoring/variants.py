@@ -1,7 +1,8 @@
 """Reads the programs that a lab is audited with from `correct/`, `mutants/` and `cheats/`.
 
 A `.py` file replaces the solution cells. A `.diff` file is a unified diff against them or, if its `---` line names a
-file in `correct/`, against that file. Leading comment lines are TOML, and say what is expected of a mutant or cheat::
+`.py` file in `correct/` or `cheats/`, against that file. Leading comment lines are TOML, and say what is expected of a
+mutant or cheat::
 
     # loses.restarts = ["One vote per term", "vote-not-durable"]
     # loses.adversary = "Election Safety"
@@ -69,8 +70,8 @@ def _read(file: Path, solution: str) -> Mutant:
     settings = "".join(line[1:] for line in lines[:length] if HEADER.match(line))
     header, text = msgspec.convert(tomllib.loads(settings), _Header), "".join(lines[length:])
     if file.suffix == ".diff":
-        base = re.search(r"^--- (correct/\S+\.py)", text, re.MULTILINE)
-        text = patched((file.parents[1] / base[1]).read_text(encoding="utf-8") if base else solution, text)
+        base = re.search(r"^--- ((?:correct|cheats)/\S+\.py)", text, re.MULTILINE)
+        text = patched(str(_read(file.parents[1] / base[1], solution).program) if base else solution, text)
     loses: Mapping[str, str | tuple[str, str]]
     loses = header.loses if isinstance(header.loses, dict) else dict.fromkeys(header.loses, "")
     return Mutant(file.stem, text, loses, header.seed)
