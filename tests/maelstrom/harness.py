@@ -14,7 +14,6 @@ from labkit.maelstrom.runner import Result, run
 
 PROGRAMS = Path(__file__).parent / "programs"
 AT_ONCE = 5
-SAMPLES = "labkit.maelstrom.samples."
 
 
 def options(workload: str, command: list[str], store: Path, **changed: Any) -> Options:
@@ -37,8 +36,8 @@ def with_program(workload: str, program: str, store: Path, *args: str, **changed
 
 
 def with_sample(workload: str, sample: str, store: Path, **changed: Any) -> Options:
-    """A test of one of labkit's own sample nodes, served on stdin and stdout."""
-    command = [sys.executable, "-m", "labkit.cli", "maelstrom", "serve", SAMPLES + sample]
+    """A test of a labkit node, given as MODULE:CLASS or FILE:CLASS, served on stdin and stdout."""
+    command = [sys.executable, "-m", "labkit.cli", "maelstrom", "serve", sample]
     return options(workload, command, store, **changed)
 
 

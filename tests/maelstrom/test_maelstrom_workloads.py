@@ -8,7 +8,7 @@ import pytest
 
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.runner import Result
-from tests.maelstrom.harness import lines_of, patiently, together, with_program, with_sample
+from tests.maelstrom.harness import PROGRAMS, lines_of, patiently, together, with_program, with_sample
 
 RIGHT = [
     ("echo", "echo.py", {}),
@@ -43,10 +43,10 @@ WRONG = [
     ("txn-rw-register", "txn.py", "torn", "G"),
 ]
 SAMPLES = [
-    ("echo", "echo:EchoNode"),
-    ("broadcast", "broadcast:BroadcastNode"),
-    ("g-counter", "g_counter:GCounter"),
-    ("txn-list-append", "list_append:ListAppend"),
+    ("echo", "labkit.maelstrom.samples.echo:EchoNode"),
+    ("broadcast", f"{PROGRAMS / 'served_broadcast.py'}:BroadcastNode"),
+    ("g-counter", "labkit.maelstrom.samples.g_counter:GCounter"),
+    ("txn-list-append", f"{PROGRAMS / 'served_list_append.py'}:ListAppend"),
 ]
 
 
