@@ -17,12 +17,17 @@ def points(value: float) -> str:
     return f"{value:g}"
 
 
+def ended(text: str) -> str:
+    """The text with a full stop, unless it is empty or already ends a sentence."""
+    return text if not text or text.endswith((".", "?", "!")) else f"{text}."
+
+
 def sentence(text: str, names: Container[str] = ()) -> str:
     """A message as a sentence, with a full stop. It gets a capital unless it starts with one of `names` or with
     code."""
     first = text.partition(" ")[0].removesuffix("'s").rstrip(",:")
     start = text[:1].upper() if first.isalpha() and first not in names else text[:1]
-    return start + text[1:] + ("" if text.endswith((".", "?", "!")) else ".")
+    return ended(start + text[1:])
 
 
 def with_code(text: str) -> str:

@@ -14,7 +14,7 @@ from typing import Any
 from labkit.authoring.exercise import builder
 from labkit.authoring.parts import Judge, Part
 from labkit.authoring.python_mistakes import find_mistake
-from labkit.authoring.result_view import sentence, stopped, with_code
+from labkit.authoring.result_view import ended, sentence, stopped, with_code
 from labkit.authoring.step_check import StepCheck
 from labkit.catalog import CourseError, current_course, import_file
 from labkit.catalog.cells import unwritten
@@ -157,7 +157,7 @@ def _simulated(wanted: StepCheck, part: Part, find: Any) -> StepVerdict:
     failure = part.judge(Judge(build, wanted.writes, shrinking=wanted.shrinking), wanted.seeds).failure
     if failure is not None:
         said = sentence(failure.message, failure.document["nodes"])
-        return StepVerdict(said, wrong=True, hint=failure.hint and _ended(failure.hint), picture=stopped(failure))
+        return StepVerdict(said, wrong=True, hint=ended(failure.hint), picture=stopped(failure))
     trace = part.run(build, wanted.seeds[0]).trace
     return StepVerdict(wanted.tells(trace), passed=True, picture=_watch(trace))
 
@@ -167,14 +167,10 @@ def _raised(error: Exception, notebook: Mapping[str, Any]) -> str:
     frames = [(frame, line) for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_globals is notebook]
     if frames:
         frame, line = frames[-1]
-        return _ended(f"Line {line}, in `{frame.f_code.co_name}`, raises {type(error).__name__}: {error}")
+        return ended(f"Line {line}, in `{frame.f_code.co_name}`, raises {type(error).__name__}: {error}")
     if isinstance(error, AssertionError | CourseError):
-        return _ended(str(error))
+        return ended(str(error))
     return f"Your code did something that this check does not expect ({type(error).__name__}: {error})."
-
-
-def _ended(said: str) -> str:
-    return said if said.endswith((".", "?", "!")) else f"{said}."
 
 
 def _watch(trace: Trace | None) -> str:

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 
 import labkit
 from labkit.authoring.exercise import Exercise
-from labkit.authoring.labs import load, version
+from labkit.authoring.labs import load, reference_source, version
 from labkit.authoring.parts import RUNS_VARIABLE, Adversary
 from labkit.authoring.result import ExerciseResult, Failure, PartResult
-from labkit.catalog import CourseError, Lab, cells, current_course
+from labkit.catalog import CourseError, Lab, current_course
 from labkit.course.program import Program, saved_program
 from labkit.grade import similarity
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
@@ -73,7 +73,7 @@ def earlier_answers(lab: Lab) -> list[tuple[str, str]]:
                 f"{earlier.solved} is missing, and {lab.name} is graded on the course's answer to {earlier.name}. "
                 "Grade in the instructor's copy of the course, or name it with --course."
             )
-        found.append((f"{EARLIER}{earlier.name}", "\n\n\n".join(cells.read_sources(earlier.solved))))
+        found.append((f"{EARLIER}{earlier.name}", reference_source(earlier)))
     return found
 
 

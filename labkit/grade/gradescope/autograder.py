@@ -14,6 +14,7 @@ from typing import Any
 import click
 
 from labkit.authoring.labs import load
+from labkit.authoring.result_view import ended
 from labkit.catalog import use_course
 from labkit.course.handout import KEY
 from labkit.errors import LabkitError
@@ -64,7 +65,7 @@ def run_grader(notebook: Path, lab: str, source: Path) -> Json:
 
 def results(grade: Json, notes: list[str]) -> Json:
     """Convert an entry of `grades.json` to Gradescope's format. notes: further remarks for the student."""
-    lines = [_sentence(text) for text in (grade["message"], *notes, *grade["notes"]) if text]
+    lines = [ended(text) for text in (grade["message"], *notes, *grade["notes"]) if text]
     tests = [_test(part, grade["exercise"], number) for number, part in enumerate(grade["parts"], 1)]
     if grade["score"] is None:
         advice = "If you cannot correct this yourself, ask the course staff to review your submission."
@@ -92,7 +93,7 @@ def _results(score: float, output: str, tests: list[Json], *, graded: bool) -> J
 
 
 def _test(part: Json, lab: str, number: int) -> Json:
-    test = {"number": str(number), "name": part["title"], "output": _sentence(part["message"])}
+    test = {"number": str(number), "name": part["title"], "output": ended(part["message"])}
     if part["seed"] is not None and not part["passed"]:
         call = f'check("{lab}", part="{part["name"]}", seed={part["seed"]})'
         test["output"] += f"\n\nTo reproduce and watch this run, execute this in your notebook:\n    {call}"
@@ -100,11 +101,6 @@ def _test(part: Json, lab: str, number: int) -> Json:
     if part["points"] is None:
         return test | {"name": f"{part['title']} (not graded)"}
     return test | {"score": part["points"], "max_score": part["max"]}
-
-
-def _sentence(text: str) -> str:
-    """The text with a full stop. It is not capitalized, because it may begin with a name from the program."""
-    return text if not text or text.endswith((".", "?", "!")) else f"{text}."
 
 
 def _grade(root: Path, lab: str) -> Json:
