@@ -122,20 +122,19 @@ class ProgramUnderTest:
 
 
 def _local(entry: Any) -> LocalState:
-    step, phase, result, error, marks, key, plain, why = entry
-    return LocalState(None if step is None else MemoryStep(*step), phase, result, error, marks, key, plain, why)
+    step, phase, result, error, key, plain, why = entry
+    return LocalState(None if step is None else MemoryStep(*step), phase, result, error, key, plain, why)
 
 
 def stand_in(name: str, base: type[Process], found: Sequence[tuple[Any, ...]], kinds: Sequence[str]) -> type[Process]:
     """A subclass of `base` with the shared objects in `found`. Raises `WrongAnswer` if one is not among `kinds`."""
     declared: dict[str, Any] = {}
-    for attribute, kind, initial, domain, modulo, size in found:
+    for attribute, kind, initial, domain, size in found:
         if kind not in kinds:
             allowed = " and ".join(kinds)
             raise WrongAnswer(f"{name} declares {attribute}, a {kind}: this part allows only {allowed}")
-        options = {"modulo": modulo} if modulo is not None else {"domain": domain} if domain else {}
         check_plain(initial, attribute)
-        one = getattr(objects, kind)(*initial) if kind == "Queue" else getattr(objects, kind)(initial, **options)
+        one = getattr(objects, kind)(initial, domain) if domain else getattr(objects, kind)(initial)
         declared[attribute] = one if size is None else objects.Array(one, size or None)
     return type(name, (base,), declared)
 

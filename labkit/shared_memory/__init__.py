@@ -29,15 +29,13 @@ from labkit.shared_memory.objects import (
     CompareAndSwap,
     FetchAndAdd,
     MemoryStep,
-    Queue,
     Register,
     Regular,
     Safe,
-    Swap,
     TestAndSet,
 )
 from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, Process
-from labkit.shared_memory.programs import Consensus, Construction, Lock
+from labkit.shared_memory.programs import Consensus, Lock
 from labkit.shared_memory.properties import (
     AGREEMENT,
     MUTUAL_EXCLUSION,
@@ -46,9 +44,6 @@ from labkit.shared_memory.properties import (
     VALIDITY,
     WAIT_FREEDOM,
     always,
-    atomic,
-    observed,
-    regular,
 )
 
 __all__ = [
@@ -64,7 +59,6 @@ __all__ = [
     "Array",
     "CompareAndSwap",
     "Consensus",
-    "Construction",
     "Counterexample",
     "Execution",
     "FetchAndAdd",
@@ -72,18 +66,13 @@ __all__ = [
     "Memory",
     "MemoryStep",
     "Process",
-    "Queue",
     "Register",
     "Regular",
     "Safe",
     "SearchResult",
-    "Swap",
     "TestAndSet",
     "always",
-    "atomic",
-    "observed",
     "play",
-    "regular",
     "run_together",
     "search",
 ]

@@ -30,9 +30,7 @@ class Row(NamedTuple):
     phases: tuple[str, ...]
     kind: str = STEP
     step: MemoryStep | None = None
-    begins: bool = True
     ends: bool = True
-    result: Any = None
 
 
 @dataclass
@@ -68,12 +66,6 @@ class Execution:
 
         return follow(self, **options)
 
-    def replay(self, **options: Any) -> Any:
-        """A recording of the run, to look at."""
-        from labkit.view import Replay
-
-        return Replay(self.document(), **options)
-
     def document(self) -> dict[str, Any]:
         """The recording as data; if a property is broken, it stops there and says so."""
         from labkit.check import Violation
@@ -84,24 +76,6 @@ class Execution:
             return trace.document()  # type: ignore[no-any-return]
         ids = tuple(f"p{me}" for me in range(self.n))
         return picture(trace, Violation(*self.violation[:2], max(len(trace) - 1, 0), trace.now, ids))
-
-    def history(self, name: str) -> Any:
-        """The operations on one object, by its name, from beginning to end, as a `labkit.check.History`."""
-        from labkit.check import History
-
-        events = []
-        for number, row in enumerate(self.rows, 1):
-            if row.step is None or name_of(row.step.place) != name:
-                continue
-            event = {"process": f"p{row.process}", "f": row.step.op}
-            if row.step.args:
-                event["value"] = row.step.args[0]
-            if row.begins:
-                events.append(event | {"type": "invoke", "time": number - 0.35 * row.ends})
-            if row.ends:
-                value = {"value": row.result} if row.step.op == "read" else {}
-                events.append(event | value | {"type": "ok", "time": number + 0.35 * row.begins})
-        return History(events, independent=False)
 
     def text(self) -> str:
         """The run as a table, for a terminal."""
@@ -223,7 +197,7 @@ def _take(graph: Graph, number: int, action: Action) -> tuple[Row, int]:
     move, to = found
     begins, put_off = memory.under_way[me] is None, memory.buffers[me] != move.memory.buffers[me]
     row = _row(graph, to, me, told(before, move, begins, graph.moment(to).locals[me], put_off))
-    return row._replace(step=before.step, begins=begins, ends=move.done, result=move.result), to
+    return row._replace(step=before.step, ends=move.done), to
 
 
 def _row(graph: Graph, number: int, me: int, text: str, kind: str = STEP) -> Row:
@@ -237,9 +211,6 @@ def told(local: LocalState, move: Move, began: bool, after: LocalState, put_off:
     text = step_words(local.step, move, began)
     if put_off:
         text += " (into its buffer)"
-    for mark in after.marks:
-        if isinstance(mark, str):
-            text += f"; {mark}"
     if after.phase == CRITICAL and local.phase != CRITICAL:
         text += "; enters"
     if after.phase == "done" and move.done:

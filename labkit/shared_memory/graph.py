@@ -1,7 +1,7 @@
 """The reachable state graph of a shared-memory program, explored breadth-first.
 
-A state is a tuple of small ids: the memory, the observers' values, and each process's local state. Transitions are
-memoized per component. A spin loop returns to a known state, so it does not make the graph infinite.
+A state is a tuple of small ids: the memory, and each process's local state. Transitions are memoized per component.
+A spin loop returns to a known state, so it does not make the graph infinite.
 """
 
 from __future__ import annotations
@@ -53,9 +53,7 @@ class Graph:
     ):
         self.space, self.table, self.n, self.crashes = space, table, space.n, crashes
         self.checks = [one for one in properties if one.check is not None]
-        self.observers = [one for one in properties if one.see is not None]
         self.memories: list[MemoryState] = []
-        self.observed: list[tuple[Any, ...]] = []
         self.states: list[State] = []
         self.parents: list[tuple[int, int]] = []  # the state it was first reached from, and the number of the action
         self.edges: list[tuple[int, ...]] = []  # of each state: action, next state, action, next state, ...
@@ -66,19 +64,14 @@ class Graph:
         self.actions: list[Action] = []
         self._action_numbers: dict[Any, int] = {}
         self._memory_numbers: dict[Any, int] = {}
-        self._observed_numbers: dict[Any, int] = {}
         self._numbers: dict[State, int] = {}
         self._moves: dict[tuple[int, int, int], list[tuple[int, int, bool, Any]]] = {}
         self._flushes: dict[tuple[int, int], tuple[int, int] | None] = {}
         self.inputs: dict[int, tuple[Any, ...]] = {}
-        begin = self._observation(tuple(one.begin for one in self.observers))
         memory = self._memory(space.first())
         for given in inputs:
             locals_ = [table.first(me, value) for me, value in enumerate(given)]
-            seen: int = begin
-            for me, number in enumerate(locals_):
-                seen = self._see(seen, me, table.records[number].marks, -1)
-            self._add((memory, seen, *locals_), -1, -1)
+            self._add((memory, *locals_), -1, -1)
         self.roots = len(self.states)
 
     # --- searching
@@ -128,7 +121,7 @@ class Graph:
         table, after = self.table, []
         missing: dict[Any, tuple[int, Any]] = {}
         for me in range(self.n):
-            local = state[2 + me]
+            local = state[1 + me]
             step = table.step[local]
             if step < 0:
                 continue
@@ -144,15 +137,12 @@ class Graph:
                         missing[local, typed(result)] = (local, result)
                         continue
                     to = next_
-                after.append((action, memory, me, to, done))
+                after.append((action, memory, me, to))
         if missing:
             return missing
         edges: list[int] = []
-        for action, memory, me, to, done in after:
-            seen = state[1]
-            if done and table.records[to].marks and self.observers:
-                seen = self._see(seen, me, table.records[to].marks, number)
-            new = (memory, seen, *state[2 : 2 + me], to, *state[3 + me :])
+        for action, memory, me, to in after:
+            new = (memory, *state[1 : 1 + me], to, *state[2 + me :])
             edges += (action, self._reach(new, number, action, found))
         if self.space.buffered or self.crashes:
             self._others(state, number, edges, found)
@@ -171,11 +161,11 @@ class Graph:
                 flushed = self._flushes[state[0], me]
                 if flushed is not None:
                     edges += (flushed[0], self._reach((flushed[1], *state[1:]), number, flushed[0], found))
-            runs = self.table.step[state[2 + me]] >= 0
-            if runs and sum(not local for local in state[2:]) < self.crashes:
+            runs = self.table.step[state[1 + me]] >= 0
+            if runs and sum(not local for local in state[1:]) < self.crashes:
                 action = self._action(Action(CRASH, me))
                 after = self._memory(self.space.crash(self.memories[state[0]], me))
-                new = (after, *state[1 : 2 + me], 0, *state[3 + me :])
+                new = (after, *state[1 : 1 + me], 0, *state[2 + me :])
                 edges += (action, self._reach(new, number, action, found))
 
     def _find_moves(self, memory: int, me: int, step: int) -> list[tuple[int, int, bool, Any]]:
@@ -199,7 +189,7 @@ class Graph:
         self.depths.append(self.depths[parent] + 1 if parent >= 0 else 0)
         self.edges.append(())
         if parent < 0:
-            self.inputs[number] = tuple(self.table.owner[local][1] for local in state[2:])
+            self.inputs[number] = tuple(self.table.owner[local][1] for local in state[1:])
         if self.broken is None:
             self.broken = self.wrong(number)
         return number
@@ -207,14 +197,11 @@ class Graph:
     # --- judging
 
     def wrong(self, number: int) -> PropertyViolation | None:
-        """What is wrong in a state, by the properties of states and of what processes announce."""
+        """What is wrong in a state, by the properties of states."""
         state, records = self.states[number], self.table.records
-        for me, local in enumerate(state[2:]):
+        for me, local in enumerate(state[1:]):
             if records[local].phase == FAILED:
                 return PropertyViolation("No errors", f"p{me} raised {records[local].error}", number)
-        seen = self.observed[state[1]]
-        if isinstance(seen, _ObserverViolation):
-            return PropertyViolation(*seen, number)
         moment = self.moment(number)
         for check in self.checks:
             assert check.check is not None
@@ -222,22 +209,6 @@ class Graph:
             if why is not None:
                 return PropertyViolation(check.name, why, number)
         return None
-
-    def _see(self, seen: int, me: int, marks: Sequence[Any], number: int) -> int:
-        """What the observers make of announcements."""
-        values: Any = self.observed[seen]
-        for mark in marks:
-            if isinstance(values, _ObserverViolation):
-                break
-            after = []
-            for observer, value in zip(self.observers, values, strict=True):
-                assert observer.see is not None
-                new, wrong = observer.see(value, me, mark)
-                if wrong is not None:
-                    return self._observation(_ObserverViolation((observer.name, wrong)))
-                after.append(new)
-            values = tuple(after)
-        return self._observation(values)
 
     # --- numbers for things
 
@@ -247,13 +218,6 @@ class Graph:
             self._memory_numbers[key] = len(self.memories)
             self.memories.append(memory)
         return self._memory_numbers[key]
-
-    def _observation(self, values: tuple[Any, ...]) -> int:
-        key = (type(values).__name__, typed(tuple(values)))
-        if key not in self._observed_numbers:
-            self._observed_numbers[key] = len(self.observed)
-            self.observed.append(values)
-        return self._observed_numbers[key]
 
     def _action(self, action: Action) -> int:
         key = (*action[:3], typed(action.choice))
@@ -270,14 +234,14 @@ class Graph:
         records = self.table.records
         memory = self.memories[state[0]]
         return GlobalState(
-            lambda: self.space.shown(memory), tuple(records[local] for local in state[2:]), self.given(number)
+            lambda: self.space.shown(memory), tuple(records[local] for local in state[1:]), self.given(number)
         )
 
     def given(self, number: int) -> tuple[Any, ...]:
         """The inputs of the run that a state was first reached in."""
         if len(self.inputs) == 1:
             return self.inputs[0]
-        owners = [self.table.owner[local] for local in self.states[number][2:]]
+        owners = [self.table.owner[local] for local in self.states[number][1:]]
         if all(me >= 0 for me, _ in owners):
             return tuple(input for _, input in owners)
         return self.inputs[self.root_of(number)]
@@ -319,17 +283,17 @@ class Graph:
     def obliged(self, number: int, me: int) -> bool:
         """Whether a process takes a step sooner or later, if others do not keep it from it: not if it is done, or has
         crashed, or stays in its remainder."""
-        record = self.table.records[self.states[number][2 + me]]
+        record = self.table.records[self.states[number][1 + me]]
         return record.step is not None and record.phase != REMAINDER
 
     def step_of(self, number: int, me: int) -> MemoryStep | None:
         """What a process does next, in a state."""
-        return self.table.records[self.states[number][2 + me]].step
+        return self.table.records[self.states[number][1 + me]].step
 
     def finals(self) -> list[int]:
         """The states in which every process is done (or has crashed)."""
         step = self.table.step
-        return [number for number, state in enumerate(self.states) if all(step[local] < 0 for local in state[2:])]
+        return [number for number, state in enumerate(self.states) if all(step[local] < 0 for local in state[1:])]
 
     def schedules(self) -> int:
         """How many schedules there are: ways from the beginning to an end. Raises LabkitError if there are infinitely
@@ -354,7 +318,3 @@ class Graph:
         if seen < len(self.states):
             raise LabkitError("this program has infinitely many schedules, because its state graph has a cycle")
         return sum(ways[number] for number in range(len(self.states)) if not self.edges[number])
-
-
-class _ObserverViolation(tuple[str, str]):
-    """What an observer found: the property's name, and what is wrong."""

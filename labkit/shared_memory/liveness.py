@@ -142,7 +142,7 @@ def parts(graph: Graph, keeps: Keeps) -> Iterator[set[int]]:
 
 
 def _phase(graph: Graph, state: int, me: int) -> str:
-    return graph.table.records[graph.states[state][2 + me]].phase
+    return graph.table.records[graph.states[state][1 + me]].phase
 
 
 def _inner(graph: Graph, part: set[int], keeps: Keeps, state: int) -> Iterator[tuple[Action, int]]:

@@ -15,7 +15,7 @@ from labkit.shared_memory.process import CRASHED, CRITICAL, DONE, FAILED, LocalS
 
 Ask = Callable[[int, Any, Sequence[tuple[Any, ...]]], list[LocalState]]  # (process, input, lists of results)
 
-GONE = LocalState(None, CRASHED, None, "", (), ("crashed",))
+GONE = LocalState(None, CRASHED, None, "", ("crashed",))
 
 
 def here(program: type[Process], n: int, rounds: int | None) -> Ask:
@@ -80,7 +80,7 @@ class LocalStates:
         number = self._numbers.get(_key(me, input, local))
         if number is not None:
             known = self.records[number]
-            if (known.step, known.phase, known.marks) != (local.step, local.phase, local.marks):
+            if (known.step, known.phase) != (local.step, local.phase):
                 raise ProgramError(
                     f"{self._name} is not deterministic: from the same state and with the same results, it continues "
                     f"once with {known.step} and once with {local.step}. Does it keep something in a global variable "
@@ -127,4 +127,4 @@ class LocalStates:
 def _key(me: int, input: Any, local: LocalState) -> Any:
     if local.phase == FAILED:
         return (me, typed(input), FAILED, local.error)
-    return (me, typed(input), local.marks, local.key)
+    return (me, typed(input), local.key)

@@ -99,7 +99,6 @@ class MemoryModel:
                 return []
         try:
             new, result = apply(step.op, value, step.args)
-            new = self.objects[number].wrap(new)
         except TypeError as error:
             raise ProgramError(f"{step} cannot be executed: {name_of(step.place)} holds {value!r} ({error})") from None
         return [Move(memory._replace(values=_put(memory.values, number, new)), True, result)]

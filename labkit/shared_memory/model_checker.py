@@ -208,7 +208,7 @@ def walks(graph: Graph, number: int = 12, longest: int = 80) -> Iterable[tuple[i
     for turn in range(number):
         state = turn % graph.roots
         results: list[tuple[Any, ...]] = [() for _ in range(graph.n)]
-        locals_ = list(graph.states[state][2:])
+        locals_ = list(graph.states[state][1:])
         owners = [graph.table.owner[local] for local in locals_]
         for _ in range(longest):
             after = list(graph.after(state))
@@ -219,7 +219,7 @@ def walks(graph: Graph, number: int = 12, longest: int = 80) -> Iterable[tuple[i
             taken = graph.outcome(state, action) if action.kind == STEP else None
             if taken is not None and taken[0].done:
                 results[me] = (*results[me], taken[0].result)
-                locals_[me] = graph.states[target][2 + me]
+                locals_[me] = graph.states[target][1 + me]
             state = target
         for (me, input), state_after, local in zip(owners, results, locals_, strict=True):
             yield me, input, state_after, local

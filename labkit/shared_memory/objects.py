@@ -102,10 +102,6 @@ class Shared:
     def places(self, n: int) -> Iterator[tuple[Place, Shared]]:
         yield (self.name, None), self
 
-    def wrap(self, value: Any) -> Any:
-        """A new value, as it is kept."""
-        return value
-
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.initial!r})"
 
@@ -153,37 +149,18 @@ class TestAndSet(Shared):
 
 
 class FetchAndAdd(Shared):
-    """A counter. `fetch_and_add(k)` adds k and returns the old value. With `modulo`, it wraps around to 0."""
+    """A counter. `fetch_and_add(k)` adds k and returns the old value."""
 
     operations = ("fetch_and_add", "read")
 
-    def __init__(self, initial: int = 0, modulo: int | None = None):
+    def __init__(self, initial: int = 0):
         super().__init__(initial)
-        self.modulo = modulo
-
-    def wrap(self, value: Any) -> Any:
-        return value % self.modulo if self.modulo else value
-
-
-class Swap(Shared):
-    """A register whose `swap(new)` writes a value and returns the old one."""
-
-    operations = ("swap", "read", "write")
 
 
 class CompareAndSwap(Shared):
     """`compare_and_swap(expected, new)` writes `new` if the value is `expected`, and returns whether it did."""
 
     operations = ("compare_and_swap", "read", "write")
-
-
-class Queue(Shared):
-    """A FIFO queue with `enqueue(value)` and `dequeue()`, which returns None if the queue is empty."""
-
-    operations = ("enqueue", "dequeue")
-
-    def __init__(self, *initial: Any):
-        super().__init__(initial)
 
 
 class Array:
@@ -247,8 +224,7 @@ class ObjectHandle:
     __hash__ = None  # type: ignore[assignment]
 
     def _reading(self) -> str:
-        op = "read" if "read" in self._of.operations else self._of.operations[0]
-        return f"`await self.{name_of(self.place)}.{op}()`"
+        return f"`await self.{name_of(self.place)}.read()`"
 
 
 class ObjectOperation(NamedTuple):
@@ -292,8 +268,8 @@ class ArrayHandle:
 # --- what an operation does, at the point where it happens: (value, arguments) -> new value, result
 
 ARGUMENTS = {
-    "read": (0,), "write": (1,), "test_and_set": (0,), "reset": (0,), "fetch_and_add": (0, 1), "swap": (1,),
-    "compare_and_swap": (2,), "enqueue": (1,), "dequeue": (0,),
+    "read": (0,), "write": (1,), "test_and_set": (0,), "reset": (0,), "fetch_and_add": (0, 1),
+    "compare_and_swap": (2,),
 }  # fmt: skip
 
 
@@ -310,14 +286,8 @@ def apply(op: str, value: Any, args: tuple[Any, ...]) -> tuple[Any, Any]:
             return False, None
         case "fetch_and_add":
             return value + args[0], value
-        case "swap":
-            return args[0], value
         case "compare_and_swap":
             return (args[1], True) if same(value, args[0]) else (value, False)
-        case "enqueue":
-            return (*value, args[0]), None
-        case "dequeue":
-            return (value[1:], value[0]) if value else (value, None)
     raise LabkitError(f"there is no operation {op!r}")
 
 

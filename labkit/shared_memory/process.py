@@ -81,7 +81,7 @@ class Describe(Message):
 
 
 class Described(Message):
-    """The answer: for each object its name, kind, initial value, domain, modulo, and the size of the array that it
+    """The answer: for each object its name, kind, initial value, domain, and the size of the array that it
     stands for (None: it is no array; 0: one for each process)."""
 
     objects: Any
@@ -89,15 +89,13 @@ class Described(Message):
 
 class LocalState(NamedTuple):
     """What there is to know of a process at a moment: its next step (None: it takes no more), its phase, what it
-    returned (`result`) if it is done, the error that ended it, and a key of all that it is in the middle of. `marks` is
-    what it announced since its last step. `plain` is False if the key is its whole history, because its variables
-    cannot be compared (then `why` says which)."""
+    returned (`result`) if it is done, the error that ended it, and a key of all that it is in the middle of. `plain` is
+    False if the key is its whole history, because its variables cannot be compared (then `why` says which)."""
 
     step: MemoryStep | None
     phase: str
     result: Any
     error: str
-    marks: tuple[Any, ...]
     key: Any
     plain: bool = True
     why: str = ""
@@ -129,7 +127,6 @@ class Process(Node):
     properties: ClassVar[tuple[Any, ...]] = ()  # what must hold (`labkit.shared_memory.properties`)
     rounds: int | None = 1
     _labkit_who: tuple[int, int, Any]
-    _labkit_marks: list[Any]
 
     @property
     def me(self) -> int:
@@ -158,10 +155,6 @@ class Process(Node):
         """Wait until all that this process wrote has reached the memory. (Where writes are not buffered, no wait.)"""
         return StepAwaitable(MemoryStep("fence"))
 
-    def mark(self, what: Any) -> None:
-        """Announce a string or a tuple to the observers. A string also appears in the displayed schedule."""
-        self._labkit_marks.append(check_plain(what, "mark()"))
-
     # --- seen: as a node of a cluster, beside the memory
 
     def start(self) -> None:
@@ -179,8 +172,6 @@ class Process(Node):
     def _seen(self, local: LocalState) -> None:
         """Show where the process is, and ask the memory for its next step."""
         self.phase, self.next = local.phase, str(local.step or "")
-        for text in local.marks:
-            self.note(str(text))
         if local.phase == FAILED:
             raise self._labkit_run.error or LabkitError(local.error)
         if local.step is None:
@@ -200,7 +191,7 @@ class Process(Node):
         for results in tupled(msg.results):
             local = state_after(type(self), msg.me, msg.n, tupled(msg.input), msg.rounds, results)
             key = digest(local.key)
-            found.append((local.step, local.phase, local.result, local.error, local.marks, key, local.plain, local.why))
+            found.append((local.step, local.phase, local.result, local.error, key, local.plain, local.why))
         return Probed(listed(found))
 
     @on(Describe)
@@ -230,7 +221,6 @@ class Coroutine:
 
     def begin(self, look: bool = True) -> LocalState:
         """Let the program go up to its first step."""
-        self._process._labkit_marks = []
         self._phase = type(self._process).begins
         self._coroutine = self._process.run()
         if not inspect.iscoroutine(self._coroutine):
@@ -245,34 +235,32 @@ class Coroutine:
 
     def _resume(self, result: Any, look: bool = True) -> LocalState:
         process = self._process
-        marks: list[Any] = []
-        process._labkit_marks = marks
         try:
             awaited = self._coroutine.send(result)
         except StopIteration as end:
             self._step = None
             returned = check_plain(end.value, f"what {type(process).__name__} returned")
-            return LocalState(None, DONE, returned, "", tuple(marks), ("done", typed(process.input), typed(returned)))
+            return LocalState(None, DONE, returned, "", ("done", typed(process.input), typed(returned)))
         except Exception as error:
             self._step, self.error = None, error
-            return LocalState(None, FAILED, None, _told(error), tuple(marks), ("failed", _told(error)))
+            return LocalState(None, FAILED, None, _told(error), ("failed", _told(error)))
         if not isinstance(awaited, StepAwaitable):
             self._coroutine.close()
             self._step = None
             what = f"{type(process).__name__} awaits something other than a shared-memory operation"
             self.error = LabkitError(f"{what}: await operations such as self.turn.read(), not sleeps or calls")
-            return LocalState(None, FAILED, None, str(self.error), tuple(marks), ("failed", what))
+            return LocalState(None, FAILED, None, str(self.error), ("failed", what))
         before, self._step = self._step, awaited.step
         step = self._step
         self._phase = phase_after(self._phase, before, step)
         if not look:
-            return LocalState(step, self._phase, None, "", tuple(marks), None)
+            return LocalState(step, self._phase, None, "", None)
         try:
             own = {name: value for name, value in vars(process).items() if not name.startswith("_labkit")}
             key = (self._phase, freeze([own, self._coroutine], {id(process): "self"}))
-            return LocalState(step, self._phase, None, "", tuple(marks), key)
+            return LocalState(step, self._phase, None, "", key)
         except NotComparable as why:
-            return LocalState(step, self._phase, None, "", tuple(marks), tuple(self._results), False, str(why))
+            return LocalState(step, self._phase, None, "", tuple(self._results), False, str(why))
 
 
 class _NoCluster:
@@ -340,5 +328,5 @@ def describe(program: type) -> list[tuple[Any, ...]]:
         if isinstance(of, Shared):
             kind = next(base.__name__ for base in type(of).__mro__ if base.__module__ == Shared.__module__)
             size = (thing.size or 0) if isinstance(thing, Array) else None
-            found.append((name, kind, of.initial, of.domain, getattr(of, "modulo", None), size))
+            found.append((name, kind, of.initial, of.domain, size))
     return found

@@ -1,4 +1,4 @@
-"""Base classes for locks, consensus protocols and register constructions, each with its default properties."""
+"""Base classes for locks and consensus protocols, each with its default properties."""
 
 from __future__ import annotations
 
@@ -59,34 +59,3 @@ class Consensus(Process):
 
     async def run(self) -> Any:
         return await self.propose(self.input)
-
-
-class Construction(Process):
-    """A register that is built from others: write `read` and `write(value)`. Process 0 writes the values of `writes`,
-    one after the other; each of the others reads `reads` times."""
-
-    begins: ClassVar[str] = RUNNING
-    writes: ClassVar[tuple[Any, ...]] = (1, 2)
-    reads: ClassVar[int] = 2
-
-    async def read(self) -> Any:
-        """Read the register."""
-        raise NotImplementedError(f"{type(self).__name__} has no read()")
-
-    async def write(self, value: Any) -> None:
-        """Write it."""
-        raise NotImplementedError(f"{type(self).__name__} has no write()")
-
-    async def run(self) -> None:
-        if self.me == 0:
-            for value in self.writes:
-                await self.step()
-                self.mark(("begin", "write", value))
-                await self.write(value)
-                self.mark(("end", "write", value))
-            return
-        for _ in range(self.reads):
-            await self.step()
-            self.mark(("begin", "read"))
-            value = await self.read()
-            self.mark(("end", "read", value))

@@ -1,7 +1,7 @@
 """Properties of shared-memory programs.
 
-Safety properties check every reachable state (`always`) or the marks that processes announce (`observed`). Liveness
-properties check infinite executions; see `labkit.shared_memory.liveness`.
+Safety properties check every reachable state (`always`). Liveness properties check infinite executions; see
+`labkit.shared_memory.liveness`.
 """
 
 from __future__ import annotations
@@ -45,26 +45,18 @@ class GlobalState:
 
 @dataclass(frozen=True)
 class Property:
-    """Something that must hold. One of: `check`, which gets a `GlobalState` and says what is wrong in it (or None);
-    `progress`, the name of a kind of progress; or `see`, which is told what processes announce."""
+    """Something that must hold. It has either `check`, which gets a `GlobalState` and says what is wrong in it (or
+    None), or `progress`, the name of a kind of progress."""
 
     name: str
     check: Callable[[GlobalState], str | None] | None = None
     progress: str = ""
-    begin: Any = None
-    see: Callable[[Any, int, Any], tuple[Any, str | None]] | None = None
 
 
 def always(name: str, check: Callable[[GlobalState], str | None]) -> Property:
     """Return an invariant. `check(state)` gets each `GlobalState` and returns None, or a string that says what is
     wrong."""
     return Property(name, check=check)
-
-
-def observed(name: str, begin: Any, see: Callable[[Any, int, Any], tuple[Any, str | None]]) -> Property:
-    """Return a property that is checked by an observer whose value starts as `begin`. `see(value, process, mark)` is
-    called for every `self.mark`, and returns the next value and either None or a string that says what is wrong."""
-    return Property(name, begin=begin, see=see)
 
 
 def _one_at_a_time(moment: GlobalState) -> str | None:
@@ -94,73 +86,3 @@ NO_STARVATION = Property("Starvation freedom", progress="starvation")
 AGREEMENT = always("Agreement", _agree)
 VALIDITY = always("Validity", _valid)
 WAIT_FREEDOM = Property("Wait-freedom", progress="wait-free")  # Herlihy 1991: bounded by the own steps, not the others'
-
-
-# --- registers that are built from others: processes announce ("begin", "write", 1), ("end", "read", 0), ...
-
-
-def _regular(state: Any, process: int, mark: Any) -> tuple[Any, str | None]:
-    """One writer. `state`: the last value written, the value being written, and what each open read may return."""
-    last, writing, reads = state
-    reads = dict(reads)
-    match mark:
-        case ("begin", "write", value):
-            reads = {me: (*may, value) for me, may in reads.items()}
-            return (last, (value,), _items(reads)), None
-        case ("end", "write", *_):
-            return (writing[0], (), _items(reads)), None
-        case ("begin", "read"):
-            reads[process] = (last, *writing)
-            return (last, writing, _items(reads)), None
-        case ("end", "read", value):
-            may = reads.pop(process)
-            if typed(value) in map(typed, may):
-                return (last, writing, _items(reads)), None
-            expected = " or ".join(dict.fromkeys(map(repr, may)))
-            return state, f"p{process} reads {value!r}: a regular register returns {expected} here"
-    return state, None
-
-
-def _atomic(state: Any, process: int, mark: Any) -> tuple[Any, str | None]:
-    """One writer, whose values are all different. `state`: all values so far, whether the last is still being written,
-    the newest that a finished read returned, and for each open read the oldest that it may return."""
-    values, open_, newest, reads = state
-    reads = dict(reads)
-    match mark:
-        case ("begin", "write", value):
-            return ((*values, value), True, newest, _items(reads)), None
-        case ("end", "write", *_):
-            return (values, False, newest, _items(reads)), None
-        case ("begin", "read"):
-            reads[process] = max(newest, len(values) - 1 - open_)
-            return (values, open_, newest, _items(reads)), None
-        case ("end", "read", value):
-            oldest = reads.pop(process)
-            found = [number for number, known in enumerate(values) if typed(known) == typed(value)]
-            if not found:
-                return state, f"p{process} reads {value!r}, which was never written"
-            if found[-1] >= oldest:
-                return (values, open_, max(newest, found[-1]), _items(reads)), None
-            why = (
-                f"{values[newest]!r} had already been read (a new-old inversion)"
-                if newest > found[-1]
-                else f"{values[oldest]!r} had already been written"
-            )
-            return state, f"p{process} reads {value!r}, although {why}"
-    return state, None
-
-
-def _items(reads: dict[int, Any]) -> tuple[Any, ...]:
-    return tuple(sorted(reads.items()))
-
-
-def regular(initial: Any) -> Property:
-    """A register with one writer is regular: a read returns the last value written before it, or one that is written
-    while it goes on (Lamport 1986)."""
-    return observed("Regular", (initial, (), ()), _regular)
-
-
-def atomic(initial: Any) -> Property:
-    """A register with one writer is atomic: regular, and no read returns an older value than one that ended before it
-    began (Lamport 1986, proposition 5). The values written must all be different."""
-    return observed("Atomic", ((initial,), False, 0, ()), _atomic)

@@ -3,7 +3,6 @@ assumptions do."""
 
 import random
 from itertools import permutations
-from math import ceil, log2
 
 import networkx as nx
 import pytest
@@ -13,7 +12,7 @@ from hypothesis import strategies as st
 from labkit import Cluster, Fault, on
 from labkit.protocols.bully import AreYouUp, Bully, Up
 from labkit.protocols.bully.invariants import one_leader
-from labkit.protocols.ring_election import ChangRoberts, HirschbergSinclair, ItaiRodeh
+from labkit.protocols.ring_election import ChangRoberts
 
 
 def coordinators(cluster):
@@ -154,21 +153,16 @@ def ring(program, numbers, seed=0, graph=False, **options):
     return cluster
 
 
-RINGS = [ChangRoberts, HirschbergSinclair]
-
-
-@pytest.mark.parametrize("program", RINGS)
 @settings(max_examples=40, deadline=None)
 @given(numbers=st.lists(st.integers(0, 99), min_size=2, max_size=12, unique=True), seed=st.integers(0, 1000))
-def test_the_highest_number_is_elected_and_everybody_told(program, numbers, seed):
-    cluster = ring(program, numbers, seed)
+def test_the_highest_number_is_elected_and_everybody_told(numbers, seed):
+    cluster = ring(ChangRoberts, numbers, seed)
     assert {node.leader for node in cluster.nodes.values()} == {max(numbers)}
     assert [node.number for node in cluster.nodes.values() if node.role == "leader"] == [max(numbers)]
 
 
-@pytest.mark.parametrize("program", RINGS)
-def test_a_ring_is_also_made_by_a_topology(program):
-    cluster = ring(program, [3, 1, 4, 5, 2], graph=True)
+def test_a_ring_is_also_made_by_a_topology():
+    cluster = ring(ChangRoberts, [3, 1, 4, 5, 2], graph=True)
     assert {node.leader for node in cluster.nodes.values()} == {5}
 
 
@@ -193,41 +187,7 @@ def test_one_that_stands_is_enough_for_chang_and_roberts():
     assert {node.leader for node in ring(OneStands, [7, 3, 9, 5]).nodes.values()} == {9}
 
 
-@pytest.mark.parametrize("size", [2, 3, 5, 8, 9, 16, 17, 40])
-def test_hirschberg_and_sinclair_stay_below_their_bound(size):
-    for seed in range(8):
-        order = random.Random(seed).sample(range(1, size + 1), size) if seed else range(1, size + 1)
-        messages = sends(ring(HirschbergSinclair, order, seed)) - size  # less the news
-        assert messages <= 8 * size * (1 + ceil(log2(size)))
-
-
-def test_in_a_sorted_ring_hirschberg_and_sinclair_are_cheaper_and_chang_and_roberts_at_their_worst():
-    worst = list(range(64, 0, -1))
-    assert sends(ring(ChangRoberts, worst)) == 64 * 65 / 2 + 64
-    assert sends(ring(HirschbergSinclair, worst)) < 64 * 65 / 4
-
-
-@pytest.mark.parametrize("size", [2, 3, 5, 8])
-def test_dice_elect_exactly_one_of_nodes_that_are_all_alike(size):
-    for seed in range(40):
-        cluster = Cluster(ItaiRodeh, size=size, seed=seed)
-        cluster.run(30.0)
-        assert [node.role for node in cluster.nodes.values()].count("leader") == 1
-
-
-def test_without_dice_and_in_step_nodes_that_are_alike_stay_alike_for_ever():
-    class NoDice(ItaiRodeh):
-        def die(self):
-            return 1
-
-    cluster = Cluster(NoDice, size=5, latency=0.010)
-    for _ in range(200):
-        cluster.run(0.0501)
-        states = [(node.role, node.round, node.number) for node in cluster.nodes.values()]
-        assert len(set(states)) == 1 and states[0][0] == "candidate"
-
-
-@pytest.mark.parametrize("program", [Bully, ChangRoberts, HirschbergSinclair, ItaiRodeh])
+@pytest.mark.parametrize("program", [Bully, ChangRoberts])
 def test_an_election_done_twice_is_the_same(program):
     digests = set()
     for _ in range(2):

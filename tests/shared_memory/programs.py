@@ -1,6 +1,7 @@
-"""A program that several tests search."""
+"""Programs that several tests search."""
 
-from labkit.shared_memory import Process, Register
+from labkit.protocols.mutual_exclusion import Bakery
+from labkit.shared_memory import Array, CompareAndSwap, Consensus, Process, Register, Safe
 
 
 class Count(Process):
@@ -10,3 +11,16 @@ class Count(Process):
         for _ in range(self.rounds):
             value = await self.x.read()
             await self.x.write(value + 1)
+
+
+class SafeBakery(Bakery):
+    choosing = Array(Safe(False))
+    number = Array(Safe(0, domain=range(3)))
+
+
+class FromCompareAndSwap(Consensus):
+    decision = CompareAndSwap()
+
+    async def propose(self, value):
+        await self.decision.compare_and_swap(None, value)
+        return await self.decision.read()

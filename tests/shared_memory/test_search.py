@@ -7,33 +7,22 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labkit.protocols.mutual_exclusion import Bakery, Dekker, Filter, Peterson, SafeBakery, SpinLock, TicketLock
-from labkit.protocols.shared_objects import (
-    AtomicForMany,
-    AtomicForOne,
-    FromCompareAndSwap,
-    FromFetchAndAdd,
-    FromQueue,
-    FromSwap,
-    FromTestAndSet,
-    RegularBit,
-)
+from labkit.protocols.mutual_exclusion import Bakery, Peterson
+from labkit.protocols.shared_objects import FromTestAndSet
 from labkit.shared_memory import (
     Array,
     Consensus,
-    Construction,
     FetchAndAdd,
     Lock,
     Process,
     Register,
     Regular,
     Safe,
-    atomic,
+    TestAndSet,
     play,
-    regular,
     search,
 )
-from tests.shared_memory.programs import Count
+from tests.shared_memory.programs import Count, FromCompareAndSwap, SafeBakery
 
 
 class Careless(Lock):
@@ -64,6 +53,17 @@ class Alternating(Lock):
 
     async def release(self):
         await self.turn.write(1 - self.me)
+
+
+class SpinLock(Lock):
+    locked = TestAndSet()
+
+    async def acquire(self):
+        while await self.locked.test_and_set():
+            pass
+
+    async def release(self):
+        await self.locked.reset()
 
 
 class SelfishPeterson(Peterson):
@@ -163,18 +163,11 @@ def test_the_number_of_schedules_is_the_binomial_coefficient(n):
 # --- what is known of the algorithms
 
 
-class ReadOnceEach(AtomicForMany):
-    reads, writes = 1, (1,)
-
-
 @pytest.mark.parametrize(
     ("program", "n", "options"),
     [
-        (Peterson, 2, {}), (Dekker, 2, {}), (Filter, 2, {}), (Filter, 3, {}), (TicketLock, 3, {}),
-        (Bakery, 2, {"rounds": 2}), (SafeBakery, 2, {"rounds": 1}),
-        (RegularBit, 2, {}), (AtomicForOne, 2, {}), (ReadOnceEach, 3, {}),
-        (FromTestAndSet, 2, {}), (FromFetchAndAdd, 2, {}), (FromSwap, 2, {}), (FromQueue, 2, {}),
-        (FromCompareAndSwap, 2, {}), (FromCompareAndSwap, 3, {}),
+        (Peterson, 2, {}), (Bakery, 2, {"rounds": 2}), (SafeBakery, 2, {"rounds": 1}),
+        (FromTestAndSet, 2, {}), (FromCompareAndSwap, 2, {}), (FromCompareAndSwap, 3, {}),
     ],
 )  # fmt: skip
 def test_what_is_proven_holds(program, n, options):
@@ -305,55 +298,6 @@ def test_atomic_regular_and_safe_registers_return_what_their_definitions_say():
     assert (1, 7) in safe  # both reads within the write
 
 
-@pytest.mark.parametrize(
-    ("register", "property", "holds"),
-    [
-        (Register(0), atomic(0), True), (Regular(0), regular(0), True), (Regular(0), atomic(0), False),
-        (Safe(0, domain=(0, 5)), regular(0), False),
-    ],
-)  # fmt: skip
-def test_the_observers_tell_the_kinds_of_registers_apart(register, property, holds):
-    class Plain(Construction):
-        r = register
-        properties = (property,)
-        writes = (1,)
-
-        async def read(self):
-            return await self.r.read()
-
-        async def write(self, value):
-            await self.r.write(value)
-
-    assert bool(search(Plain, 2)) is holds
-
-
-def test_a_safe_bit_written_again_may_flicker():
-    class Again(RegularBit):
-        async def write(self, value):
-            await self.bit.write(value)
-
-    finding = search(Again, 2).finding
-    assert finding.property == "Regular"
-    assert "reads False" in finding.message
-
-
-def test_without_memory_of_its_own_the_reader_goes_back_in_time():
-    class Forgetful(AtomicForOne):
-        async def read(self):
-            return (await self.register.read())[1]
-
-    assert "new-old inversion" in search(Forgetful, 2).finding.message
-
-
-def test_readers_that_do_not_write_let_one_another_go_back():
-    class Silent(AtomicForMany):
-        async def read(self):
-            self.newest = max(getattr(self, "newest", (0, 0)), await self.table[0, self.me].read())
-            return self.newest[1]
-
-    assert "new-old inversion" in search(Silent, 3).finding.message
-
-
 # --- findings
 
 
@@ -368,7 +312,7 @@ def test_a_finding_is_a_test_that_fails(program):
 
 
 def test_a_search_is_the_same_every_time():
-    one, other = search(TicketLock, 3), search(TicketLock, 3)
+    one, other = search(SpinLock, 3), search(SpinLock, 3)
     assert one.graph.states == other.graph.states
     assert one.text() == other.text()
 

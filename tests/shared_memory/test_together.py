@@ -2,9 +2,9 @@
 
 import pytest
 
-from labkit.protocols.mutual_exclusion import Peterson, SafeBakery
-from labkit.protocols.shared_objects import AtomicForMany, FromCompareAndSwap
+from labkit.protocols.mutual_exclusion import Peterson
 from labkit.shared_memory import play, run_together, search
+from tests.shared_memory.programs import FromCompareAndSwap, SafeBakery
 
 
 def test_peterson_lets_in_one_at_a_time_in_a_cluster():
@@ -44,7 +44,7 @@ def test_all_agree_in_a_cluster_though_one_crashes():
     assert cluster.nodes["p1"].result == cluster.nodes["p2"].result
 
 
-@pytest.mark.parametrize(("program", "n"), [(Peterson, 2), (SafeBakery, 2), (AtomicForMany, 3)])
+@pytest.mark.parametrize(("program", "n"), [(Peterson, 2), (SafeBakery, 2), (FromCompareAndSwap, 3)])
 @pytest.mark.parametrize("seed", range(3))
 def test_a_schedule_is_followed_by_the_cluster(program, n, seed):
     import random
@@ -69,7 +69,3 @@ def test_a_finding_with_buffers_and_choices_is_followed_too():
     for found in (search(Peterson, 2, buffered=True).finding, search(SafeTurn, 2).finding):
         cluster = found.run.cluster()
         assert [cluster.nodes[f"p{me}"].phase for me in range(2)] == ["critical", "critical"]
-
-
-def test_a_run_can_be_replayed():
-    assert "labkit-replay" in search(Peterson, 2, buffered=True).finding.run.replay().fragment()

@@ -22,10 +22,10 @@ from labkit.protocols import (
     vector_clocks,
 )
 from labkit.protocols.load_balancing.nodes import balancing
-from labkit.protocols.mutual_exclusion.nodes import bakery, peterson
+from labkit.protocols.mutual_exclusion import Bakery, Peterson
 from labkit.protocols.raft.nodes import election as raft
 from labkit.protocols.raft.nodes import log as raft_log
-from labkit.protocols.ring_election.nodes import chang_roberts, hirschberg_sinclair, itai_rodeh
+from labkit.protocols.ring_election import ChangRoberts
 from labkit.protocols.sessions import Put
 from labkit.protocols.shared_objects import FromTestAndSet
 from labkit.shared_memory import run_together
@@ -49,11 +49,7 @@ class Gossip(gossip.Gossip):
             self.after(0.15, self.hear, "fire")
 
 
-class Numbered(chang_roberts.ChangRoberts):
-    NUMBERS = (3, 7, 2, 9, 5)
-
-
-class FurtherNumbered(hirschberg_sinclair.HirschbergSinclair):
+class Numbered(ChangRoberts):
     NUMBERS = (3, 7, 2, 9, 5)
 
 
@@ -91,8 +87,6 @@ PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
     "raft log": (raft_log.RaftLog, 5, [("leader", Put(key="x", value=n, serial=n)) for n in range(1, 4)]),
     "bully": (bully.Bully, 4, []),
     "Chang and Roberts": (Numbered, 5, []),
-    "Hirschberg and Sinclair": (FurtherNumbered, 5, []),
-    "Itai and Rodeh": (itai_rodeh.ItaiRodeh, 4, []),
     "paxos": (paxos.Paxos, 5, [("n1", paxos.Propose(value="apples")), ("n4", paxos.Propose(value="pears"))]),
     "multi-paxos": (multi_paxos.MultiPaxos, 5, []),
     "quorums": (abd.Register, 5, [("n1", abd.Write(key="x", value="7")), ("n4", abd.Read(key="x"))] * 2),
@@ -108,7 +102,7 @@ PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
     "gossip": (Gossip, 12, []),
     "load balancing": (balancing.shop, None, []),
 }  # fmt: skip
-SHARED = {"Peterson": (peterson.Peterson, 2), "bakery": (bakery.Bakery, 3), "consensus": (FromTestAndSet, 2)}
+SHARED = {"Peterson": (Peterson, 2), "bakery": (Bakery, 3), "consensus": (FromTestAndSet, 2)}
 
 
 def run(name: str, seed: int, *, faulty: bool = False) -> Cluster:

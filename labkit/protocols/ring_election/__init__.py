@@ -1,5 +1,3 @@
-"""Leader election in a ring."""
+"""Leader election in a ring (Chang and Roberts 1979)."""
 
-from labkit.protocols.ring_election.nodes.chang_roberts import ChangRoberts
-from labkit.protocols.ring_election.nodes.hirschberg_sinclair import HirschbergSinclair
-from labkit.protocols.ring_election.nodes.itai_rodeh import ItaiRodeh
+from labkit.protocols.ring_election.nodes import ChangRoberts

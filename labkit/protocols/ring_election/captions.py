@@ -14,7 +14,7 @@ class RingElectionNarrator(Narrator):
     names = {"role": ("role", "state"), "leader": ("leader",), "number": ("number", "uid")}
     needs = ("role", "leader", "number")
     types = {"number": int | None}
-    minor = ("participant", "replies", "furthest")
+    minor = ("participant",)
 
     def __init__(self, run: RunState):
         super().__init__(run)

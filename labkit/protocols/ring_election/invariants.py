@@ -15,8 +15,7 @@ def _second_leader(past: Past, step: Step) -> Finding | None:
 
 
 def elected_within(seconds: float) -> Rule:
-    """The rule that there is a leader after `seconds` of a stable period. Unless the ring is anonymous, and its nodes
-    draw numbers in each `round`, the leader has the highest number and every node knows it."""
+    """The rule that, after `seconds` of a stable period, every node knows that the highest number leads."""
     rule = Rule("Termination", f"Once the network is stable, a leader is elected within {seconds:g} s.", "liveness")
 
     @rule.on_stable(seconds)
@@ -25,7 +24,7 @@ def elected_within(seconds: float) -> Rule:
             return Finding(f"there is no leader {seconds:g} s after the last fault", past.nodes)
         highest = max(state["number"] for state in past.state.values())
         for node, state in past.state.items():
-            if "round" not in state and state["leader"] != highest:
+            if state["leader"] != highest:
                 return Finding(f"{node}'s leader is {state['leader']}, but the highest number is {highest}", [node])
         return None
 

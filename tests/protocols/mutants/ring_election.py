@@ -1,21 +1,26 @@
 """Mutants of the elections in a ring."""
 
+from labkit import on
 from labkit.authoring.variants import Mutant
-from labkit.protocols.ring_election import ItaiRodeh
+from labkit.protocols.ring_election.nodes import Elected, Election
+from tests.protocols.scenarios.ring_election import ChangRoberts
 
 
-class HidesTies(ItaiRodeh):
-    def pass_on(self, msg, alone=True):
-        super().pass_on(msg)
+class WinsTooSoon(ChangRoberts):
+    @on(Election)
+    def election(self, msg, sender):
+        if msg.number < self.number:
+            self.role = "leader"
+        super().election(msg, sender)
 
 
-class ThrowsOnce(ItaiRodeh):
-    def throw(self):
-        if not self.round:
-            super().throw()
+class KeepsTheNews(ChangRoberts):
+    @on(Elected)
+    def elected(self, msg, sender):
+        pass
 
 
 MUTANTS = (
-    Mutant("hides ties", HidesTies, {"adversary": "Unique leader"}, seed=2),
-    Mutant("throws once", ThrowsOnce, {"adversary": "Termination"}, seed=2),
+    Mutant("wins too soon", WinsTooSoon, {"adversary": "Unique leader"}, seed=2),
+    Mutant("keeps the news", KeepsTheNews, {"adversary": "Termination"}, seed=2),
 )

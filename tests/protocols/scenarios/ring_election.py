@@ -1,4 +1,4 @@
-"""Elections in a ring that loses nothing, and in which no node fails."""
+"""An election in a ring that loses nothing, and in which no node fails."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from labkit.authoring import Adversary, Delays, Exercise, Pauses, Scenario, Syst
 from labkit.protocols import ring_election
 from labkit.protocols.ring_election.invariants import elected_within, unique_leader
 
-WITHIN = 10.0  # seconds: enough for dozens of ties among random numbers
+WITHIN = 2.0  # seconds
 SHUFFLED = (4, 1, 7, 2, 6, 3, 5)
 
 
@@ -14,11 +14,7 @@ class ChangRoberts(ring_election.ChangRoberts):
     NUMBERS = SHUFFLED
 
 
-class HirschbergSinclair(ring_election.HirschbergSinclair):
-    NUMBERS = SHUFFLED
-
-
-NAMES = ("ChangRoberts", "HirschbergSinclair", "ItaiRodeh")
+NAMES = ("ChangRoberts",)
 MODEL = SystemModel(
     clusters=tuple({f"n{place + 1}": name for place in range(size)} for name in NAMES for size in (2, 3, 5, 7)),
     faults=(Delays(), Pauses(up_to=0.3)),

@@ -1,10 +1,28 @@
-"""The bakery: draw a number, and wait until yours is the smallest.
+"""Starvation-free locks from atomic registers. They assume that no process crashes.
 
-Leslie Lamport, "A New Solution of Dijkstra's Concurrent Programming Problem", Communications of the ACM 17(8), 1974.
-Its registers need not be atomic: a read that overlaps a write may return anything.
+Gary L. Peterson, "Myths About the Mutual Exclusion Problem", Information Processing Letters 12(3), 1981, for two
+processes. Leslie Lamport, "A New Solution of Dijkstra's Concurrent Programming Problem", Communications of the ACM
+17(8), 1974, for any number; its registers need only be safe.
 """
 
-from labkit.shared_memory import Array, Lock, Register, Safe
+from labkit.shared_memory import Array, Lock, Register
+
+
+class Peterson(Lock):
+    """I want to enter; but you go first if we both want to."""
+
+    flag = Array(Register(False))
+    turn = Register(0)
+
+    async def acquire(self):
+        me, other = self.me, 1 - self.me
+        await self.flag[me].write(True)
+        await self.turn.write(other)
+        while await self.flag[other].read() and await self.turn.read() == other:
+            pass
+
+    async def release(self):
+        await self.flag[self.me].write(False)
 
 
 class Bakery(Lock):
@@ -38,11 +56,3 @@ class Bakery(Lock):
 
     async def release(self):
         await self.number[self.me].write(0)
-
-
-class SafeBakery(Bakery):
-    """The same with registers that are only safe. (Lamport lets such a read return any number; here it is one of 0 to
-    2, so that there is an end to what can happen.)"""
-
-    choosing = Array(Safe(False))
-    number = Array(Safe(0, domain=range(3)))

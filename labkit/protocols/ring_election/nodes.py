@@ -6,8 +6,7 @@ process fails during the election. If all begin at once, numbers travel n·H(n) 
 ring, and n(n+1)/2 at worst; n more tell everybody who was elected.
 """
 
-from labkit import Message, on
-from labkit.protocols.ring_election.nodes.ring import RingNode
+from labkit import Message, Node, on
 
 
 class Election(Message):
@@ -22,13 +21,21 @@ class Elected(Message):
     number: int
 
 
-class ChangRoberts(RingNode):
-    """A process of the ring. It knows its own number and its right neighbour, and not how many there are."""
+class ChangRoberts(Node):
+    """A process of the ring, which runs through the nodes in the order of their ids. It uses only its own number and
+    its successor, `right`. NUMBERS holds the distinct numbers of n1, n2, ...; by default they are 1, 2, ..."""
 
+    NUMBERS = ()
     WAIT = 0.0  # seconds until it stands by itself; None: only when another does
+    drawn = {"label": "number"}
 
     def start(self):
-        super().start()
+        around = sorted((self.id, *self.peers), key=lambda id: (len(id), id))
+        here = around.index(self.id)
+        self.right = around[(here + 1) % len(around)]
+        place = int(self.id[1:])
+        self.number = self.NUMBERS[place - 1] if self.NUMBERS else place
+        self.role, self.leader = "follower", None  # the leader's number
         self.participant = False
         if self.WAIT is not None:
             self.after(self.WAIT, self.stand)
@@ -49,7 +56,7 @@ class ChangRoberts(RingNode):
         elif msg.number < self.number:
             self.stand()
         else:
-            self.won()
+            self.role, self.leader = "leader", self.number
             self.send(self.right, Elected(number=self.number))
 
     @on(Elected)
