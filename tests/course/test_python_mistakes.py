@@ -13,7 +13,7 @@ from labkit.course import sealed
 from tests.harness.courses import Notebook, notebook
 from tests.harness.suites import COURSE, LABS, lab_suite
 
-UNITS = [unit for unit in COURSE.units if (unit.folder / "steps.py").is_file()]
+UNITS = COURSE.units
 
 
 def node(body: str, head: str = "", top: str = "") -> str:

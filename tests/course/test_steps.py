@@ -126,7 +126,8 @@ def test_an_unknown_step_names_those_that_there_are():
         find_step("nonsense")
 
 
-def test_every_step_has_a_name_of_its_own():
-    units = [unit for unit in current_course().units if (unit.folder / "steps.py").exists()]
-    names = [step.name for unit in units for step in import_file(unit, "steps").STEPS]
+def test_every_unit_has_two_steps_or_more_and_each_has_a_name_of_its_own():
+    steps = {unit.name: import_file(unit, "steps").STEPS for unit in current_course().units}
+    assert not [name for name, its in steps.items() if len(its) < 2]
+    names = [step.name for its in steps.values() for step in its]
     assert sorted(names) == sorted(set(names))

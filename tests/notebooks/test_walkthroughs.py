@@ -27,7 +27,7 @@ def test_a_solved_notebook_prints_what_is_committed(path: Path) -> None:
 
 
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", each([path for path in LEARNERS if "YOUR CODE HERE" in path.read_text()]))
+@pytest.mark.parametrize("path", each(LEARNERS))
 def test_run_all_in_a_learners_copy_gives_no_error(path: Path) -> None:
     assert not complaints(execute(path))
 

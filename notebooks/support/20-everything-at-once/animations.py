@@ -1,0 +1,54 @@
+"""The animations of the unit "Global snapshots". Each is named after the cell that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.view import Replay
+from labkit.view.director import Label, Step
+
+
+def audits(cluster: Cluster) -> Replay:
+    """The branches report their balances while transfers are in flight."""
+    replies = [event for event in cluster.trace.select("send") if event.peer == "auditor"]
+    total = cluster.nodes["auditor"].total
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        return (f"{state['money']} coins", None) if "money" in state else None
+
+    def report(step: Step) -> str:
+        return f"{step.node} reports {step.sent[0].message['money']} coins."
+
+    outcome = f"The auditor counts {total} coins, not 400.", " + ".join(str(reply.data.money) for reply in replies)
+    return Replay(
+        cluster, title="Do the balances add up?", watch=watch, says={"Ask": report}, start=0.1, outcome=outcome
+    )
+
+
+def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
+    """The Chandy-Lamport algorithm records the balances, and the transfers in flight."""
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        for name, money in state["recorded"].items():
+            coins = sum(map(sum, state["channels"][name].values()))
+            return f"recorded {money}" + f" + {coins}" * bool(coins), "green"
+        return f"{state['money']} coins", None
+
+    def recorded(step: Step) -> str:
+        cause = "gets its first marker" if step.sender else "starts"
+        return f"{step.node} {cause}, and records {reports[step.node].money} coins."
+
+    def channel(step: Step) -> str | None:
+        amount = step.message.get("amount")
+        return amount and f"{amount} coins arrive before {step.sender}'s marker, so {step.node} records them."
+
+    held = sum(report.money for report in reports.values())
+    moving = sum(sum(amounts) for report in reports.values() for amounts in report.channels.values())
+    end = max(event.time for event in cluster.trace.select("state") if "channels" in event.data)
+    return Replay(
+        cluster, title=f"Can {len(reports)} branches count their {100 * len(reports)} coins?", watch=watch,
+        says={"recorded": recorded, "channels": channel}, start=0.099, end=end,
+        outcome=f"{held} in the branches + {moving} in the channels = {held + moving}.",
+    )  # fmt: skip

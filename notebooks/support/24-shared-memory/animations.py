@@ -1,0 +1,52 @@
+"""The animations of the unit "Locks from reads and writes". Each is named after the cell that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit.shared_memory import CRITICAL, REMAINDER, Execution, play
+from labkit.view import Replay
+from labkit.view.director import Label, Step
+
+
+def coins(run: Execution) -> Replay:
+    """Two increments overlap, and one is lost."""
+    says = {"Value": "{node} reads {value}.", "Done": "{node} has written 0 + 1."}
+    outcome = f"Two coins were paid in, and x is {run.memory['x']}."
+    return Replay(run.cluster(), title="Where does a coin go?", says=says, outcome=outcome)
+
+
+def door(run: Execution) -> Replay:
+    """Both processes read the sign before either changes it."""
+
+    def phase(step: Step) -> str | None:
+        return f"{step.node} sets busy, and enters." if step.changed["phase"] == CRITICAL else None
+
+    def read(step: Step) -> str:
+        return f"{step.node} reads busy, and gets {step.message['value']}."
+
+    return Replay(
+        run.cluster(), title="Does the sign keep the other process out?", watch=_phase,
+        says={"Value": read, "phase": phase}, outcome="p0 and p1 are both in the critical section.",
+    )  # fmt: skip
+
+
+def fair(run: Execution) -> Replay:
+    """A schedule in which one process starves, with its cycle repeated."""
+    cluster = play(run.program, run.n, run.schedule + run.schedule[run.loop :]).cluster()
+    replies = [event for event in cluster.trace.select("send", node="memory") if event.data.value is not None]
+    unlucky = next(event.peer for event in replies if event.data.value is True)
+
+    def tried(step: Step) -> str:
+        attempt = sum(event.peer == step.node and event.time <= step.time for event in replies)
+        what = "finds the lock taken" if step.message["value"] else "takes the lock"
+        return f"{step.node} {what} (attempt {attempt})."
+
+    outcome = f"{unlucky} is still waiting.", "This schedule can repeat forever."
+    return Replay(cluster, title="Does every process get a turn?", watch=_phase, says={"Value": tried}, outcome=outcome)
+
+
+def _phase(node: str, state: Mapping[str, Any]) -> Label:
+    labels: dict[str, Label] = {CRITICAL: ("inside", "green"), "trying": ("trying", "amber"), REMAINDER: ("idle", None)}
+    return labels.get(state.get("phase", ""))

@@ -1,0 +1,49 @@
+"""The animations of the unit "Consensus numbers". Each is named after the cell that shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.shared_memory import Execution
+from labkit.view import Replay
+from labkit.view.director import Label, Step
+
+
+def crash(cluster: Cluster) -> Replay:
+    """A process crashes while it holds the lock."""
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        if node == "memory":
+            return None
+        return ("wants the lock", "amber") if "test_and_set" in state["next"] else ("has the lock", "green")
+
+    def tried(step: Step) -> str | None:
+        return f"{step.node} finds the lock taken." if step.message["value"] is True else None
+
+    says: dict[str, Any] = {
+        "busy": "{sender} takes the lock.",
+        "track": "{sender} writes track {track}.",
+        "Value": tried,
+        "crash": "{node} crashes.",
+    }
+    outcome = "p1 is still waiting.", "Only p0 could have released the lock."
+    return Replay(cluster, title="What if the lock holder crashes?", watch=watch, says=says, outcome=outcome)
+
+
+def disagree(run: Execution) -> Replay:
+    """One process decides before the other has announced a smaller value."""
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        if "result" in state:
+            return f"decides {state['result']}", "pink" if state["result"] else "green"
+        return None if node == "memory" else (f"proposes {run.inputs[int(node[1:])]}", None)
+
+    def decided(step: Step) -> str:
+        seen = "no other proposal" if step.message["value"] is None else f"the proposal {step.message['value']}"
+        return f"{step.node} sees {seen}, and decides {step.changed['result']}."
+
+    says: dict[str, Any] = {"result": decided, "Done": "{node} has announced its proposal."}
+    outcome = ", and ".join(f"p{me} decides {value}" for me, value in run.results.items()) + "."
+    return Replay(run.cluster(), title="Do both take the same track?", watch=watch, says=says, outcome=outcome)
