@@ -12,8 +12,8 @@ from labkit.view.director import Label, Step
 
 def audits(cluster: Cluster) -> Replay:
     """The branches report their balances while transfers are in flight."""
-    replies = [event for event in cluster.trace.select("send") if event.peer == "auditor"]
-    total = cluster.nodes["auditor"].total
+    replies = {event.node: event for event in cluster.trace.select("send") if event.peer == "auditor"}
+    cluster.run(0.01)
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return (f"{state['money']} coins", None) if "money" in state else None
@@ -21,10 +21,15 @@ def audits(cluster: Cluster) -> Replay:
     def report(step: Step) -> str:
         return f"{step.node} reports {step.sent[0].message['money']} coins."
 
-    outcome = f"The auditor counts {total} coins, not 400.", " + ".join(str(reply.data.money) for reply in replies)
+    def missed(step: Step) -> str | None:
+        if step.flight and step.flight.time < replies[step.sender].time and replies[step.node].time < step.time:
+            return f"10 coins from {step.sender} reach {step.node} too late to be reported."
+        return None
+
     return Replay(
-        cluster, title="Do the balances add up?", watch=watch, says={"Ask": report}, start=0.1, outcome=outcome
-    )
+        cluster, title="Do the balances add up?", watch=watch, says={"Ask": report, "Transfer": missed}, start=0.1,
+        outcome=f"The auditor counts {cluster.nodes['auditor'].total} coins, not 400.",
+    )  # fmt: skip
 
 
 def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from labkit.shared_memory import CRITICAL, REMAINDER, Execution, play
+from labkit.shared_memory import CRITICAL, REMAINDER, Execution
 from labkit.view import Replay
 from labkit.view.director import Label, Step
 
@@ -27,14 +27,14 @@ def door(run: Execution) -> Replay:
         return f"{step.node} reads busy, and gets {step.message['value']}."
 
     return Replay(
-        run.cluster(), title="Does the sign keep the other process out?", watch=_phase,
+        run.cluster(), title="Is a sign enough?", watch=_phase, start=0.075,
         says={"Value": read, "phase": phase}, outcome="p0 and p1 are both in the critical section.",
     )  # fmt: skip
 
 
 def fair(run: Execution) -> Replay:
-    """A schedule in which one process starves, with its cycle repeated."""
-    cluster = play(run.program, run.n, run.schedule + run.schedule[run.loop :]).cluster()
+    """A schedule in which one process starves, up to the end of its first cycle."""
+    cluster = run.cluster()
     replies = [event for event in cluster.trace.select("send", node="memory") if event.data.value is not None]
     unlucky = next(event.peer for event in replies if event.data.value is True)
 
@@ -43,8 +43,13 @@ def fair(run: Execution) -> Replay:
         what = "finds the lock taken" if step.message["value"] else "takes the lock"
         return f"{step.node} {what} (attempt {attempt})."
 
-    outcome = f"{unlucky} is still waiting.", "This schedule can repeat forever."
-    return Replay(cluster, title="Does every process get a turn?", watch=_phase, says={"Value": tried}, outcome=outcome)
+    def released(step: Step) -> str | None:
+        return f"{step.node} releases the lock, and wants it again." if step.changed["phase"] == REMAINDER else None
+
+    return Replay(
+        cluster, title="Does every process get a turn?", watch=_phase, says={"Value": tried, "phase": released},
+        start=replies[0].time - 0.01, outcome=(f"{unlucky} is still waiting.", "This schedule can repeat forever."),
+    )  # fmt: skip
 
 
 def _phase(node: str, state: Mapping[str, Any]) -> Label:
