@@ -6,7 +6,11 @@ with one sequence of results that reaches it, and is restored by feeding them to
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from inspect import CO_COROUTINE
+from types import FrameType
 from typing import Any
 
 from labkit.shared_memory.memory import typed
@@ -16,13 +20,35 @@ from labkit.shared_memory.process import CRASHED, CRITICAL, DONE, FAILED, LocalS
 Ask = Callable[[int, Any, Sequence[tuple[Any, ...]]], list[LocalState]]  # (process, input, lists of results)
 
 GONE = LocalState(None, CRASHED, None, "", ("crashed",))
+LINES = 2_000  # that a program may execute between two steps
+
+
+@contextmanager
+def _line_budget() -> Iterator[None]:
+    """Raise ProgramError in a program that loops without taking a step, which would otherwise hang the kernel."""
+    left, before = LINES, sys.gettrace()
+
+    def count(frame: FrameType, event: str, arg: Any) -> Any:
+        nonlocal left
+        if not frame.f_code.co_flags & CO_COROUTINE:
+            return None  # an error elsewhere, such as in the printing of a warning, may be swallowed
+        left -= 1
+        if left < 0:
+            raise ProgramError(f"{LINES:,} lines ran without a step: does this loop await a shared object each time?")
+        return count
+
+    sys.settrace(count)
+    try:
+        yield
+    finally:
+        sys.settrace(before)
 
 
 def here(program: type[Process], n: int, rounds: int | None) -> Ask:
     """Asks a program in this process of the operating system."""
 
     def ask(me: int, input: Any, lists: Sequence[tuple[Any, ...]]) -> list[LocalState]:
-        return [state_after(program, me, n, input, rounds, results) for results in lists]
+        return [state_after(program, me, n, input, rounds, results, _line_budget) for results in lists]
 
     return ask
 

@@ -7,7 +7,8 @@ results, which is all that the model checker relies on.
 from __future__ import annotations
 
 import inspect
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any, ClassVar, NamedTuple
 
 from labkit.engine.freezing import NotComparable, freeze
@@ -22,6 +23,7 @@ MEMORY = "memory"  # the id of the node that holds the objects
 REMAINDER, TRYING, CRITICAL, EXITING = "remainder", "trying", "critical", "exiting"
 RUNNING, DONE, FAILED, CRASHED = "running", "done", "failed", "crashed"
 REPLAYED = 10_000  # steps of a process, at most
+Guard = Callable[[], AbstractContextManager[None]]  # surrounds a program's code from one step to the next
 
 
 class Access(Message):
@@ -212,8 +214,8 @@ def phase_after(phase: str, taken: MemoryStep | None, step: MemoryStep | None) -
 class Coroutine:
     """One run of a program, driven by hand: it stops at each step, and goes on with what the step returned."""
 
-    def __init__(self, process: Process):
-        self._process = process
+    def __init__(self, process: Process, guard: Guard = nullcontext):
+        self._process, self._guard = process, guard
         self._phase = RUNNING
         self._step: MemoryStep | None = None
         self._results: list[Any] = []
@@ -236,7 +238,8 @@ class Coroutine:
     def _resume(self, result: Any, look: bool = True) -> LocalState:
         process = self._process
         try:
-            awaited = self._coroutine.send(result)
+            with self._guard() if look else nullcontext():
+                awaited = self._coroutine.send(result)
         except StopIteration as end:
             self._step = None
             returned = check_plain(end.value, f"what {type(process).__name__} returned")
@@ -273,20 +276,26 @@ class _NoCluster:
         )
 
 
-def coroutine_of(program: type[Process], me: int, n: int, input: Any, rounds: int | None) -> Coroutine:
+def coroutine_of(program: type[Process], me: int, n: int, input: Any, rounds: int | None, guard: Guard) -> Coroutine:
     """A program that begins, outside of any cluster."""
     process = program.__new__(program)
     process._process = _NoCluster()  # type: ignore[assignment]
     process._labkit_who, process.rounds = (me, n, input), rounds
     process.__init__()  # type: ignore[misc]
-    return Coroutine(process)
+    return Coroutine(process, guard)
 
 
 def state_after(
-    program: type[Process], me: int, n: int, input: Any, rounds: int | None, results: Sequence[Any]
+    program: type[Process],
+    me: int,
+    n: int,
+    input: Any,
+    rounds: int | None,
+    results: Sequence[Any],
+    guard: Guard = nullcontext,
 ) -> LocalState:
     """What a program does if its steps return these results, one after the other."""
-    coroutine = coroutine_of(program, me, n, input, rounds)
+    coroutine = coroutine_of(program, me, n, input, rounds, guard)
     local = coroutine.begin(look=not results)
     for number, result in enumerate(results[:REPLAYED], 1):
         if local.step is None:

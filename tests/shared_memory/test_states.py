@@ -134,6 +134,17 @@ def test_an_operation_that_is_not_awaited_is_told_of():
     assert "was not awaited" in search(Hasty, 2).finding.message
 
 
+def test_a_loop_that_takes_no_step_is_stopped():
+    class Stale(Peterson):
+        async def acquire(self):
+            await self.flag[self.me].write(True)
+            wants = await self.flag[1 - self.me].read()
+            while wants:
+                pass
+
+    assert "lines ran without a step" in search(Stale, 2).finding.message
+
+
 def test_a_property_of_ones_own():
     low = always("Never three", lambda moment: "x is 3" if moment.memory["x"] == 3 else None)
     finding = search(Count, 2, rounds=2, properties=[low]).finding
