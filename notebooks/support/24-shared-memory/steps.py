@@ -38,6 +38,8 @@ def after_you(find: Callable[[str], Any]) -> str:
         why = ""
         if found.property == MUTUAL_EXCLUSION.name:
             why = " Before it enters, a process must raise its flag and then see that the other's is down."
+            if not all(any(step.op == "write" for step in steps) for steps in found.run.steps):
+                why = " A process entered without writing its flag. Does every `write` have its `await`?"
         elif found.property == NO_DEADLOCK.name:
             idle = REMAINDER in found.run.phases
             why = " The other process does not even want the lock." if idle else " Exactly one of them must give way."

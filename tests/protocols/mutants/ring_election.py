@@ -21,6 +21,6 @@ class KeepsTheNews(ChangRoberts):
 
 
 MUTANTS = (
-    Mutant("wins too soon", WinsTooSoon, {"adversary": "Unique leader"}, seed=2),
+    Mutant("wins too soon", WinsTooSoon, {"adversary": "Unique leader"}, seed=1),
     Mutant("keeps the news", KeepsTheNews, {"adversary": "Termination"}, seed=2),
 )
