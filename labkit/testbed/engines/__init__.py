@@ -1,0 +1,1 @@
+"""The adapters: `base.Engine`, and one module for each system."""

@@ -1,0 +1,117 @@
+"""etcd: three members that replicate a key-value store with Raft."""
+
+from __future__ import annotations
+
+import json
+import secrets
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from labkit.testbed.engines.base import LOOPBACK, PATIENCE, Engine
+from labkit.testbed.machine import Machine
+
+
+@dataclass(kw_only=True)
+class Etcd(Engine):
+    """Three etcd members with the default timers. The operations are "read" and "write" of a key.
+
+    serializable: whether a member answers reads from its own copy, without consulting a quorum.
+    """
+
+    name = "etcd"
+    programs = ("etcd",)
+    library = "etcd3gw"
+
+    serializable: bool = False
+
+    def start(self, machine: Machine) -> None:
+        self._ports, self._token = {id: machine.port() for id in self.ids}, ""
+        peers = {id: machine.port() for id in self.ids}
+        proxies = {id: _url(machine.proxy(id, port)) for id, port in peers.items()}
+        machine.write("token.key", secrets.token_hex(32))
+        for id in self.ids:
+            options = {
+                "name": id,
+                "data-dir": id,
+                "listen-client-urls": _url(self._ports[id]),
+                "advertise-client-urls": _url(self._ports[id]),
+                "listen-peer-urls": _url(peers[id]),
+                "initial-advertise-peer-urls": proxies[id],
+                "initial-cluster": ",".join(f"{member}={url}" for member, url in proxies.items()),
+                "auth-token": "jwt,priv-key=token.key,sign-method=HS256,ttl=24h",  # valid on every member, and restarts
+                "bcrypt-cost": 4,
+            }
+            machine.start(id, "etcd", *(f"--{name}={value}" for name, value in options.items()))
+        self._require_password(machine)
+        for id in self.ids:
+            machine.wait(id, "serve a read", self._post, id, "kv/range", {"key": "eA=="})
+
+    def _require_password(self, machine: Machine) -> None:
+        user = {"name": "root", "password": machine.password}
+
+        def post(path: str, fields: dict[str, str]) -> Any:
+            try:
+                return self._post("n1", path, fields)
+            except Exception as error:  # an earlier attempt may have timed out and still taken effect
+                said = str(getattr(error, "detail_text", ""))
+                if "already exists" in said or (path == "auth/enable" and "user name is empty" in said):
+                    return True
+                raise
+
+        machine.wait("n1", "elect a leader", self.leader)
+        machine.wait("n1", "create a user", post, "auth/user/add", user)
+        machine.wait("n1", "grant a role", post, "auth/user/grant", {"user": "root", "role": "root"})
+        machine.wait("n1", "require a password", post, "auth/enable", {})
+        self._token = machine.wait("n1", "accept the password", post, "auth/authenticate", user)["token"]
+
+    def _post(self, id: str, path: str, fields: dict[str, str]) -> Any:
+        with closing(self.connect(id, timeout=1)) as connection:
+            return connection.client.post(connection.client.get_url(path), json=fields)
+
+    def connect(self, id: str, timeout: float = PATIENCE) -> _Connection:
+        from etcd3gw import Etcd3Client
+
+        client = Etcd3Client(LOOPBACK, self._ports[id], timeout=timeout, api_path="/v3/")  # it never retries
+        client.session.trust_env = False  # an HTTP proxy must not see the token
+        client.session.headers.update({"Authorization": self._token} if self._token else {})
+        return _Connection(client, self.serializable)
+
+    def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
+        from etcd3gw.exceptions import Etcd3Exception
+        from requests import RequestException
+
+        if not isinstance(error, Etcd3Exception | RequestException):
+            return None
+        refused = "Failed to establish a new connection" in str(getattr(error, "detail_text", ""))
+        return "fail" if refused else "info"  # after "leader changed" or "timed out", a write may still be committed
+
+    def leader(self) -> str | None:
+        from etcd3gw.exceptions import Etcd3Exception
+
+        claims = []
+        for id in self.ids:
+            with suppress(Etcd3Exception):
+                status = self._post(id, "maintenance/status", {})
+                if status.get("leader") == status["header"]["member_id"]:
+                    claims.append((int(status["raftTerm"]), id))
+        return max(claims)[1] if claims else None
+
+
+class _Connection:
+    def __init__(self, client: Any, serializable: bool):
+        self.client, self._serializable = client, serializable
+
+    def read(self, key: str, value: None) -> Any:
+        found = self.client.get(key, serializable=self._serializable)
+        return json.loads(found[0]) if found else None
+
+    def write(self, key: str, value: Any) -> None:
+        self.client.put(key, json.dumps(value))
+
+    def close(self) -> None:
+        self.client.session.close()
+
+
+def _url(port: int) -> str:
+    return f"http://{LOOPBACK}:{port}"

@@ -1,0 +1,141 @@
+"""Valkey: a primary with two asynchronous replicas, and a Sentinel beside each server for failover."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from labkit.testbed.engines.base import LOOPBACK, PATIENCE, Engine
+from labkit.testbed.machine import Machine
+
+SERVICE = "store"  # the primary's name among the Sentinels
+WAIT_MILLISECONDS = 200
+
+
+@dataclass(kw_only=True)
+class Valkey(Engine):
+    """Three Valkey servers, of which n1 starts as the primary. Sentinel suspects a server after one second.
+
+    The operations are "add" of a number to the set at a key, and "read" of that set. Before each one, a client asks its
+    own node's Sentinel for the primary, and then goes there.
+
+    wait: how many replicas must confirm a write (the command WAIT). If fewer do within 0.2 s, its outcome is unknown.
+    """
+
+    name = "Valkey"
+    programs = ("valkey-server",)
+    library = "valkey"
+
+    wait: int = 0
+
+    def start(self, machine: Machine) -> None:
+        self._password = machine.password
+        self._servers, self._sentinels = ({id: machine.port() for id in self.ids} for _ in range(2))
+        self._proxies = {id: machine.proxy(id, port) for id, port in self._servers.items()}
+        for id in self.ids:
+            machine.write(f"{id}/server.conf", self._server_settings(id))
+            machine.start(id, "valkey-server", f"{id}/server.conf")
+        machine.wait("n1", "connect both replicas", self._replicating)
+        for id in self.ids:  # only now, because a Sentinel looks for new replicas only every ten seconds
+            machine.write(f"{id}/sentinel.conf", self._sentinel_settings(id, machine.proxy(id, self._sentinels[id])))
+            machine.start(id, "valkey-server", f"{id}/sentinel.conf", "--sentinel")
+        for id in self.ids:
+            machine.wait(id, "find the other Sentinels and the replicas", self._acquainted, id)
+
+    def _server_settings(self, id: str) -> str:
+        return f"""
+            bind {LOOPBACK}
+            port {self._servers[id]}
+            dir {id}
+            requirepass {self._password}
+            masterauth {self._password}
+            appendonly yes
+            repl-diskless-sync-delay 0
+            replica-announce-port {self._proxies[id]}
+            {"" if id == "n1" else f"replicaof {LOOPBACK} {self._proxies['n1']}"}
+        """
+
+    def _sentinel_settings(self, id: str, proxy: int) -> str:
+        return f"""
+            bind {LOOPBACK}
+            port {self._sentinels[id]}
+            requirepass {self._password}
+            sentinel announce-port {proxy}
+            sentinel monitor {SERVICE} {LOOPBACK} {self._proxies["n1"]} 2
+            sentinel auth-pass {SERVICE} {self._password}
+            sentinel down-after-milliseconds {SERVICE} 1000
+            sentinel failover-timeout {SERVICE} 2000
+        """
+
+    def _replicating(self) -> bool:
+        with closing(self._client(self._servers["n1"])) as primary:
+            primary.set("ready", 1)
+            return bool(primary.wait(2, WAIT_MILLISECONDS) == 2)
+
+    def _acquainted(self, id: str) -> bool:
+        with closing(self._client(self._sentinels[id])) as sentinel:
+            # With the default periods, an old primary would be demoted only eight seconds after a partition.
+            sentinel.execute_command("SENTINEL", "DEBUG", "PUBLISH-PERIOD", 300, "INFO-PERIOD", 500, "PING-PERIOD", 200)
+            others = sentinel.sentinel_sentinels(SERVICE) + sentinel.sentinel_slaves(SERVICE)
+            return [one["flags"] for one in others] == ["sentinel", "sentinel", "slave", "slave"]
+
+    def _client(self, port: int, timeout: float = 1) -> Any:
+        import valkey
+        from valkey.backoff import NoBackoff
+        from valkey.retry import Retry
+
+        never = Retry(NoBackoff(), 0)
+        return valkey.Valkey(LOOPBACK, port, password=self._password, socket_timeout=timeout, retry=never)
+
+    def connect(self, id: str) -> _Connection:
+        servers = {self._proxies[one]: self._client(port, PATIENCE) for one, port in self._servers.items()}
+        return _Connection(self._client(self._sentinels[id], PATIENCE), servers, self.wait)
+
+    def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
+        from valkey.exceptions import BusyLoadingError, ReadOnlyError, ValkeyError
+
+        unsent = any(isinstance(one, ConnectionRefusedError) for one in (error, error.__context__))
+        if unsent or isinstance(error, ReadOnlyError | BusyLoadingError):
+            return "fail"
+        return "info" if isinstance(error, ValkeyError | TimeoutError) else None
+
+    def leader(self) -> str | None:
+        from valkey.exceptions import ValkeyError
+
+        votes = Counter[int]()
+        for port in self._sentinels.values():
+            with suppress(ValkeyError), closing(self._client(port)) as sentinel:
+                votes[sentinel.sentinel_get_master_addr_by_name(SERVICE)[1]] += 1
+        return next((id for id, proxy in self._proxies.items() if votes[proxy] >= 2), None)
+
+
+class _Connection:
+    """servers: a client of each server, by the port that the Sentinels know it by."""
+
+    def __init__(self, sentinel: Any, servers: dict[int, Any], wait: int):
+        self._sentinel, self._servers, self._wait = sentinel, servers, wait
+
+    def _primary(self) -> Any:
+        from valkey.exceptions import ValkeyError
+
+        try:
+            return self._servers[self._sentinel.sentinel_get_master_addr_by_name(SERVICE)[1]]
+        except ValkeyError as error:
+            raise ConnectionRefusedError(f"the Sentinel did not name a primary: {error}") from error
+
+    def add(self, key: str, value: int) -> None:
+        commands = self._primary().pipeline(transaction=False)  # WAIT covers only the writes of its own connection
+        commands.sadd(key, json.dumps(value))
+        replies = (commands.wait(self._wait, WAIT_MILLISECONDS) if self._wait else commands).execute()
+        if self._wait and replies[1] < self._wait:
+            raise TimeoutError(f"{replies[1]} replicas confirmed the write")
+
+    def read(self, key: str, value: None) -> list[int]:
+        return sorted(map(json.loads, self._primary().smembers(key)))
+
+    def close(self) -> None:
+        for client in (self._sentinel, *self._servers.values()):
+            client.close()

@@ -1,0 +1,149 @@
+"""The processes of each node: starting, pausing and killing them, and reporting why one has ended."""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections import defaultdict
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import IO
+
+import psutil
+
+from labkit.testbed.engines.base import EngineError, install_command
+from labkit.testbed.machine import START_LIMIT
+
+LOG_LINES = 12
+PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
+
+
+class Processes:
+    """Runs `programs` in `folder`. `running` has the processes that were started for each node, without children."""
+
+    def __init__(self, folder: Path, programs: list[Path]):
+        self._folder, self._programs = folder, {path.name: path for path in programs}
+        self._commands: dict[str, list[list[str]]] = defaultdict(list)
+        self._logs: dict[str, IO[bytes]] = defaultdict(lambda: tempfile.TemporaryFile("a+b", dir=folder))  # noqa: SIM115
+        self.running: dict[str, list[subprocess.Popen[bytes]]] = defaultdict(list)
+        _prctl(PR_SET_CHILD_SUBREAPER, 1)  # the orphans of a killed server become our children
+
+    def write(self, name: str, text: str) -> None:
+        (self._folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (self._folder / name).write_text(text, encoding="utf-8")
+
+    async def run(self, id: str, command: list[str]) -> None:
+        process, deadline = self._spawn(id, command), time.monotonic() + START_LIMIT
+        while process.poll() is None and time.monotonic() < deadline:
+            await asyncio.sleep(0.02)
+        if process.returncode != 0:
+            raise self._failure(id, process)
+        self.running[id].remove(process)
+
+    def start(self, id: str, command: list[str]) -> None:
+        self._spawn(id, command)
+        self._commands[id].append(command)
+
+    def _spawn(self, id: str, command: list[str]) -> subprocess.Popen[bytes]:
+        if command[0] not in self._programs:
+            raise EngineError(f"{id} cannot run {command[0]}: add it to the `programs` of the adapter.")
+        try:
+            process = subprocess.Popen(
+                [self._programs[command[0]], *command[1:]],
+                cwd=self._folder,
+                env={"HOME": str(self._folder), "PATH": "/usr/bin:/bin", "LC_ALL": "C"},  # ETCD_*, PG* change settings
+                stdin=subprocess.DEVNULL,
+                stdout=self._logs[id],
+                stderr=subprocess.STDOUT,
+                preexec_fn=lambda: _prctl(PR_SET_PDEATHSIG, signal.SIGKILL),
+            )
+        except OSError as error:
+            raise EngineError(f"{command[0]} cannot be run: {error.strerror}. Reinstall it: `{install_command()}`.") from None
+        self.running[id].append(process)
+        return process
+
+    def check(self) -> None:
+        """Raise EngineError if a server has ended by itself. Its node then counts as crashed."""
+        for id, processes in self.running.items():
+            for process in processes:
+                if process.poll() is not None:
+                    self.crash(id)
+                    raise self._failure(id, process)
+
+    def _failure(self, id: str, process: subprocess.Popen[bytes]) -> EngineError:
+        assert isinstance(process.args, list)
+        log, status = self.log(id), process.returncode
+        ended = "did not finish in time" if status is None else f"ended with status {status}"
+        fix = f"If the log does not explain it, try the engines from conda-forge: `{install_command()}`."
+        if "already in use" in log.lower():
+            fix = "Another program has taken its port. Create the cluster again, and it gets other ports."
+        return EngineError(f"{Path(process.args[0]).name} on {id} {ended}. {fix} {log}")
+
+    def log(self, id: str) -> str:
+        self._logs[id].seek(0)
+        lines = self._logs[id].read().decode(errors="replace").splitlines()[-LOG_LINES:]
+        return "\n  ".join(["The end of its log:", *(line[:300] for line in lines)]) if lines else "Its log is empty."
+
+    def family(self, id: str) -> list[psutil.Process]:
+        """A node's processes and their descendants: PostgreSQL has one for each connection."""
+        found = []
+        for process in self.running[id]:
+            with suppress(psutil.Error):
+                found += [parent := psutil.Process(process.pid), *parent.children(recursive=True)]
+        return found
+
+    def pause(self, id: str) -> None:
+        for _ in range(2):  # the second pass gets the children that were forked during the first
+            _signal(self.family(id), signal.SIGSTOP)
+
+    def resume(self, id: str) -> None:
+        _signal(self.family(id), signal.SIGCONT)
+
+    def crash(self, id: str) -> None:
+        self.pause(id)
+        family = self.family(id)
+        _signal(family, signal.SIGKILL)
+        pids = {process.pid for process in (*family, *self.running[id])}
+        while self.running[id]:
+            self.running[id].pop().wait()
+        psutil.wait_procs(family, timeout=5)
+        _remove_shared_memory(pids)
+
+    def restart(self, id: str) -> None:
+        self.crash(id)
+        for command in self._commands[id]:
+            self._spawn(id, command)
+
+    def close(self) -> None:
+        for id in self.running:
+            self.crash(id)
+        orphans = psutil.Process().children(recursive=True)
+        _signal(orphans, signal.SIGKILL)
+        psutil.wait_procs(orphans, timeout=5)
+
+
+def _signal(processes: Iterable[psutil.Process], number: int) -> None:
+    for process in processes:
+        with suppress(psutil.Error):
+            process.send_signal(number)
+
+
+def _prctl(option: int, value: int) -> None:
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(option, value, 0, 0, 0)
+
+
+def _remove_shared_memory(creators: set[int]) -> None:
+    """Remove the System V segments of these dead processes. PostgreSQL has one, which outlives a `kill -9`."""
+    with suppress(OSError):
+        table = subprocess.run(["ipcs", "-m", "-p"], capture_output=True, text=True, check=False).stdout
+        for row in map(str.split, table.splitlines()):
+            if len(row) > 2 and row[-2].isdigit() and int(row[-2]) in creators:
+                segment = next(field for field in row if field.isdigit())
+                subprocess.run(["ipcrm", "-m", segment], capture_output=True, check=False)
