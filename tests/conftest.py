@@ -27,6 +27,8 @@ STOCK_COURSE = os.environ["LABKIT_COURSE"] = str(Path(__file__).resolve().parent
 
 os.environ["LABKIT_ADVERSARY_RUNS"] = "5"  # `make audit` searches at full depth
 
+os.environ["LABKIT_RECORDINGS"] = "1"  # no notebook starts a real database
+
 IN_CI = os.environ.get("CI", "").lower() in {"1", "true", "yes"}
 
 settings.register_profile("default", deadline=None)

@@ -48,7 +48,7 @@ def examine() -> Iterator[Diagnosis]:
     """Yield every finding, in the order of the report. Takes about two seconds: it starts a kernel."""
     yield check_python()
     yield from check_dependencies()
-    for check in (check_old_nest_asyncio, check_kernel, check_widgets, check_sandbox, check_chromium):
+    for check in (check_old_nest_asyncio, check_kernel, check_widgets, check_sandbox, check_engines, check_chromium):
         yield from _guarded(check)
 
 
@@ -175,6 +175,18 @@ def check_sandbox() -> Iterator[Diagnosis]:
         yield Diagnosis(name, "ok", sandbox.name, sandbox.detail)
     else:
         yield Diagnosis(name, "note", "not available", f"Learners do not need it. {CONTAINER}")
+
+
+def check_engines() -> Iterator[Diagnosis]:
+    """Look for the real systems that `labkit.testbed` can start. They are optional."""
+    from labkit.testbed import Etcd, Postgres, Valkey
+
+    for engine in (Etcd(), Valkey(), Postgres()):
+        name = f"{engine.name} (real clusters only)"
+        if missing := engine.missing():
+            yield Diagnosis(name, "note", "not available", "see docs/real-systems.md", missing)
+        else:
+            yield Diagnosis(name, "ok", engine.version(), str(engine.folder()))
 
 
 def check_chromium() -> Iterator[Diagnosis]:

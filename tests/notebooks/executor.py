@@ -47,6 +47,7 @@ def execute(path: Path) -> NotebookNode:
     """
     environment = {**os.environ, "LABKIT_SOLVED": "1" if path.resolve().is_relative_to(SOLUTIONS) else ""}
     environment["LABKIT_ADVERSARY_RUNS"] = "5"  # or each lab would search for half a minute
+    environment["LABKIT_RECORDINGS"] = "1"  # no two runs of a real database are the same
     notebook = nbformat.read(path, as_version=4)
     client = NotebookClient(
         notebook,

@@ -17,7 +17,7 @@ from pathlib import Path
 
 DEPENDENCIES = """
 anywidget asyncio click concurrent.futures.process cryptography.x509 IPython jinja2 jupyter_client.manager
-matplotlib.figure multiprocessing nbformat networkx rich.console sqlite3 ssl sysconfig uuid
+matplotlib.figure multiprocessing nbformat networkx psutil rich.console sqlite3 ssl sysconfig uuid
 """
 LINUX_ONLY = {
     os: "sched_getaffinity sched_setaffinity setresuid setresgid O_PATH fdatasync pidfd_open memfd_create",

@@ -13,6 +13,7 @@ from labkit.testbed.machine import Machine
 
 LEVELS = ("read committed", "repeatable read", "serializable")
 USER = "labkit"
+REFUSALS = ("40001", "40P01", "25006", "0A000")  # not serializable; a deadlock; read-only; not supported on a replica
 SETTINGS = (
     f"listen_addresses={LOOPBACK}",
     "unix_socket_directories=",
@@ -85,12 +86,14 @@ class Postgres(Engine):
 
     def connect(self, id: str) -> _Connection:
         level, commit = self.isolation.replace(" ", r"\ "), "remote_apply" if self.synchronous else "local"
-        return _Connection(self._session(id, f"-c default_transaction_isolation={level} -c synchronous_commit={commit}"))
+        return _Connection(
+            self._session(id, f"-c default_transaction_isolation={level} -c synchronous_commit={commit}")
+        )
 
     def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
         import psycopg
 
-        if getattr(error, "sqlstate", None) in ("40001", "40P01", "25006"):  # not serializable, deadlock, read-only
+        if getattr(error, "sqlstate", None) in REFUSALS:
             return "fail"
         return "info" if isinstance(error, psycopg.OperationalError) else None
 

@@ -57,7 +57,7 @@ class Network:
             if (other, own) in owners and self._is_blocked(id, owners[other, own]):
                 raise EngineError(
                     f"The partition leaks: {id} (port {own}) is connected to {owners[other, own]} (port {other}) "
-                    "without a proxy. The adapter must make each server advertise the port that `machine.proxy` returns."
+                    "without a proxy. The adapter must make each server advertise the port of its `machine.proxy`."
                 )
 
     def _owner(self, link: Link) -> str | None:
@@ -114,7 +114,9 @@ def _links(pid: int, table: dict[str, Link]) -> set[Link]:
     links = set()
     with suppress(OSError, psutil.Error):  # it has ended
         if sys.platform != "linux":
-            return {(one.laddr.port, one.raddr.port) for one in psutil.Process(pid).net_connections("tcp4") if one.raddr}
+            return {
+                (one.laddr.port, one.raddr.port) for one in psutil.Process(pid).net_connections("tcp4") if one.raddr
+            }
         for descriptor in os.listdir(f"/proc/{pid}/fd"):
             with suppress(OSError, KeyError):
                 links.add(table[os.readlink(f"/proc/{pid}/fd/{descriptor}")])

@@ -64,7 +64,9 @@ class Processes:
                 preexec_fn=lambda: _prctl(PR_SET_PDEATHSIG, signal.SIGKILL),
             )
         except OSError as error:
-            raise EngineError(f"{command[0]} cannot be run: {error.strerror}. Reinstall it: `{install_command()}`.") from None
+            raise EngineError(
+                f"{command[0]} cannot be run: {error.strerror}. Reinstall it: `{install_command()}`."
+            ) from None
         self.running[id].append(process)
         return process
 

@@ -59,6 +59,7 @@ class Simulated:
         clerks = dict.fromkeys(self._clerks.values(), clerk) if clerk else {}
         self.cluster = Cluster(nodes=dict.fromkeys(self.ids, server) | clerks, seed=seed)
         self._get, self._put, self._clients, self.events = get, put, list[_Client](), list[dict[str, Any]]()
+        self.leaders: set[str] = set()  # all so far
         self.crash, self.restart, self.pause, self.resume = (
             partial(self._fault, verb) for verb in ("crash", "restart", "pause", "resume")
         )
@@ -90,12 +91,16 @@ class Simulated:
         self._record_fault(verb, *id or [None])
 
     def _record_fault(self, f: str, value: Any, label: str = "") -> None:
-        self._record({"process": "nemesis", "type": "info", "f": f, "value": value} | ({"label": label} if label else {}))
+        self._record(
+            {"process": "nemesis", "type": "info", "f": f, "value": value} | ({"label": label} if label else {})
+        )
 
     def _record(self, event: dict[str, Any]) -> None:
         self.events.append(event | {"time": round(self.cluster.now, 5)})
 
-    def run(self, seconds: float | None = None, *, until: Callable[[Any], Any] | None = None, limit: float = 60) -> bool:
+    def run(
+        self, seconds: float | None = None, *, until: Callable[[Any], Any] | None = None, limit: float = 60
+    ) -> bool:
         for _ in range(round((limit if seconds is None else seconds) / TICK)):
             if until and until(self):
                 return True
@@ -104,6 +109,7 @@ class Simulated:
             for client in self._clients:
                 self._advance(client)
             self.cluster.run(TICK)
+            self.leaders.update(filter(None, [self.leader()]))
         return False
 
     def _advance(self, client: _Client) -> None:

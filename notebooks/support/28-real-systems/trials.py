@@ -138,7 +138,7 @@ def recorded(experiment: Experiment) -> Trial:
 
 
 def record() -> None:
-    """Replace all recordings with live runs. Raises LabkitError, and writes nothing, if one has an unexpected result."""
+    """Replace all recordings with live runs. Raises LabkitError, and writes nothing, after an unexpected result."""
     runs = [run_live(experiment) for experiment in EXPERIMENTS]
     for experiment, found in zip(EXPERIMENTS, runs, strict=True):
         if not is_expected(experiment, found):
