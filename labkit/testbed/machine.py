@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import secrets
+import shutil
 import subprocess
 import sys
+import threading
 import time
 import weakref
 from collections.abc import Callable
@@ -28,7 +30,7 @@ class Machine:
 
     def __init__(self, programs: list[Path]):
         self.password = secrets.token_hex(16)
-        self._numbers = count()
+        self._numbers, self._lock = count(), threading.Lock()
         self._process = subprocess.Popen(
             [sys.executable, "-m", "labkit.testbed.supervisor", *programs],
             cwd=Path(__file__).parents[2],
@@ -37,8 +39,16 @@ class Machine:
             encoding="utf-8",
             start_new_session=True,  # interrupting or killing a kernel's process group must not reach it
         )
-        self.close = weakref.finalize(self, _stop, self._process)
-        self.folder = Path(self.request("folder"))
+        try:
+            self.folder = Path(self.request("folder"))
+        except BaseException:  # an interrupt, usually
+            self._process.terminate()
+            raise
+        self._finalizer = weakref.finalize(self, _stop, self._process, self.folder)
+
+    def close(self) -> None:
+        """Kill all processes and delete the folder."""
+        self._finalizer()
 
     def port(self) -> int:
         """A free port on the loopback interface."""
@@ -86,7 +96,7 @@ class Machine:
         """Call a method of the supervisor, and return its result. Raises EngineError for its errors."""
         assert self._process.stdin is not None and self._process.stdout is not None
         number = next(self._numbers)
-        with suppress(OSError, ValueError):  # the pipes are broken or closed
+        with self._lock, suppress(OSError, ValueError):  # the pipes are broken or closed
             print(json.dumps([number, method, arguments]), file=self._process.stdin, flush=True)
             for line in self._process.stdout:
                 answered, error, result = json.loads(line)
@@ -97,6 +107,7 @@ class Machine:
         raise EngineError("This cluster's servers and their supervisor have stopped. Create a new RealCluster.")
 
 
-def _stop(process: subprocess.Popen[str]) -> None:
+def _stop(process: subprocess.Popen[str], folder: Path) -> None:
     process.terminate()
     process.communicate()
+    shutil.rmtree(folder, ignore_errors=True)  # in case somebody has killed the supervisor

@@ -100,6 +100,8 @@ class RealClient:
     def _require_idle(self) -> None:
         if self.busy:
             raise LabkitError(f"{self.name} is still running in the background: call its stop(), or use another client")
+        if self._background is not None:
+            self._background.result()  # raises its exception, if it had one
 
     def _perform(self, operation: Operation) -> dict[str, Any]:
         event = {"process": self.name, **operation._asdict()}

@@ -58,15 +58,13 @@ class Postgres(Engine):
         machine.run("n1", "initdb", "--pgdata=n1", f"--username={USER}", *options)
         self._start_server(machine, "n1")
         machine.wait("n1", "accept connections", self._ask, "n1", "select 1")
-        self._ask("n1", "create table registers (key text primary key, value text)")
         proxy = machine.proxy("n1", self._ports["n1"])
         primary = f"host={LOOPBACK} port={proxy} user={USER} passfile={machine.folder / 'passfile'}"
         machine.run("n2", "pg_basebackup", "--pgdata=n2", f"--dbname={primary}", "--no-sync", "--checkpoint=fast")
         machine.write("n2/standby.signal", "")
         self._start_server(machine, "n2", f"primary_conninfo={primary}")
-        machine.wait("n2", "accept connections", self._ask, "n2", "select 1")
-        streaming = "select 1 from pg_stat_replication where state = 'streaming'"
-        machine.wait("n2", "stream from the primary", self._ask, "n1", streaming)
+        self._ask("n1", "create table registers (key text primary key, value text)")
+        machine.wait("n2", "replicate a table", self._ask, "n2", "select count(*) from registers")
 
     def _start_server(self, machine: Machine, id: str, *settings: str) -> None:
         machine.start(id, "postgres", "-D", id, "-p", self._ports[id], *(f"--{one}" for one in SETTINGS + settings))

@@ -18,16 +18,16 @@ def set_test(cluster: RealCluster) -> None:
     for first, (name, node) in enumerate([("Ann", "n1"), ("Bob", "n2"), ("Eve", "n3")], 1):
         additions = (("add", "numbers", number) for number in count(first, 3))
         cluster.client(f"{name} at {node}", at=node).start(additions, pause=0.1)
-    cut_off_leader(cluster)
+    cut_off_leader(cluster, "primary")
     cluster.stop_clients()
     cluster.client("final read", at="n2", timeout=5).call("read", "numbers")
 
 
-def cut_off_leader(cluster: Any) -> None:
+def cut_off_leader(cluster: Any, role: str = "leader") -> None:
     """Isolate the leader until the others have replaced it, and for two seconds more."""
     old = cluster.leader()
     cluster.run(1)
-    cluster.partition({old}, label=f"leader {old} cut off")
+    cluster.partition({old}, label=f"{role} {old} cut off")
     if not cluster.run(until=lambda _: cluster.leader() not in (old, None), limit=10):
         raise Undecided("no new leader was elected within 10 s")
     cluster.mark(f"{cluster.leader()} takes over")

@@ -85,7 +85,8 @@ def trial(test: Test, engine: Engine) -> Trial:
         return _run(Experiment("", str(engine), test, engine))
     recording = recorded(known)
     if reason := _why_not_live(engine):
-        print(f"{recording.source}, not a live run. {reason}")
+        is_first = known is next(one for one in EXPERIMENTS if one.engine.name == engine.name)
+        print(f"{recording.source}, not a live run.", *[reason] * is_first)
         return recording
     print(f"Testing {engine.version()} on this computer. This takes about ten seconds.")
     try:
