@@ -182,7 +182,7 @@ def check_engines() -> Iterator[Diagnosis]:
     from labkit.testbed import Etcd, Postgres, Valkey
 
     for engine in (Etcd(), Valkey(), Postgres()):
-        name = f"{engine.name} (real clusters only)"
+        name = f"{engine.name} (optional)"
         if missing := engine.missing():
             yield Diagnosis(name, "note", "not available", "see docs/real-systems.md", missing)
         else:

@@ -31,8 +31,7 @@ class RealCluster:
     """
 
     def __init__(self, engine: Engine):
-        folder = engine.folder()
-        if (missing := engine.missing()) or folder is None:
+        if (missing := engine.missing()) or (folder := engine.folder()) is None:
             raise EngineError(missing)
         self.engine, self.ids = engine, engine.ids
         self._clients: dict[str, RealClient] = {}

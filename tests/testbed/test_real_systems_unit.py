@@ -57,6 +57,7 @@ def test_only_a_live_run_that_showed_nothing_is_repeated(name, runs, source, sai
     assert (found.surprise is not None) == ("expected" in said)
 
 
+@pytest.mark.slow
 def test_the_test_of_etcd_tells_correct_simulated_stores_from_a_broken_one() -> None:
     lab = import_file(current_course().lab("replicated-store"), "reference")
     stores = [Simulated(), Simulated(lab.Server, lab.Clerk, lab.Get, lab.Put), Simulated(LocalReads)]

@@ -108,7 +108,7 @@ def _prefix() -> str:
 
 def is_root() -> bool:
     """Whether this process runs as root, so that the engines run as `USER`."""
-    return sys.platform != "win32" and os.geteuid() == 0
+    return hasattr(os, "geteuid") and os.geteuid() == 0
 
 
 def _is_reachable(folder: Path) -> bool:
