@@ -18,6 +18,7 @@ SETTINGS = (
     f"listen_addresses={LOOPBACK}",
     "unix_socket_directories=",
     "dynamic_shared_memory_type=mmap",  # in the data folder, so that a killed server leaves nothing elsewhere
+    "fsync=off",  # a crash here is never a power failure, and syncing a new data folder takes seconds
     "shared_buffers=8MB",
     "deadlock_timeout=20ms",
     "wal_retrieve_retry_interval=200ms",
