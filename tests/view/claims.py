@@ -9,7 +9,7 @@ from typing import Any
 from labkit.engine.descriptions import brief
 from labkit.engine.state import Event
 from labkit.engine.trace import Trace
-from labkit.view.director import say, story
+from labkit.view.director import say, short, story
 from labkit.view.parts import inner, inner_state
 
 INSTANT = 1e-4  # virtual seconds: what happens at one instant is told one by one, this close together
@@ -212,6 +212,10 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "Half of the nodes know “{}”.": lambda facts, rumour: 2 * _know(facts, rumour) >= len(facts.trace.nodes),
     "All {} nodes know “{}”.": lambda facts, count, rumour: _know(facts, rumour) == count,
     "“{}” spreads: {} of {} nodes know it.": lambda facts, rumour, count, _: _know(facts, rumour) == count,
+    "{} applies an update, and now has {}.": lambda facts, node, said: short(facts.of(node, "value"), 40) == said,
+    "{} merges the state of {}, and now has {}.": lambda facts, node, other, said: (
+        "State" in facts.heard_from(other) and short(facts.of(node, "value"), 40) == said
+    ),
     "Served so far: {}. Waiting: {}.": lambda facts, served, waiting: (
         (facts.of("crowd", "served", "done"), sum(facts.all("queue").values())) == (served, waiting)
     ),
@@ -288,6 +292,9 @@ WHYS: dict[str, Callable[..., bool]] = {
     "The critical section is empty.": lambda facts: "critical" not in facts.all("phase").values(),
     "No other process is in it.": lambda facts: list(facts.all("phase").values()).count("critical") == 1,
     "{} is in the critical section.": lambda facts, nodes: all(facts.of(node, "phase") == "critical" for node in nodes),
+    "All replicas now have this value.": lambda facts: all(
+        facts.of(node, "value") == facts.of(facts.node, "value") for node in facts.trace.nodes
+    ),
     "It has the highest id.": lambda facts: facts.node == max(facts.trace.nodes),
     "Its fencing token, {}, is higher than all earlier ones.": lambda facts, token: all(
         (event.data.get("token") or 0) <= token for event in facts.trace.select("state") if event.seq <= facts.seq

@@ -12,6 +12,7 @@ from labkit.protocols import (
     abd,
     bully,
     chandy_lamport,
+    crdt,
     failure_detector,
     gossip,
     lease_lock,
@@ -106,6 +107,7 @@ PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
     "NTP": (lambda: {"n1": ntp.Server, "n2": ntp.Client}, None, []),
     "snapshots": (chandy_lamport.Branch, 3, []),
     "gossip": (Gossip, 12, []),
+    "CRDT": (crdt.SetReplica, 3, [("n1", crdt.Add("tea")), ("n2", crdt.Add("jam")), ("n1", crdt.Remove("tea"))]),
     "load balancing": (balancing.shop, None, []),
 }  # fmt: skip
 SHARED = {"Peterson": (peterson.Peterson, 2), "bakery": (bakery.Bakery, 3), "consensus": (FromTestAndSet, 2)}

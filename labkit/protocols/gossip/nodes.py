@@ -1,10 +1,11 @@
-"""Anti-entropy by pushing: in every round each node tells all that it knows to a few others, drawn at random.
+"""Anti-entropy by push, pull and push-pull: in every round, each node contacts a few others, drawn at random.
 
 Alan Demers, Dan Greene, Carl Hauser, Wes Irish, John Larson, Scott Shenker, Howard Sturgis, Dan Swinehart and Doug
 Terry, "Epidemic Algorithms for Replicated Database Maintenance", 6th ACM Symposium on Principles of Distributed
-Computing (PODC), 1987, section 1.3. The number of nodes that know a rumour grows exponentially at first, so after about
-log n rounds nearly all do; and since nobody stops telling, all do in the end.
+Computing (PODC), 1987, section 1.3. Pushing to one peer per round informs all n nodes in log2(n) + ln(n) + O(1) rounds.
+Once few nodes are left, their share p falls to p / e in a round of push, and to p * p in a round of pull.
 
+Assumptions: every node knows all others, and picks among them uniformly. Messages may be lost, duplicated and delayed.
 Limitations: a rumour is in memory alone, and gone if all who know it crash before they have told another.
 """
 
@@ -17,8 +18,12 @@ class Rumours(Message):
     all: list[str]
 
 
+class Ask(Message):
+    """A request for everything that the receiver knows."""
+
+
 class Gossip(Node):
-    """A node that passes on whatever it hears."""
+    """Push: a node that passes on whatever it hears."""
 
     ROUND = 0.1  # seconds
     FANOUT = 1  # nodes that it tells in each round
@@ -39,3 +44,27 @@ class Gossip(Node):
     @on(Rumours)
     def learn(self, msg, sender):
         self.rumours = self.rumours | set(msg.all)
+
+
+class Pull(Gossip):
+    """Pull: a node that asks others what they know."""
+
+    def tell(self):
+        for peer in self.random.sample(self.peers, min(self.FANOUT, len(self.peers))):
+            self.contact(peer)
+
+    def contact(self, peer):
+        self.send(peer, Ask())
+
+    @on(Ask)
+    def reply(self, msg, sender):
+        if self.rumours:
+            self.send(sender, Rumours(all=sorted(self.rumours)))
+
+
+class PushPull(Pull):
+    """Push-pull: a node that both tells and asks each peer that it contacts."""
+
+    def contact(self, peer):
+        super().contact(peer)
+        self.reply(Ask(), peer)

@@ -1,0 +1,40 @@
+"""Captions for replicas of a CRDT: local updates, merges, and when the replicas agree."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from labkit.view.director import HEADLINE, STEP, Caption, Narrator, Phrase, Step, labels_only, short
+
+
+class ReplicaNarrator(Narrator):
+    """Nodes that derive a value from a payload which they merge."""
+
+    names = {"payload": ("payload",), "value": ("value",)}
+    needs = ("payload", "value")
+    types = {"payload": dict}
+
+    def tell(self, step: Step) -> Iterable[Caption] | None:
+        if step.flight is None or self.change(step, "payload") is None:
+            return None
+        if self.change(step, "value") is None:
+            return labels_only({})
+        node, value = step.node, self.get(step.node, "value")
+        said = short(value, 40)
+        if step.sender not in self.members:
+            why: Phrase = ("It does not wait for any other replica.",)
+            return [Caption(("{} applies an update, and now has {}.", node, said), why, [node])]
+        agree = all(self.get(other, "value") == value for other in self.members)
+        words = "{} merges the state of {}, and now has {}.", node, step.sender, said
+        why = ("All replicas now have this value.",) if agree else ()
+        labels, weight = {step.flight.id: "state"}, HEADLINE if agree else STEP
+        return [Caption(words, why, [node, step.sender], weight, labels=labels, since=step.flight.time)]
+
+
+# Chinese translations of the templates above; {} stands for a value, in order or by number.
+ZH = {
+    "It does not wait for any other replica.": "它不等待任何其他副本。",
+    "{} applies an update, and now has {}.": "{} 执行一次更新，现在的值是 {}。",
+    "{} merges the state of {}, and now has {}.": "{} 合并了 {} 的状态，现在的值是 {}。",
+    "All replicas now have this value.": "现在所有副本都是这个值。",
+}
