@@ -32,7 +32,7 @@ BRIEFS = (
     Brief(
         "catalogue", "A product catalogue",
         "Each office adds its own products, and can wait for that. Shoppers cannot wait, but may see yesterday's list.",
-        Workload(("oregon", "frankfurt", "tokyo")), servers=4, write_ms=400, read_ms=10, faults=("disaster",),
+        Workload(("virginia", "oregon", "frankfurt")), servers=4, write_ms=400, read_ms=10, faults=("disaster",),
         outage=2.5,
     ),
     Brief(

@@ -97,13 +97,16 @@ def measure(brief: Brief, choice: Choice) -> Iterator[Measurement]:
     calm = run(choice, brief.workload)
     yield _latency(calm, brief, "Write", "writer", brief.write_ms)
     yield _latency(calm, brief, "Read", "reader", brief.read_ms)
+    if fails_unprovoked := len(calm.lost) > brief.lost:
+        yield _durability(calm, brief)
     faulty = [
         run(choice, brief.workload, fault, region)
         for fault in brief.faults
         for region in dict.fromkeys(choice.replicas + brief.workload.clients * (fault == "partition"))
     ]
     yield _availability(max(faulty, key=lambda one: one.waited(one.longest(brief.everywhere))), brief)
-    yield _durability(calm if len(calm.lost) > brief.lost else max(calm, *faulty, key=lambda one: len(one.lost)), brief)
+    if not fails_unprovoked:
+        yield _durability(max(calm, *faulty, key=lambda one: len(one.lost)), brief)
     if brief.fresh:
         yield _consistency(next((one for one in (calm, *faulty) if one.stale), calm))
 

@@ -44,6 +44,7 @@ def test_the_wheel_is_typed_and_names_no_lab(wheel: zipfile.ZipFile) -> None:
     assert "labkit/py.typed" in wheel.namelist()
     # Some labs are called after their topic, which the library must be free to name.
     names = set(LABS) - {"bully", "paxos", "rpc", "shards", "snapshot", "two-phase-commit"}
+    names.remove("choose")  # an everyday word
     pattern = re.compile("|".join(names).encode())
     assert not [name for name in wheel.namelist() if name.startswith("labkit/") and pattern.search(wheel.read(name))]
 

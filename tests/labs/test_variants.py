@@ -54,7 +54,7 @@ def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(lab:
 @pytest.mark.parametrize("lab", LABS)
 def test_a_simulated_lab_ends_with_an_adversary_and_its_scenarios_stay_within_its_model(lab: str) -> None:
     exercise = lab_suite(lab).exercise
-    if lab not in ("history-golf", "mutual-exclusion"):  # those are model-checked
+    if lab not in ("history-golf", "mutual-exclusion", "choose"):  # those are model-checked, or their answers are data
         assert isinstance(exercise.parts[-1], Adversary) and 0.2 <= exercise.parts[-1].points / exercise.max <= 0.3
     assert not [one for one in outcomes(lab_suite(lab), REFERENCE, range(1, 2), depth=0.4) if one.failures]
 
@@ -67,6 +67,7 @@ def test_the_untouched_stub_gets_nothing_and_is_told_why(name: str) -> None:
         "NotImplementedError",
         "You have not written a history yet",
         "You have not written a schedule yet",
+        "You have not chosen a design yet",
         "has no log",
         "has no discarded",
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from labkit import Message, Node, on
 from labkit.protocols import abd, raft
+from labkit.protocols.crdt import ORSet
 from labkit.protocols.sessions import Append, Done, Get, Refused, Value
 
 from .choice import Choice
@@ -59,7 +60,7 @@ class PrimaryBackup(Server):
     the other side discards its log."""
 
     def start(self):
-        self.epoch, self.role = 0, "backup"
+        self.epoch, self.role, self.writes = 0, "backup", 0
         self._log, self._lists, self._waiting = [], {}, []
         self._failover = self.after(self.rank() * self.choice.timeout, self.take_over)
         self.every(self.choice.timeout / HEARTBEATS, self.heartbeat)
@@ -83,6 +84,7 @@ class PrimaryBackup(Server):
         for key, item in entries:
             self._log.append((key, item))
             self._lists.setdefault(key, []).append(item)
+        self.writes = len(self._log)
 
     @on(Get, Append)
     def request(self, msg, sender):
@@ -195,30 +197,30 @@ class QuorumServer(abd.Register, Server):
 
 
 class Merge(Message):
-    """Items for the receiver to add to its sets, by key."""
+    """Sets, or parts of them, for the receiver to merge into its own, by key."""
 
-    sets: dict[str, list[str]]
+    sets: dict[str, ORSet]
 
 
 class CrdtServer(Server):
-    """A grow-only set for each key, which is the simplest CRDT: merging is set union. A replica acknowledges a write
-    at once and forwards it. Every second it also sends its whole state, which repairs what a partition has dropped."""
+    """An observed-remove set for each key. A replica acknowledges a write at once, and sends the others what is new.
+    Every second it also sends its whole state, which repairs what a partition has dropped."""
 
     ANTI_ENTROPY = 1.0  # seconds
 
     def start(self):
-        self._sets = {}
+        self._sets, self.writes = {}, 0
         self.every(self.ANTI_ENTROPY, self.anti_entropy)
 
     def anti_entropy(self):
-        self.broadcast(Merge(sets={key: self.items(key) for key in self._sets}))
+        self.broadcast(Merge(sets=self._sets))
 
     def items(self, key):
-        return sorted(self._sets.get(key, ()))
+        return self._sets.get(key, ORSet()).value()
 
     @classmethod
     def forgery(cls, key, item):
-        return Merge(sets={key: [item]})
+        return Merge(sets={key: ORSet().add("attacker", item)})
 
     @on(Get)
     def read(self, msg, sender):
@@ -226,15 +228,19 @@ class CrdtServer(Server):
 
     @on(Append)
     def add(self, msg, sender):
-        delta = Merge(sets={msg.key: [msg.value]})
+        before = self._sets.get(msg.key, ORSet())
+        new = {tag: item for tag, item in before.add(self.id, msg.value).added.items() if tag not in before.added}
+        delta = Merge(sets={msg.key: ORSet(added=new)})
         self.merge(delta, self.id)
         self.broadcast(delta)
         return Done()
 
     @on(Merge)
     def merge(self, msg, sender):
-        for key, items in msg.sets.items():
-            self._sets.setdefault(key, set()).update(items)
+        for key, theirs in msg.sets.items():
+            ours = self._sets.get(key, ORSet())
+            self._sets[key] = ours.merge(theirs)
+            self.writes += len(self._sets[key].added) - len(ours.added)
 
 
 DESIGNS: dict[str, type[Server]] = {

@@ -27,7 +27,7 @@ def settings(brief, count):
 
 
 def hopeless(brief, choice):
-    """Whether a fault leaves no quorum, or the distances alone exceed a limit. Such a choice need not be run."""
+    """Whether the distances or the quorum sizes alone rule a choice out, so that it need not be run."""
     replicas, raft = choice.replicas, "raft" in choice.design
     write, read = (len(replicas) // 2 + 1,) * 2 if raft else (choice.write_quorum, choice.read_quorum)
     gone = 1 if set(brief.faults) == {"crash"} else max(map(replicas.count, replicas))
@@ -39,7 +39,8 @@ def hopeless(brief, choice):
         reading = round_trip(client, nearest) if choice.local_reads else round_trip(client, asked) + waits[read - 1]
         if writing > brief.write_ms or reading > brief.read_ms:
             return True
-    return len(replicas) - gone < max(write, read)
+    unreplicated = write == 1 and not brief.lost and set(brief.faults) != {"partition"}
+    return unreplicated or (brief.fresh and choice.local_reads) or len(replicas) - gone < max(write, read)
 
 
 def passing(brief, counts):

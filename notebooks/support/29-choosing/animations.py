@@ -1,0 +1,41 @@
+"""The animation of the unit "Choosing a design"."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit.view import Replay
+from labkit.view.director import Label, Step
+
+from .choice import Choice
+from .experiments import simulate
+from .workload import Workload
+
+
+def fire(choice: Choice, workload: Workload) -> Replay:
+    """A primary acknowledges a write, and is destroyed before its backup has it."""
+    cluster, outcome = simulate(choice, workload, "disaster", choice.replicas[0], trace=True)
+    (primary, backup, *_), struck = choice.groups[0], outcome.struck
+    acknowledged = sum(one.start < struck for one in outcome.writes)
+    promoted = next(
+        event.time for event in cluster.trace.select("state", node=backup) if event.data.get("role") == "primary"
+    )
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        if "writes" not in state:
+            return None
+        return f"{state['role']}: {state['writes']} orders", "green" if state["role"] == "primary" else "blue"
+
+    def stored(step: Step) -> str | None:
+        confirms = step.node == primary and step.changed["writes"] == acknowledged
+        return f"{primary} stores order {acknowledged}, and confirms it at once." if confirms else None
+
+    def role(step: Step) -> str | None:
+        return f"{backup} hears nothing from the primary, and takes over." if step.time == promoted else None
+
+    lost = f"{backup} has {acknowledged - len(outcome.lost)} of the {acknowledged} orders that {primary} had confirmed."
+    return Replay(
+        cluster.fork(at=promoted + 0.001), title="Does the backup have every confirmed order?", watch=watch,
+        says={"writes": stored, "role": role}, start=struck - 0.002, outcome=lost,
+    )  # fmt: skip

@@ -1,0 +1,3 @@
+# loses.sessions = ["Budget", "over-budget"]
+
+choices = {"sessions": {"design": "crdt", "replicas": ["virginia", "ohio", "oregon"]}}

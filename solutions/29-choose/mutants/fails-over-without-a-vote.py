@@ -1,0 +1,11 @@
+# loses.locks = ["Consistency", "stale"]
+
+choices = {
+    "locks": {
+        "design": "primary-backup",
+        "replicas": ["virginia", "ohio", "oregon"],
+        "write_quorum": 2,
+        "timeout": 0.3,
+        "tls": True,
+    }
+}

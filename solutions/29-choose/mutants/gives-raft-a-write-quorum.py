@@ -1,0 +1,3 @@
+# loses.ledger = ["Valid choice", "invalid"]
+
+choices = {"ledger": {"design": "raft", "replicas": ["virginia", "ohio", "oregon"], "write_quorum": 1}}

@@ -1,0 +1,3 @@
+# loses.sessions = ["Availability", "blocked"]
+
+choices = {"sessions": {"design": "primary-backup", "replicas": ["virginia", "virginia"]}}

@@ -1,0 +1,3 @@
+# loses.cart = ["Durability", "overwritten"]
+
+choices = {"cart": {"design": "quorums", "replicas": ["virginia", "frankfurt", "tokyo"]}}

@@ -1,0 +1,3 @@
+# loses.cart = ["Write latency", "far"]
+
+choices = {"cart": {"design": "raft", "replicas": ["virginia", "frankfurt", "tokyo"]}}

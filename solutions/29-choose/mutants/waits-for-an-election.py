@@ -1,0 +1,3 @@
+# loses.records = ["Availability", "slow-failover"]
+
+choices = {"records": {"design": "raft", "replicas": ["virginia", "virginia", "ohio"], "tls": True}}
