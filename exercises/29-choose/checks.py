@@ -10,10 +10,11 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from labkit import LabkitError
-from labkit.authoring import Build, Exercise, ModelCheckedPart, SearchVerdict, WrongAnswer, initial_state
 from labkit.units.choosing.choice import Choice
 from labkit.units.choosing.workload import Workload
+
+from labkit import LabkitError
+from labkit.authoring import Build, Exercise, ModelCheckedPart, SearchVerdict, WrongAnswer, initial_state
 
 from .rules import Brief, measure
 

@@ -6,10 +6,11 @@ from collections.abc import Iterable
 from html import escape
 from typing import Any
 
-from labkit import LabkitError
-from labkit.display import STYLE, Card
 from labkit.units.choosing.choice import REGIONS, Choice, round_trip
 from labkit.units.choosing.experiments import simulate
+
+from labkit import LabkitError
+from labkit.display import STYLE, Card
 from labkit.view import Replay
 
 from .checks import BRIEFS, SYSTEMS, chosen

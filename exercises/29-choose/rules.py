@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from math import inf
 
-from labkit import LabkitError
 from labkit.units.choosing.choice import Choice, region_of, round_trip
 from labkit.units.choosing.experiments import DURATION, FAULTS, Outcome, forged, run, throughput
 from labkit.units.choosing.workload import Workload
+
+from labkit import LabkitError
 
 LONGEST_OUTAGE = DURATION - 1  # that a brief may allow: a longer one could not be told from an endless one
 EVENTS = {"crash": "a server is destroyed", "disaster": "a region is destroyed", "partition": "a region is cut off"}
@@ -20,9 +21,9 @@ class Brief:
     """A customer's requirements. Raises LabkitError if they cannot be measured.
 
     servers: the budget. write_ms, read_ms: the limits on the median latency, in each region that has clients.
-    faults: keys of `EVENTS`; each strikes every region with a replica, one at a time. outage: the seconds that a request
-    may then wait. everywhere: whether that includes clients in a region that is cut off. lost: the acknowledged writes
-    that a run may lose. fresh: whether stale reads are forbidden. throughput: the operations per second required.
+    faults: keys of `EVENTS`; each is tried on one region after the other. outage: the seconds that a request may then
+    wait. everywhere: whether that includes clients in a region that is cut off. lost: the acknowledged writes that a
+    run may lose. fresh: whether stale reads are forbidden. throughput: the operations per second required.
     outsider, insider: the share of the shards that an attacker on the network, or in one server, may corrupt.
     """
 
@@ -55,6 +56,7 @@ class Brief:
         """The statement of each requirement, by its name."""
         events = " or ".join(EVENTS[fault] for fault in self.faults)
         cut_off = ", even in that region" if self.everywhere else ", except in a region that is cut off"
+        lost = f"at most {self.lost}" if self.lost else "no"
         stated = {
             "Budget": f"at most {self.servers} servers",
             "Write latency": f"a median of at most {self.write_ms:g} ms in each region with clients",
@@ -62,9 +64,8 @@ class Brief:
             "Throughput": self.throughput and f"at least {self.throughput:,} operations a second (model)",
             "Availability": f"when {events}, no request waits longer than {self.outage:g} s"
             + cut_off * ("partition" in self.faults),
-            "Durability": f"acknowledged writes lost, with or without a fault: {self.lost or 'none'}"
-            + " at most" * bool(self.lost),
-            "Consistency": self.fresh and "no stale reads, with or without a fault",
+            "Durability": f"{lost} acknowledged writes are lost in any run",
+            "Consistency": self.fresh and "no read is stale in any run",
             "Network attacker": self.outsider < 1 and f"corrupts {_share(self.outsider, 'at most ')} (model)",
             "Attacker in one server": self.insider < 1 and f"corrupts {_share(self.insider, 'at most ')} (model)",
         }
@@ -86,7 +87,9 @@ class Measurement:
 def measure(brief: Brief, choice: Choice) -> Iterator[Measurement]:
     """Run a choice against a brief, the cheapest experiments first. One that is over budget is not run at all."""
     hint = "Each replica of each shard is a server."
-    yield Measurement("Budget", choice.servers <= brief.servers, f"servers: {choice.servers}", hint, "over-budget")
+    yield Measurement(
+        "Budget", choice.servers <= brief.servers, f"the number of servers is {choice.servers}", hint, "over-budget"
+    )
     if choice.servers > brief.servers:
         return
     yield from _security(brief, choice)

@@ -15,7 +15,7 @@ from typing import Any
 from labkit import Cluster, LabkitError, Node
 
 from .choice import Choice, region_of, round_trip
-from .workload import BEGIN, PACE, Client, Operation, Workload, across_regions, deploy
+from .workload import BEGIN, Client, Operation, Workload, across_regions, deploy
 
 CALM = 3.0  # seconds of a run without faults
 STRIKE = 1.5  # the fault comes after this many seconds

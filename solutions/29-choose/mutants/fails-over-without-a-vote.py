@@ -1,4 +1,4 @@
-# loses.locks = ["Consistency", "stale"]
+# loses.locks = ["Durability", "diverged"]
 
 choices = {
     "locks": {
