@@ -43,8 +43,12 @@ def _find(choices: Any, name: str) -> tuple[Brief, Choice]:
     if name not in briefs:
         raise LabkitError(f"there is no brief {name!r}; the briefs are {', '.join(briefs)}")
     if (choice := chosen(choices, name)) is None:
-        raise LabkitError(f"`choices` has no entry {name!r} yet. Add one, and run its cell again")
+        raise LabkitError(f"you have not chosen a design for {name!r} yet. Add an entry to choices, and run its cell")
     return briefs[name], choice
+
+
+def _nothing(why: object) -> Card:
+    return _card(f"<p>Nothing to run: {escape(str(why))}.</p>", str(why))
 
 
 def report(choices: Any, name: str) -> Card:
@@ -52,7 +56,7 @@ def report(choices: Any, name: str) -> Card:
     try:
         brief, choice = _find(choices, name)
     except LabkitError as error:
-        return _card(f"<p>Nothing to measure: {escape(str(error))}.</p>", str(error))
+        return _nothing(error)
     measured = {one.requirement: one for one in measure(brief, choice)}
     rows = [
         ("✓" if one.met else "✗", requirement, required, one.text + f". {one.hint}" * (not one.met))
@@ -64,13 +68,16 @@ def report(choices: Any, name: str) -> Card:
     return _card(f"<h4>{escape(brief.title)}</h4>{table}{systems}", "\n".join(f"{a} {b}: {d}" for a, b, _, d in rows))
 
 
-def watch(choices: Any, name: str) -> Replay:
+def watch(choices: Any, name: str) -> Replay | Card:
     """The run in which the choice for the brief `name` first misses a requirement, or else that with its longest
-    outage. Raises LabkitError if there is no valid choice within the budget."""
-    brief, choice = _find(choices, name)
+    outage; or why the choice cannot be run."""
+    try:
+        brief, choice = _find(choices, name)
+    except LabkitError as error:
+        return _nothing(error)
     runs = [(one, one.outcome) for one in measure(brief, choice) if one.outcome]
     if not runs:
-        raise LabkitError(f"this choice has {choice.servers} servers, and is not run: the budget is {brief.servers}")
+        return _nothing(f"this choice has {choice.servers} servers, and the budget is {brief.servers}")
     one, outcome = min(runs, key=lambda pair: (pair[0].met, pair[0].met and pair[0].requirement != "Availability"))
     cluster, _ = simulate(choice, brief.workload, outcome.fault, outcome.region, trace=True)
     title, said = f"What happens {outcome.situation}?", f"{one.requirement}: {one.text}."

@@ -86,10 +86,8 @@ class Measurement:
 
 def measure(brief: Brief, choice: Choice) -> Iterator[Measurement]:
     """Run a choice against a brief, the cheapest experiments first. One that is over budget is not run at all."""
-    hint = "Each replica of each shard is a server."
-    yield Measurement(
-        "Budget", choice.servers <= brief.servers, f"the number of servers is {choice.servers}", hint, "over-budget"
-    )
+    text, hint = f"the number of servers is {choice.servers}", "Each replica of each shard is a server."
+    yield Measurement("Budget", choice.servers <= brief.servers, text, hint, "over-budget")
     if choice.servers > brief.servers:
         return
     yield from _security(brief, choice)

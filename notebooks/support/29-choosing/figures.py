@@ -19,14 +19,15 @@ def _figure(height: float, *grid: int, **options: Any) -> tuple[Any, Any]:
     return figure, axes
 
 
-def bars(panels: Mapping[str, Mapping[str, float]]) -> Any:
+def bars(panels: Mapping[str, Mapping[str, float]], same_scale: bool = False) -> Any:
     """Bar charts, three in a row. panels: for each title, a number for each design."""
     lines = -(-len(panels) // 3)
     figure, axes = _figure(2.2 * lines, lines, 3, sharey=True)
     for ax, (title, values) in zip(axes.flat, panels.items(), strict=True):
         ax.bar_label(ax.barh(range(len(values)), list(values.values()), color=COLOURS), fmt="{:,g}", padding=3)
         rows(ax, list(values))
-        ax.set(xticks=[], xlim=(0, 1.35 * max(values.values()) or 1))
+        longest = max(max(one.values()) for one in (panels.values() if same_scale else [values]))
+        ax.set(xticks=[], xlim=(0, 1.35 * longest or 1))
         ax.spines["bottom"].set_visible(False)
         ax.set_title(title, loc="left", fontsize=10)
     return figure
