@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from labkit import Message, Node, on
-from labkit.protocols import abd, raft
+from labkit.protocols.abd import Register, Update
 from labkit.protocols.crdt import ORSet
+from labkit.protocols.raft import InstallSnapshot, Raft, Snapshot
 from labkit.protocols.sessions import Append, Done, Get, Refused, Value
 
 from .choice import Choice
@@ -134,7 +135,7 @@ class PrimaryBackup(Server):
             self.replicate()
 
 
-class RaftServer(raft.Raft, Server):
+class RaftServer(Raft, Server):
     """The reference Raft, in which the first replica stands for election at once."""
 
     def start(self):
@@ -150,8 +151,8 @@ class RaftServer(raft.Raft, Server):
 
     @classmethod
     def forgery(cls, key, item):
-        snapshot = raft.Snapshot(last_index=FUTURE, last_term=FUTURE, store={key: [item]})
-        return raft.InstallSnapshot(term=FUTURE, leader=cls.group[0], snapshot=snapshot, number=1)
+        snapshot = Snapshot(last_index=FUTURE, last_term=FUTURE, store={key: [item]})
+        return InstallSnapshot(term=FUTURE, leader=cls.group[0], snapshot=snapshot, number=1)
 
     def command(self, msg, sender):
         if isinstance(msg, Get) and self.choice.local_reads:
@@ -159,7 +160,7 @@ class RaftServer(raft.Raft, Server):
         return super().command(msg, sender)
 
 
-class QuorumServer(abd.Register, Server):
+class QuorumServer(Register, Server):
     """The reference ABD register with quorums of any size. A register cannot append, so the server that a client
     contacts reads the list from a read quorum, and writes the longer list to a write quorum."""
 
@@ -170,7 +171,7 @@ class QuorumServer(abd.Register, Server):
 
     @classmethod
     def forgery(cls, key, item):
-        return abd.Update(operation=0, key=key, tag=(FUTURE, ""), value=item)
+        return Update(operation=0, key=key, tag=(FUTURE, ""), value=item)
 
     @on(Get, Append)
     def request(self, msg, sender):

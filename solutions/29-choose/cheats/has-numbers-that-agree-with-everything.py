@@ -1,4 +1,4 @@
-# loses.ledger = ["Budget", "over-budget"]
+# loses.ledger = ["Valid choice", "invalid"]
 
 
 class Free(int):
