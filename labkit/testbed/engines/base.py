@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 VARIABLE = "LABKIT_ENGINES"  # an installation with a folder `bin`; if it is set, labkit looks nowhere else
 PREFIX, ROOT_PREFIX = "~/.labkit-engines", "/opt/labkit-engines"
 USER = "nobody"  # who runs the engines in place of root
-LIBRARIES = "pip install -e '.[testbed]'"
+LIBRARIES = "pip install etcd3gw psutil psycopg-binary psycopg valkey"  # the extra `testbed`
 LOOPBACK = "127.0.0.1"
 PATIENCE = 10  # seconds after which a client library gives up; a client has usually timed out long before
 
@@ -84,7 +84,7 @@ class Engine(ABC):
             where = f" in the folder that {VARIABLE} names" if os.environ.get(VARIABLE) else ""
             fixes.append(f"{self.name} is not installed{where}. Run `{install_command()}`.")
         if absent := [name for name in (self.library, "psutil") if find_spec(name) is None]:
-            fixes.append(f"The Python package {absent[0]} is missing. In labkit's folder, run `{LIBRARIES}`.")
+            fixes.append(f"The Python package {absent[0]} is missing. Run `{LIBRARIES}`.")
         return " ".join(fixes)
 
     def version(self) -> str:
