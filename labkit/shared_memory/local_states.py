@@ -6,7 +6,11 @@ with one sequence of results that reaches it, and is restored by feeding them to
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from inspect import CO_COROUTINE
+from types import FrameType
 from typing import Any
 
 from labkit.shared_memory.memory import typed
@@ -15,14 +19,36 @@ from labkit.shared_memory.process import CRASHED, CRITICAL, DONE, FAILED, LocalS
 
 Ask = Callable[[int, Any, Sequence[tuple[Any, ...]]], list[LocalState]]  # (process, input, lists of results)
 
-GONE = LocalState(None, CRASHED, None, "", (), ("crashed",))
+GONE = LocalState(None, CRASHED, None, "", ("crashed",))
+LINES = 2_000  # that a program may execute between two steps
+
+
+@contextmanager
+def _line_budget() -> Iterator[None]:
+    """Raise ProgramError in a program that loops without taking a step, which would otherwise hang the kernel."""
+    left, before = LINES, sys.gettrace()
+
+    def count(frame: FrameType, event: str, arg: Any) -> Any:
+        nonlocal left
+        if not frame.f_code.co_flags & CO_COROUTINE:
+            return None  # an error elsewhere, such as in the printing of a warning, may be swallowed
+        left -= 1
+        if left < 0:
+            raise ProgramError(f"{LINES:,} lines ran without a step: does this loop await a shared object each time?")
+        return count
+
+    sys.settrace(count)
+    try:
+        yield
+    finally:
+        sys.settrace(before)
 
 
 def here(program: type[Process], n: int, rounds: int | None) -> Ask:
     """Asks a program in this process of the operating system."""
 
     def ask(me: int, input: Any, lists: Sequence[tuple[Any, ...]]) -> list[LocalState]:
-        return [state_after(program, me, n, input, rounds, results) for results in lists]
+        return [state_after(program, me, n, input, rounds, results, _line_budget) for results in lists]
 
     return ask
 
@@ -80,7 +106,7 @@ class LocalStates:
         number = self._numbers.get(_key(me, input, local))
         if number is not None:
             known = self.records[number]
-            if (known.step, known.phase, known.marks) != (local.step, local.phase, local.marks):
+            if (known.step, known.phase) != (local.step, local.phase):
                 raise ProgramError(
                     f"{self._name} is not deterministic: from the same state and with the same results, it continues "
                     f"once with {known.step} and once with {local.step}. Does it keep something in a global variable "
@@ -127,4 +153,4 @@ class LocalStates:
 def _key(me: int, input: Any, local: LocalState) -> Any:
     if local.phase == FAILED:
         return (me, typed(input), FAILED, local.error)
-    return (me, typed(input), local.marks, local.key)
+    return (me, typed(input), local.key)
