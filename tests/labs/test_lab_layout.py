@@ -28,8 +28,10 @@ def test_a_lab_or_unit_imports_only_documented_modules(entry: Unit | Lab) -> Non
 
 
 @pytest.mark.parametrize("unit", COURSE.units, ids=lambda unit: unit.name)
-def test_a_unit_uses_no_lab(unit: Unit) -> None:
+def test_a_unit_depends_on_no_lab(unit: Unit) -> None:
+    """A cell may use a lab that the learner has passed, if it goes on without it."""
     code = [cell.source for cell in cells.read(unit.solved).cells if cell.cell_type == "code"]
+    code = [source for source in code if "except LabkitError:" not in source]
     assert not re.search(r"labkit\.labs|\b(earlier|continue_from)\(", "\n".join(code))
 
 

@@ -9,8 +9,8 @@ from typing import Any
 
 from labkit import Cluster, Node
 from labkit.check import History
-from labkit.protocols import sessions
 from labkit.protocols.raft import Raft, RaftLog
+from labkit.protocols.sessions import Get, Put, Refused, execute
 from labkit.testbed import Operation
 
 TICK, PAUSE, TIMEOUT, LONGEST = 0.01, 0.1, 0.5, 60.0  # virtual seconds
@@ -20,8 +20,8 @@ class LocalReads(RaftLog):
     """A Raft server with a bug: as long as it believes that it leads, it answers reads from its own copy."""
 
     def command(self, msg: Any, sender: str) -> Any:
-        if isinstance(msg, sessions.Get) and self.role == "leader":
-            return sessions.execute(self.store, msg)
+        if isinstance(msg, Get) and self.role == "leader":
+            return execute(self.store, msg)
         return super().command(msg, sender)
 
 
@@ -49,8 +49,8 @@ class Simulated:
         self,
         server: type[Node] = Raft,
         clerk: type[Node] | None = None,
-        get: Any = sessions.Get,
-        put: Any = sessions.Put,
+        get: Any = Get,
+        put: Any = Put,
         *,
         seed: int = 1,
     ):
@@ -117,7 +117,7 @@ class Simulated:
             (call, event), client.pending, client.ready = client.pending, None, self.cluster.now + PAUSE
             if call.outcome != "ok":
                 event, client.target = event | {"type": "info"}, client.home
-            elif isinstance(call.reply, sessions.Refused):
+            elif isinstance(call.reply, Refused):
                 event, client.target = event | {"type": "fail"}, call.reply.leader or client.home
             else:
                 read = getattr(call.reply, "answer", None) or getattr(call.reply, "value", None)

@@ -1,7 +1,5 @@
 """One store in five designs. Each key holds a list: `Append` adds an item to it, and `Get` returns it."""
 
-from __future__ import annotations
-
 from labkit import Message, Node, on
 from labkit.protocols.abd import Register, Update
 from labkit.protocols.crdt import ORSet
