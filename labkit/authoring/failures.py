@@ -50,7 +50,11 @@ def shrunk_failure(part: Part, judge: Judge, met: Run) -> Failure:
     experiment = Experiment(part.maker(judge.build), part.drive, part.checks, ())
     assert met.violation is not None
     plan, seed = met.plan, met.plan.seed
-    runs = min(judge.shrinking, max(1, judge.shrinking * SHRINKING_EVENTS // (met.violation.seq + 1)))
+    runs = (
+        min(judge.shrinking, max(1, judge.shrinking * SHRINKING_EVENTS // (met.violation.seq + 1)))
+        if part.shrunk
+        else 0
+    )
     any_schedule = judge.model is not None and judge.model.asynchronous and met.violation.kind == "safety"
     finding = examine(
         experiment, seed, plan, met.trace.digest(), runs, math.inf, met, shrink=shrink if any_schedule else omit_faults

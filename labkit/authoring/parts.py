@@ -72,6 +72,7 @@ class Part:
     latency (virtual seconds) and bandwidth (bytes per second): of the links, as in `Cluster`; None for its defaults.
     defended: whether `defend` asks about these runs; set it to False if a learner could not predict them.
     runs: the number of seeds; raise it if typical bugs show in few runs.
+    shrunk: whether a counterexample is shrunk; set it to False if the scenario's link settings must not be omitted.
     """
 
     name: str
@@ -86,6 +87,7 @@ class Part:
     bandwidth: float | None = None
     defended: bool = True
     runs: int = RUNS
+    shrunk: bool = True
 
     @property
     def checks(self) -> tuple[Property, ...]:

@@ -5,7 +5,7 @@ from labkit.authoring.labs import load
 from labkit.course.checking import check, submit
 from labkit.course.defence.session import defend
 from labkit.course.histories import draw_history
-from labkit.course.listing import source
+from labkit.course.listing import save_program, source
 from labkit.course.load_testing.live import load_test
 from labkit.course.overview import overview, reset_progress
 from labkit.course.predictions import predict
@@ -16,5 +16,5 @@ from labkit.course.steps import step
 
 __all__ = [
     "Processes", "check", "continue_from", "defend", "draw_history", "earlier", "load", "load_test", "overview",
-    "predict", "reset_progress", "source", "step", "submit", "system_model",
+    "predict", "reset_progress", "save_program", "source", "step", "submit", "system_model",
 ]  # fmt: skip

@@ -1,0 +1,22 @@
+"""Measures the learner's broadcast, for the lab's notebook."""
+
+from __future__ import annotations
+
+from labkit import Cluster, Node
+from labkit.authoring import Past, Scenario
+
+from .checks import FAST, FRUGAL, LARGE, LINK, load
+from .rules import availability, cost, valid_replies
+
+
+def measure(replica: type[Node], seed: int = 1) -> None:
+    """Print the cost of this class under the load of the part `frugal`, beside the targets of both parts."""
+    cluster = Cluster(replica, size=LARGE, seed=seed, latency=LINK)
+    load(Scenario(cluster, "measure"), FRUGAL)
+    if violation := availability(cluster.trace) or valid_replies(cluster.trace):
+        print(f"There is nothing to measure yet: {violation.message}.")
+        return
+    print(f"{'':16}messages per operation   median latency   maximum latency")
+    rows = {"yours": cost(Past.of(cluster.trace), FRUGAL.load), "fast: under": FAST, "frugal: under": FRUGAL}
+    for name, row in rows.items():
+        print(f"{name:16}{row.messages:22.1f}{row.median:15.2f} s{row.maximum:16.2f} s")

@@ -1,0 +1,207 @@
+"""The guarantees of a replicated add-wins set, judged by what clients are told, and its cost as a broadcast."""
+
+from __future__ import annotations
+
+from functools import reduce
+from statistics import median
+from typing import NamedTuple
+
+from labkit import Event
+from labkit.authoring import Call, Finding, Past, Rule, Step, brief
+
+from .diagnose import Certain, Knowledge, elements, why_behind, why_lost, why_present
+
+ANSWER = 0.1  # seconds in which a replica replies
+SETTLE = 5.0  # seconds without updates and faults, after which replicas agree
+RATE, WINDOW = 100, 2.0  # operations per second under load, and the seconds in which messages are counted
+NEARBY = 0.0005  # seconds that a message of a client takes under load
+PROBE = "probe"  # the prefix of the clients whose reads only measure
+
+# This rule comes first, and maintains the `Knowledge` that the others read.
+valid_replies = Rule("Valid replies", "A replica answers each request with the matching reply.", memory=Knowledge)
+availability = Rule("Availability", f"A replica replies within {ANSWER:g} s, even if it reaches no other.", "liveness")
+
+
+def _known(past: Past) -> Knowledge:
+    known: Knowledge = past.shared["knowledge"]
+    return known
+
+
+@availability.on_receive("Add", "Remove", "Read")
+def _asked(past: Past, step: Step) -> None:
+    if step.message is None or step.message.sender in past.nodes:
+        return
+    call = past.last_call(step.message.sender)
+
+    def overdue() -> Finding | None:
+        if call.answer and call.answer.time <= step.time + ANSWER + 1e-9:
+            return None
+        text = f"{call.node} has not replied to {call.client}'s {call.kind} within {ANSWER:g} s"
+        hint = f"Does the handler return {call.kind}Ok? It must not depend on a reply from another replica"
+        return None if past.crashed.get(call.node, -1) >= step.time else Finding(text, [call.node], hint, "no-reply")
+
+    past.after(ANSWER + 0.03, overdue)  # by then, a timely reply has reached the client
+
+
+@valid_replies.on_step
+def _step(past: Past, step: Step) -> None:
+    past.shared.setdefault("knowledge", past.memory).take(past, step)
+
+
+@valid_replies.on_fault("crash")
+def _crash(past: Past, event: Event) -> None:
+    past.memory.crashed(event.node)
+
+
+@valid_replies.on_request()
+def _request(past: Past, call: Call) -> None:
+    past.memory.certain_at[call] = past.memory.certain[call.node]
+
+
+@valid_replies.on_reply()
+def _malformed(past: Past, call: Call) -> Finding | None:
+    assert call.reply is not None
+    value = call.reply["value"] if call.kind == "Read" else []
+    valid = isinstance(value, list) and {*map(type, value)} <= {int} and len({*value}) == len(value)
+    if call.reply["$"] == f"{call.kind}Ok" and valid:
+        return None
+    text = f"{call.node} replies to {call.kind} with {brief(call.answer.message if call.answer else None, 80)}"
+    hint = f"Return {call.kind}Ok" + ", with each element once" * (call.kind == "Read")
+    return Finding(text, [call.node], hint, "wrong-reply")
+
+
+add_wins = Rule("Add wins", "An element stays in the set until a remove that has observed its add.")
+removal = Rule("Removal", "A read returns an element only if an add of it exists that no known remove has observed.")
+convergence = Rule(
+    "Convergence", f"After {SETTLE:g} s without updates and faults, replicas that can reach each other return the same "
+    "set, which reflects every update that one of them has seen.", "liveness",
+)  # fmt: skip
+
+
+@add_wins.on_reply("Read")
+def _lost(past: Past, read: Call) -> Finding | None:
+    known = _known(past)
+    if (add := known.missing(read, known.certain_at[read])) is None:
+        return None
+    diagnosis, hint = why_lost(past, known, read, add)
+    text = f"{read.node} has seen {add}, which no remove has observed, but its read lacks the element"
+    return Finding(text, [read.node], hint, diagnosis)
+
+
+@removal.on_reply("Read")
+def _present(past: Past, read: Call) -> Finding | None:
+    known = _known(past)
+    if (element := known.surplus(read, known.certain_at[read])) is None:
+        return None
+    possible = known.possible_for(read)
+    if not any(add.bit & possible for add in known.adds[element]):
+        text = f"{read.node} returns {element}, but no add of it can have reached {read.node}"
+        return Finding(text, [read.node], "Where does the element come from?", "invented")
+    diagnosis, hint = why_present(past, known, read, element)
+    remove = [remove for remove in known.removes[element] if remove.bit & possible][-1]
+    return Finding(f"{read.node} returns {element} after {remove}, without a new add", [read.node], hint, diagnosis)
+
+
+@convergence.on_reply()
+def _diverged(past: Past, call: Call) -> Finding | None:
+    known = _known(past)
+    if call.kind == "Read" and _settled(past, call):
+        group = [node for node in past.nodes if past.connected(node, call.node)]
+        certain = reduce(Certain.union, (known.certain[node] for node in group), Certain())
+        others = [read for node, read in known.last_read.items() if node in group and _settled(past, read)]
+        if found := _behind(past, call, certain) or _differs(call, others):
+            return found
+        known.certain[call.node] = certain
+    known.learn(call)  # last, because the diagnoses of all rules need what was known before
+    return None
+
+
+def _settled(past: Past, read: Call) -> bool:
+    return max(past.now - past.stable_for, _known(past).last_update) <= read.time - SETTLE
+
+
+def _behind(past: Past, read: Call, certain: Certain) -> Finding | None:
+    known = _known(past)
+    if update := known.missing(read, certain):
+        text = f"{read.node} lacks the element of {update}, which no remove has observed"
+        if any(remove.bit & known.possible_for(read) for remove in known.removes[update.call.request["element"]]):
+            question = "Has the add not arrived, or has a remove that did not observe it cancelled it?"
+            return Finding(f"{text}, after {SETTLE:g} quiet seconds", [read.node], question, "add-missing")
+    elif (element := known.surplus(read, certain)) is not None:
+        update = known.removes[element][-1]
+        text = f"{read.node} still returns {element} despite {update}"
+    else:
+        return None
+    diagnosis, hint = why_behind(past, read, update)
+    return Finding(f"{text}, after {SETTLE:g} quiet seconds", [read.node, update.call.node], hint, diagnosis)
+
+
+def _differs(read: Call, others: list[Call]) -> Finding | None:
+    for other in others:
+        if different := sorted({*elements(read)} ^ {*elements(other)}):
+            has, lacks = (read, other) if different[0] in elements(read) else (other, read)
+            text = f"after {SETTLE:g} quiet seconds, {has.node} returns {different[0]}, but {lacks.node} does not"
+            hint = "Does every stored update reach every replica, and is the result independent of their order?"
+            return Finding(text, [has.node, lacks.node], hint, "diverged")
+    return None
+
+
+RULES = (valid_replies, availability, add_wins, removal, convergence)
+
+
+class Cost(NamedTuple):
+    """The cost of a broadcast: messages between replicas per operation, and the median and the maximum of the seconds
+    until an added element is visible at every replica."""
+
+    messages: float
+    median: float
+    maximum: float
+
+    @property
+    def load(self) -> float:
+        """The seconds of load that test these targets: the cluster warms up before its messages are counted."""
+        return self.median + WINDOW
+
+
+def cost(past: Past, seconds: float) -> Cost:
+    """Measure the load with which a run begins. If it was aborted before `seconds`, all of it counts.
+
+    As in Maelstrom, an element's latency ends with the last read that lacks it, so it is never overestimated.
+    """
+    start = past.calls[0].time
+    since = start + seconds - WINDOW if past.now >= start + seconds else start
+    load = [call for call in past.calls if call.time < start + seconds and not call.client.startswith(PROBE)]
+    sent = sum(one.receiver in past.nodes and one.time < start + seconds for one in past.sent(since=since))
+    added = {call.request["element"]: call.time for call in load if call.kind == "Add"}
+    latencies = dict.fromkeys(added, 0.0)
+    for read in past.calls:
+        if read.kind == "Read" and read.answer:
+            for element in added.keys() - elements(read):
+                latencies[element] = max(latencies[element], read.answer.time - added[element] - NEARBY)
+    operations = sum(call.time >= since for call in load)
+    return Cost(sent / operations, median(latencies.values()), max(latencies.values()))
+
+
+def efficiency(target: Cost) -> Rule:
+    """The rule that the load at the beginning of a run costs less than the target."""
+    statement = (
+        f"Under load there are fewer than {target.messages:g} messages per operation, the median latency is under "
+        f"{target.median:g} s, and the maximum is under {target.maximum:g} s."
+    )
+    rule = Rule("Efficiency", statement, "cost")
+
+    @rule.on_end
+    def _too_expensive(past: Past) -> Finding | None:
+        found = cost(past, target.load)
+        if found.messages >= target.messages:
+            text = f"the replicas send {found.messages:.1f} messages per operation; the target is under"
+            hint = "How many messages does one add cause, and how many does each timer? Can updates share a message?"
+            return Finding(f"{text} {target.messages:g}", [], hint, "messages")
+        for name in ("median", "maximum"):
+            if (latency := getattr(found, name)) >= (limit := getattr(target, name)):
+                text = f"the {name} latency is at least {latency:.2f} s; the target is under {limit:g} s"
+                hint = "How many hops does an element take to the last replica, and how long does it wait at each?"
+                return Finding(text, [], hint, name)
+        return None
+
+    return rule

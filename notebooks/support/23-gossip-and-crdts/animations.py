@@ -1,0 +1,152 @@
+"""The runs and the animations of the unit "Gossip and CRDTs"."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster, Message, Node, on
+from labkit.protocols.crdt import Add, Remove, SetReplica, Value
+from labkit.view import Replay
+from labkit.view.director import Label, Step, join_names
+
+VISITORS = {"north": 4, "east": 3, "south": 2}
+
+
+def morning(door: type[Node], visitor: Message) -> Cluster:
+    """Visitors enter while the doors are cut off from each other. Then the network heals, until the doors agree."""
+    museum = Cluster(nodes=dict.fromkeys(VISITORS, door), seed=3, latency=0.05)
+    museum.partition(*({name} for name in VISITORS))
+    museum.run(0.05)
+    for name, number in VISITORS.items():
+        for _ in range(number):
+            museum.nodes[name].send(name, visitor)
+            museum.run(0.06)
+    museum.heal()
+    museum.run(until=lambda museum: counts(museum) != "they disagree", limit=10.0)
+    return museum
+
+
+def counts(museum: Cluster) -> str:
+    """What the doors say, as an option of the prediction."""
+    said = {door.visitors for door in museum.nodes.values()}
+    return f"all say {said.pop()}" if len(said) == 1 else "they disagree"
+
+
+def doors(museum: Cluster) -> Replay:
+    """Three counts are merged after a partition."""
+    entered, healed = sum(VISITORS.values()), next(museum.trace.select("heal")).time
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        return f"{state.get('visitors')} visitors", "green" if state.get("visitors") == entered else "amber"
+
+    def merged(step: Step) -> str:
+        before, after = step.before["visitors"], step.changed["visitors"]
+        return f"The {step.node} door hears from the {step.sender} door, and goes from {before} to {after}."
+
+    outcome = f"{entered} visitors have entered. Of the three doors, {counts(museum)}."
+    return Replay(
+        museum, title="Does every visitor count?", watch=watch, says={"visitors": merged}, start=healed - 0.005,
+        outcome=outcome,
+    )  # fmt: skip
+
+
+class Items(Message):
+    items: list[int | str]
+
+
+class UnionPhone(Node):
+    """A replica of a plain set, which merges by union."""
+
+    ROUND = 0.1
+
+    def start(self) -> None:
+        self.value: list[Any] = []
+        self.every(self.ROUND, lambda: self.broadcast(Items(self.value)))
+
+    @on(Add)
+    def add(self, msg: Add, sender: str) -> None:
+        self.value = sorted({*self.value, msg.element})
+
+    @on(Remove)
+    def remove(self, msg: Remove, sender: str) -> None:
+        self.value = [item for item in self.value if item != msg.element]
+
+    @on(Items)
+    def merge(self, msg: Items, sender: str) -> None:
+        self.value = sorted({*self.value, *msg.items})
+
+
+class TaggingPhone(SetReplica):
+    """A replica of an observed-remove set. Its owner's requests are messages to itself, and so are the replies."""
+
+    @on(Value)
+    def ignore(self, msg: Value, sender: str) -> None:
+        pass
+
+
+def shopping(phone: type[Node], *updates: tuple[str, str, str]) -> Cluster:
+    """Both phones list milk and eggs. The updates (phone, "add" or "remove", item) happen during a partition."""
+    phones = Cluster(nodes={"ann": phone, "bob": phone}, seed=1, latency=(0.005, 0.01))
+
+    def update(name: str, verb: str, item: str) -> None:
+        phones.nodes[name].send(name, (Add if verb == "add" else Remove)(item))
+        phones.run(0.015)
+
+    phones.run(0.01)
+    update("ann", "add", "milk")
+    update("ann", "add", "eggs")
+    phones.run(0.09)
+    phones.partition({"ann"}, {"bob"})
+    for one in updates:
+        update(*one)
+    phones.heal()
+    phones.run(0.11)
+    return phones
+
+
+def lists(phones: Cluster, title: str) -> Replay:
+    """Two lists change during a partition, and are merged. An observed-remove set is shown with its live tags."""
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        if payload := state.get("payload"):
+            live = sorted(payload["added"].keys() - payload["removed"])
+            return ", ".join(f"{payload['added'][tag]} ({tag})" for tag in live) or "nothing"
+        return ", ".join(state.get("value", ())) or "nothing"
+
+    def changed(step: Step) -> str:
+        name, item, tagged = step.node.title(), step.message.get("element"), "payload" in step.changed
+        if item is None:
+            return f"{name}'s phone merges {step.sender.title()}'s list."
+        old, new = step.before.get("payload", {}), step.changed.get("payload", {})
+        if step.message["$"] == "Add":
+            tags = [tag for tag in new.get("added", ()) if tag not in old["added"]]
+            return f"{name} adds {item}" + f", with the new tag {join_names(tags)}" * tagged + "."
+        tags = [tag for tag in new.get("removed", ()) if tag not in old["removed"]]
+        return f"{name} removes {item}" + f": a tombstone for {join_names(tags)}" * tagged + "."
+
+    ends = [f"{name.title()}'s list: {', '.join(phone.value) or 'nothing'}." for name, phone in phones.nodes.items()]
+    says, start = {"payload": changed, "value": changed}, next(phones.trace.select("partition")).time
+    return Replay(phones, title=title, watch=watch, says=says, start=start, outcome=" ".join(ends))
+
+
+def spread(guide: type[Node], rumour: Message, size: int) -> Replay:
+    """A rumour spreads from one guide to all, round by round."""
+    guides = Cluster(guide, size=size, seed=2, latency=0.6)
+    guides.run(0.01)
+    guides.nodes["n1"].send("n1", rumour)
+    guides.run(until=lambda guides: all(guide.news for guide in guides.nodes.values()), limit=30.0)
+
+    def knowing(time: float) -> int:
+        return sum(bool(state["news"]) for state in guides.trace.at(time).state.values())
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        return ("knows", "green") if state.get("news") else ("", None)
+
+    def heard(step: Step) -> str:
+        return f"After round {int(step.time)}, {knowing(step.time + 0.1)} of {size} guides know."
+
+    sent = sum(event.time >= 1 for event in guides.trace.select("send"))
+    outcome = f"{knowing(guides.now)} of {size} know after {int(guides.now)} rounds.", f"That took {sent} messages."
+    title = "How many rounds until every guide knows?"
+    return Replay(guides, title=title, watch=watch, says={"news": heard}, start=0.95, outcome=outcome)

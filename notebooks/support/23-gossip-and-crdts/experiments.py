@@ -1,0 +1,31 @@
+"""Measures the rounds that gossip takes. All nodes begin a round together, and its messages arrive before the next."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice, takewhile
+from statistics import fmean
+
+from labkit import Cluster
+from labkit.protocols.gossip import Gossip
+
+
+def mean_rounds(program: type[Gossip], size: int, runs: int) -> float:
+    """The mean number of rounds until all nodes know what one knew."""
+    return fmean(len(list(takewhile(bool, _uninformed(program, size, 1, seed)))) for seed in range(runs))
+
+
+def uninformed(program: type[Gossip], size: int, informed: int, rounds: int) -> list[int]:
+    """How many nodes do not know at the start, and after each round."""
+    return list(islice(_uninformed(program, size, informed, 1), rounds + 1))
+
+
+def _uninformed(program: type[Gossip], size: int, informed: int, seed: int) -> Iterator[int]:
+    cluster = Cluster(program, size=size, seed=seed, latency=program.ROUND / 10, trace=False)
+    cluster.run(program.ROUND / 2)
+    nodes = list(cluster.nodes.values())
+    for node in nodes[:informed]:
+        node.hear("closing early")
+    while True:
+        yield sum(not node.rumours for node in nodes)
+        cluster.run(program.ROUND)
