@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import reduce
-from statistics import median
 from typing import NamedTuple
 
 from labkit import Event
@@ -111,7 +110,7 @@ def _diverged(past: Past, call: Call) -> Finding | None:
         others = [read for node, read in known.last_read.items() if node in group and _settled(past, read)]
         if found := _behind(past, call, certain) or _differs(call, others):
             return found
-        known.certain[call.node] = certain
+        known.certain[call.node] = Certain(certain.seen & known.possible_for(call), certain.removed)
     known.learn(call)  # last, because the diagnoses of all rules need what was known before
     return None
 
@@ -163,23 +162,44 @@ class Cost(NamedTuple):
         return self.median + WINDOW
 
 
-def cost(past: Past, seconds: float) -> Cost:
-    """Measure the load with which a run begins. If it was aborted before `seconds`, all of it counts.
+class Delay(NamedTuple):
+    """The latency of an add, which ends with the last read that lacks its element, as in Maelstrom. So it is never
+    overestimated. If there is no such read, `read` is the add itself."""
 
-    As in Maelstrom, an element's latency ends with the last read that lacks it, so it is never overestimated.
-    """
-    start = past.calls[0].time
-    since = start + seconds - WINDOW if past.now >= start + seconds else start
-    load = [call for call in past.calls if call.time < start + seconds and not call.client.startswith(PROBE)]
-    sent = sum(one.receiver in past.nodes and one.time < start + seconds for one in past.sent(since=since))
-    added = {call.request["element"]: call.time for call in load if call.kind == "Add"}
-    latencies = dict.fromkeys(added, 0.0)
+    seconds: float
+    add: Call
+    read: Call
+
+
+def _load(past: Past, seconds: float) -> list[Call]:
+    end = past.calls[0].time + seconds
+    return [call for call in past.calls if call.time < end and not call.client.startswith(PROBE)]
+
+
+def _delays(past: Past, seconds: float) -> list[Delay]:
+    """The latencies of the adds of the load, the shortest first."""
+    delays = {call.request["element"]: Delay(0.0, call, call) for call in _load(past, seconds) if call.kind == "Add"}
     for read in past.calls:
         if read.kind == "Read" and read.answer:
-            for element in added.keys() - elements(read):
-                latencies[element] = max(latencies[element], read.answer.time - added[element] - NEARBY)
-    operations = sum(call.time >= since for call in load)
-    return Cost(sent / operations, median(latencies.values()), max(latencies.values()))
+            for element in delays.keys() - elements(read):
+                longest, add, _ = delays[element]
+                if (latency := read.answer.time - add.time - NEARBY) > longest:
+                    delays[element] = Delay(latency, add, read)
+    return sorted(delays.values(), key=lambda delay: delay.seconds)
+
+
+def _messages(past: Past, seconds: float) -> float:
+    """The messages per operation in the last `WINDOW` of the load, or in all of it if it was aborted."""
+    start = past.calls[0].time
+    since = start + seconds - WINDOW if past.now >= start + seconds else start
+    sent = sum(one.receiver in past.nodes and one.time < start + seconds for one in past.sent(since=since))
+    return sent / sum(call.time >= since for call in _load(past, seconds))
+
+
+def cost(past: Past, seconds: float) -> Cost:
+    """Measure the load of so many seconds with which a run begins."""
+    delays = _delays(past, seconds)
+    return Cost(_messages(past, seconds), delays[len(delays) // 2].seconds, delays[-1].seconds)
 
 
 def efficiency(target: Cost) -> Rule:
@@ -192,16 +212,19 @@ def efficiency(target: Cost) -> Rule:
 
     @rule.on_end
     def _too_expensive(past: Past) -> Finding | None:
-        found = cost(past, target.load)
-        if found.messages >= target.messages:
-            text = f"the replicas send {found.messages:.1f} messages per operation; the target is under"
+        if (messages := _messages(past, target.load)) >= target.messages:
+            text = f"the replicas send {messages:.1f} messages per operation; the target is under {target.messages:g}"
             hint = "How many messages does one add cause, and how many does each timer? Can updates share a message?"
-            return Finding(f"{text} {target.messages:g}", [], hint, "messages")
-        for name in ("median", "maximum"):
-            if (latency := getattr(found, name)) >= (limit := getattr(target, name)):
-                text = f"the {name} latency is at least {latency:.2f} s; the target is under {limit:g} s"
+            return Finding(text, [], hint, "messages", at=_load(past, target.load)[-1])
+        delays = _delays(past, target.load)
+        for name, (latency, add, read) in (("median", delays[len(delays) // 2]), ("maximum", delays[-1])):
+            if latency >= (limit := getattr(target, name)):
+                text = (
+                    f"the {name} latency is at least {latency:.2f} s, but the target is under {limit:g} s: so long "
+                    f"after Add({add.request['element']}) at {add.node}, {read.node} still lacks the element"
+                )
                 hint = "How many hops does an element take to the last replica, and how long does it wait at each?"
-                return Finding(text, [], hint, name)
+                return Finding(text, [read.node, add.node], hint, name, at=read)
         return None
 
     return rule

@@ -3,12 +3,12 @@
 import pytest
 
 from labkit import Cluster
-from labkit.protocols.gossip import Gossip
+from labkit.protocols.gossip import Gossip, Pull, PushPull
 
 
-def rounds(size: int) -> float:
+def rounds(size: int, program: type[Gossip] = Gossip) -> float:
     """Rounds until all know what n1 has heard."""
-    cluster = Cluster(Gossip, size=size, seed=1)
+    cluster = Cluster(program, size=size, seed=1)
     cluster.run(0.01)
     cluster.nodes["n1"].hear("fire")
     cluster.run(until=lambda c: all("fire" in node.rumours for node in c.nodes.values()), limit=60)
@@ -17,6 +17,10 @@ def rounds(size: int) -> float:
 
 def test_eight_times_as_many_nodes_need_a_few_rounds_more():
     assert rounds(16) < rounds(128) < rounds(16) + 12
+
+
+def test_push_pull_beats_both_push_and_pull():
+    assert rounds(128, PushPull) < min(rounds(128), rounds(128, Pull)) <= rounds(128, Pull) < 20
 
 
 @pytest.mark.parametrize("loss", [0.3, 0.6])

@@ -35,7 +35,7 @@ def counts(museum: Cluster) -> str:
 
 def doors(museum: Cluster) -> Replay:
     """Three counts are merged after a partition."""
-    entered, healed = sum(VISITORS.values()), next(museum.trace.select("heal")).time
+    entered = sum(VISITORS.values())
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return f"{state.get('visitors')} visitors", "green" if state.get("visitors") == entered else "amber"
@@ -45,10 +45,8 @@ def doors(museum: Cluster) -> Replay:
         return f"The {step.node} door hears from the {step.sender} door, and goes from {before} to {after}."
 
     outcome = f"{entered} visitors have entered. Of the three doors, {counts(museum)}."
-    return Replay(
-        museum, title="Does every visitor count?", watch=watch, says={"visitors": merged}, start=healed - 0.005,
-        outcome=outcome,
-    )  # fmt: skip
+    title = "Does every visitor count?"
+    return Replay(museum, title=title, watch=watch, says={"visitors": merged}, start=0.99, outcome=outcome)
 
 
 class Items(Message):
@@ -126,7 +124,7 @@ def lists(phones: Cluster, title: str) -> Replay:
         return f"{name} removes {item}" + f": a tombstone for {join_names(tags)}" * tagged + "."
 
     ends = [f"{name.title()}'s list: {', '.join(phone.value) or 'nothing'}." for name, phone in phones.nodes.items()]
-    says, start = {"payload": changed, "value": changed}, next(phones.trace.select("partition")).time
+    says, start = {"payload": changed, "value": changed}, next(phones.trace.select("partition")).time + 0.001
     return Replay(phones, title=title, watch=watch, says=says, start=start, outcome=" ".join(ends))
 
 

@@ -1,0 +1,87 @@
+"""The gossip lab measures what it says, its node runs under Maelstrom's protocol, and its unit's tasks tell causes."""
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from labkit.labs.gossip.checks import FAST
+from labkit.labs.gossip.rules import cost
+
+from labkit import LabkitError
+from labkit.catalog import cells
+from labkit.check import Past
+from labkit.course.steps import check_step, find_step
+from tests.harness.suites import COURSE, lab_suite
+
+(UNIT,) = (unit for unit in COURSE.units if unit.name == "gossip-and-crdts")
+COUNTER = """
+def increment(state, door): return state | {{{0}: state.get({0}, 0) + 1}}
+def merge(ours, theirs): return {1}
+def total(state): return sum(state.values())
+"""
+EACH = "{{key: {}([ours.get(key, 0), theirs.get(key, 0)]) for key in ours | theirs}}"
+PULLER = """
+class Puller(Pusher):
+    def round(self):
+        {}
+
+    @on(Ask)
+    def asked(self, msg, sender):
+        {}
+"""
+ASK, REPLY = "self.send(self.random.choice(self.peers), Ask())", "return Rumour(self.news) if self.news else None"
+
+
+def run_cells(notebook: Path, *ids: str, then: str = "") -> dict[str, Any]:
+    sources = [cell.source for cell in cells.read(notebook).cells if cell.id in ids]
+    names: dict[str, Any] = {"__name__": "__main__", "_ih": []}
+    for source in [*sources, then]:
+        names["_ih"].append(source)
+        exec(source, names)
+    return names
+
+
+@pytest.mark.parametrize(
+    ("step", "code", "said"),
+    [
+        ("count every visitor", COUNTER.format("'all'", EACH.format("max")), "from those of another"),
+        ("count every visitor", COUNTER.format("door", EACH.format("sum")), "again must change nothing"),
+        ("count every visitor", COUNTER.format("door", "ours | theirs"), "must not undo a newer one"),
+        ("count every visitor", COUNTER.format("door", "theirs | ours"), "Which of them is newer?"),
+        ("count every visitor", COUNTER.format("door", "ours.update(theirs)"), "`merge` returns None"),
+        ("count every visitor", COUNTER.format("f'{door}{len(state)}'", "ours | theirs"), "counts exactly once, wh"),
+        ("pull the news", PULLER.format("self.broadcast(Ask())", REPLY), "more than one Ask"),
+        ("pull the news", PULLER.format("super().round()", REPLY), "has not asked for it"),
+        ("pull the news", PULLER.format("self.send(self.peers[0], Ask())", REPLY), "still does not know"),
+        ("pull the news", PULLER.format(ASK, "return Rumour('closing early')"), "has not announced"),
+        ("pull the news", PULLER.format(ASK, REPLY), "All 16 guides know"),
+    ],
+)
+def test_a_task_of_the_unit_says_what_happened(step: str, code: str, said: str) -> None:
+    names = run_cells(UNIT.solved, "door", "morning", "push", "pull", then=code)
+    assert said in check_step(find_step(step), names).text
+
+
+@pytest.mark.slow
+def test_the_measured_cost_of_direct_mail_is_what_arithmetic_gives() -> None:
+    suite = lab_suite("gossip")
+    found = cost(Past.of(suite.run(suite.correct["correct/whole-state-with-tombstones"], "fast", 0).trace), FAST.load)
+    assert found.messages == pytest.approx(
+        24 / 2 + 25 * 4 / 100, abs=0.2
+    )  # each add to 24 peers, and 4 timers a second
+    assert 0.05 < found.median <= found.maximum <= 0.1
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform == "win32", reason="labkit maelstrom needs Linux or macOS")
+def test_the_answer_runs_unchanged_under_maelstrom(capsys: pytest.CaptureFixture[str]) -> None:
+    run_cells(COURSE.lab("gossip").solved, "given", "solution", "maelstrom")
+    assert "\nVALID: " in capsys.readouterr().out
+
+
+def test_saving_a_class_that_no_cell_defines_is_refused(tmp_path: Path) -> None:
+    code = f"from labkit.course import save_program\nsave_program({str(tmp_path / 'node.py')!r}, int)"
+    with pytest.raises(LabkitError, match="not a class that a cell defines"):
+        run_cells(UNIT.solved, then=code)
+    assert not list(tmp_path.iterdir())
