@@ -24,7 +24,7 @@ from labkit.authoring import (
     scenario,
 )
 
-from .rules import ANSWER, NEARBY, PROBE, RATE, RULES, SETTLE, Cost, efficiency
+from .rules import ANSWER, LOAD, NEARBY, PROBE, RATE, RULES, SETTLE, Cost, efficiency
 
 TIMEOUT = ANSWER + 0.1  # seconds for which a client waits
 LARGE, LINK = 25, 0.1  # the replicas under load, and the seconds that a message between them takes
@@ -206,19 +206,18 @@ def load(s: Scenario, target: Cost) -> bool:
     s.cluster.link(latency=NEARBY)
     s.cluster.link(latency=None, clients=False)
     s.wait(0.0, 0.2)
-    nodes, start, operations = s.nodes(), s.now, round(RATE * target.load)
+    nodes, start, operations = s.nodes(), s.now, round(RATE * LOAD)
     elements = s.random.sample(range(100, 1000), operations)
     kinds = [("Read", {}) if place % 2 else ("Add", {"element": one}) for place, one in enumerate(elements)]
     s.spawn(_requests(s, "user", 1 / RATE, [(s.random.choice(nodes), *kind) for kind in kinds]))
     probes = s.spawn(_requests(s, PROBE, target.median / PROBES / LARGE, ((id, "Read", {}) for id in cycle(nodes))))
-    while s.now < start + target.load + 1.2 * target.maximum:
+    while s.now < start + LOAD + 1.2 * target.maximum:
         s.wait(0.2)
-        if s.now < start + target.load and _messages(s, start) > 2 * target.messages * operations:
+        if s.now < start + LOAD and _messages(s, start) > 2 * target.messages * operations:
             return False
-        if s.now > start + target.load and _agree(read(s)):
+        if s.now > start + LOAD and _agree(read(s)):
             break
     s.stop(probes)
-    s.wait(TIMEOUT)
     return True
 
 
@@ -245,11 +244,11 @@ def under_load(target: Cost) -> Callable[[Cluster], None]:
         remove(s, alone, 2)
         s.restart(alone)
         read(s, alone)
-        s.wait(0.3)
+        s.wait(0.2)
         s.cluster.heal()
         deadline = s.now + SETTLE
         while s.now <= deadline and not _agree(read(s)):
-            s.wait(0.5)
+            s.wait(0.25)
         if s.now > deadline:
             read(s)
 

@@ -17,6 +17,6 @@ def measure(replica: type[Node], seed: int = 1) -> None:
         print(f"There is nothing to measure yet: {violation.message}.")
         return
     print(f"{'':16}messages per operation   median latency   maximum latency")
-    rows = {"yours": cost(Past.of(cluster.trace), FRUGAL.load), "fast: under": FAST, "frugal: under": FRUGAL}
+    rows = {"yours": cost(Past.of(cluster.trace)), "fast: under": FAST, "frugal: under": FRUGAL}
     for name, row in rows.items():
         print(f"{name:16}{row.messages:22.1f}{row.median:15.2f} s{row.maximum:16.2f} s")

@@ -12,7 +12,8 @@ from .diagnose import Certain, Knowledge, elements, why_behind, why_lost, why_pr
 
 ANSWER = 0.1  # seconds in which a replica replies
 SETTLE = 5.0  # seconds without updates and faults, after which replicas agree
-RATE, WINDOW = 100, 2.0  # operations per second under load, and the seconds in which messages are counted
+RATE, LOAD = 100, 2.0  # operations per second, and for how many seconds: longer loads strain the grader's memory
+WARM_UP = 0.4  # seconds of load before messages are counted, so that postponing them does not help
 NEARBY = 0.0005  # seconds that a message of a client takes under load
 PROBE = "probe"  # the prefix of the clients whose reads only measure
 
@@ -122,17 +123,18 @@ def _settled(past: Past, read: Call) -> bool:
 def _behind(past: Past, read: Call, certain: Certain) -> Finding | None:
     known = _known(past)
     if update := known.missing(read, certain):
-        text = f"{read.node} lacks the element of {update}, which no remove has observed"
-        if any(remove.bit & known.possible_for(read) for remove in known.removes[update.call.request["element"]]):
-            question = "Has the add not arrived, or has a remove that did not observe it cancelled it?"
-            return Finding(f"{text}, after {SETTLE:g} quiet seconds", [read.node], question, "add-missing")
+        added = update.call.request["element"]
+        text = f"after {SETTLE:g} quiet seconds, {read.node} lacks {added}, although no remove has observed {update}"
+        if removes := [remove for remove in known.removes[added] if remove.bit & known.possible_for(read)]:
+            hint = f"Has {removes[-1]} cancelled an add that it had not seen, or has the add not arrived?"
+            return Finding(text, [read.node, update.call.node], hint, "add-missing")
     elif (element := known.surplus(read, certain)) is not None:
         update = known.removes[element][-1]
-        text = f"{read.node} still returns {element} despite {update}"
+        text = f"after {SETTLE:g} quiet seconds, {read.node} still returns {element} despite {update}"
     else:
         return None
     diagnosis, hint = why_behind(past, read, update)
-    return Finding(f"{text}, after {SETTLE:g} quiet seconds", [read.node, update.call.node], hint, diagnosis)
+    return Finding(text, [read.node, update.call.node], hint, diagnosis)
 
 
 def _differs(read: Call, others: list[Call]) -> Finding | None:
@@ -156,11 +158,6 @@ class Cost(NamedTuple):
     median: float
     maximum: float
 
-    @property
-    def load(self) -> float:
-        """The seconds of load that test these targets: the cluster warms up before its messages are counted."""
-        return self.median + WINDOW
-
 
 class Delay(NamedTuple):
     """The latency of an add, which ends with the last read that lacks its element, as in Maelstrom. So it is never
@@ -171,14 +168,14 @@ class Delay(NamedTuple):
     read: Call
 
 
-def _load(past: Past, seconds: float) -> list[Call]:
-    end = past.calls[0].time + seconds
+def _load(past: Past) -> list[Call]:
+    end = past.calls[0].time + LOAD
     return [call for call in past.calls if call.time < end and not call.client.startswith(PROBE)]
 
 
-def _delays(past: Past, seconds: float) -> list[Delay]:
+def _delays(past: Past) -> list[Delay]:
     """The latencies of the adds of the load, the shortest first."""
-    delays = {call.request["element"]: Delay(0.0, call, call) for call in _load(past, seconds) if call.kind == "Add"}
+    delays = {call.request["element"]: Delay(0.0, call, call) for call in _load(past) if call.kind == "Add"}
     for read in past.calls:
         if read.kind == "Read" and read.answer:
             for element in delays.keys() - elements(read):
@@ -188,18 +185,18 @@ def _delays(past: Past, seconds: float) -> list[Delay]:
     return sorted(delays.values(), key=lambda delay: delay.seconds)
 
 
-def _messages(past: Past, seconds: float) -> float:
-    """The messages per operation in the last `WINDOW` of the load, or in all of it if it was aborted."""
+def _messages(past: Past) -> float:
+    """The messages per operation after the warm-up, or from the start if the load was aborted."""
     start = past.calls[0].time
-    since = start + seconds - WINDOW if past.now >= start + seconds else start
-    sent = sum(one.receiver in past.nodes and one.time < start + seconds for one in past.sent(since=since))
-    return sent / sum(call.time >= since for call in _load(past, seconds))
+    since = start + WARM_UP if past.now >= start + LOAD else start
+    sent = sum(one.receiver in past.nodes and one.time < start + LOAD for one in past.sent(since=since))
+    return sent / sum(call.time >= since for call in _load(past))
 
 
-def cost(past: Past, seconds: float) -> Cost:
-    """Measure the load of so many seconds with which a run begins."""
-    delays = _delays(past, seconds)
-    return Cost(_messages(past, seconds), delays[len(delays) // 2].seconds, delays[-1].seconds)
+def cost(past: Past) -> Cost:
+    """Measure the load with which a run begins."""
+    delays = _delays(past)
+    return Cost(_messages(past), delays[len(delays) // 2].seconds, delays[-1].seconds)
 
 
 def efficiency(target: Cost) -> Rule:
@@ -212,16 +209,16 @@ def efficiency(target: Cost) -> Rule:
 
     @rule.on_end
     def _too_expensive(past: Past) -> Finding | None:
-        if (messages := _messages(past, target.load)) >= target.messages:
+        if (messages := _messages(past)) >= target.messages:
             text = f"the replicas send {messages:.1f} messages per operation; the target is under {target.messages:g}"
             hint = "How many messages does one add cause, and how many does each timer? Can updates share a message?"
-            return Finding(text, [], hint, "messages", at=_load(past, target.load)[-1])
-        delays = _delays(past, target.load)
+            return Finding(text, [], hint, "messages", at=_load(past)[-1])
+        delays = _delays(past)
         for name, (latency, add, read) in (("median", delays[len(delays) // 2]), ("maximum", delays[-1])):
             if latency >= (limit := getattr(target, name)):
                 text = (
-                    f"the {name} latency is at least {latency:.2f} s, but the target is under {limit:g} s: so long "
-                    f"after Add({add.request['element']}) at {add.node}, {read.node} still lacks the element"
+                    f"{read.node} still lacks {add.request['element']}, {latency:.2f} s after it was added at "
+                    f"{add.node}. This add has the {name} latency, which must be under {limit:g} s"
                 )
                 hint = "How many hops does an element take to the last replica, and how long does it wait at each?"
                 return Finding(text, [read.node, add.node], hint, name, at=read)

@@ -9,6 +9,7 @@ A search that crashes, stalls or makes a false proposal is replaced by more stri
 search that stays silent about a failure cannot be detected: it hides a bug that all strict runs have missed.
 """
 
+import gc
 import io
 from contextlib import redirect_stderr
 from dataclasses import replace
@@ -30,6 +31,7 @@ from labkit.grade.processes import Child, SubmissionError
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox, SandboxError
 
+MANY_EVENTS = 3_000  # of the nodes in one part
 SHRINKING = 12  # strict runs for shrinking a failure
 MORE = 4  # the strict runs that replace a broken search, as a multiple of `Adversary.strict_runs`
 SEARCH_EVENTS = 12_500  # for each second of `Exercise.budget`; a reference answer needs about half of that
@@ -139,6 +141,10 @@ class Referee:
             raise child.error or error  # noqa: B904  # whatever else was raised is its consequence
         finally:
             self.printed, self.events = self.printed + child.printed, self.events + child.events
+            if (
+                child.events > MANY_EVENTS
+            ):  # or the garbage of these runs would count towards the memory of the next part
+                gc.collect()
             child.printed, child.events = [], 0
             if child.error is not None:  # the next part gets new processes
                 child.close()

@@ -5,7 +5,8 @@ The body of a message has its class's name in snake case as its `type`, and its 
     class EchoOk(Message):          {"type": "echo_ok", "echo": "hello"}
         echo: Any
 
-A field that would be a word of Python's own, such as `from`, is written `from_`.
+A field that would be a word of Python's own, such as `from`, is written `from_`. A message that JSON cannot
+hold, because a dict in it has tuples as keys, is sent as MessagePack in the single field `$msgpack`.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from labkit.node import Node
 
 Body = dict[str, Any]
 RESERVED = ("type", "msg_id", "in_reply_to")
+PACKED = "$msgpack"
 
 
 def snake(name: str) -> str:
@@ -42,8 +44,11 @@ class BodyCodec:
     def encode(self, message: Message) -> Body:
         """The body of a message. Raises MessageError if it has a field with a name that the protocol reserves."""
         kind = type(message)
-        fields = msgspec.to_builtins(message, str_keys=True)
         names = self._wire_names(kind)
+        try:
+            fields = msgspec.to_builtins(message, str_keys=True)
+        except TypeError:
+            return {"type": snake(kind.__name__), PACKED: msgspec.to_builtins(msgspec.msgpack.encode(message))}
         return {"type": snake(kind.__name__)} | {names[name]: fields[name] for name in names}
 
     def decode(self, body: Body) -> Message:
@@ -57,8 +62,11 @@ class BodyCodec:
             return _undeclared(body["type"], fields)
         inner = {wire: name for name, wire in self._wire_names(kind).items()}
         try:
-            return msgspec.convert({inner.get(name, name): value for name, value in fields.items()}, kind)
-        except msgspec.ValidationError as error:
+            if PACKED in fields:
+                return msgspec.msgpack.decode(msgspec.convert(fields[PACKED], bytes), type=kind)
+            named = {inner.get(name, name): value for name, value in fields.items()}
+            return msgspec.convert(named, kind, str_keys=True)
+        except msgspec.DecodeError as error:
             raise MessageError(
                 f"{body['type']} does not match this node's declaration of {kind.__name__}: {error}"
             ) from None

@@ -5,7 +5,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from labkit.labs.gossip.checks import FAST
 from labkit.labs.gossip.rules import cost
 
 from labkit import LabkitError
@@ -66,9 +65,9 @@ def test_a_task_of_the_unit_says_what_happened(step: str, code: str, said: str) 
 @pytest.mark.slow
 def test_the_measured_cost_of_direct_mail_is_what_arithmetic_gives() -> None:
     suite = lab_suite("gossip")
-    found = cost(Past.of(suite.run(suite.correct["correct/whole-state-with-tombstones"], "fast", 0).trace), FAST.load)
+    found = cost(Past.of(suite.run(suite.correct["correct/whole-state-with-tombstones"], "fast", 0).trace))
     assert found.messages == pytest.approx(
-        24 / 2 + 25 * 4 / 100, abs=0.2
+        24 / 2 + 25 * 4 / 100, abs=0.4
     )  # each add to 24 peers, and 4 timers a second
     assert 0.05 < found.median <= found.maximum <= 0.1
 

@@ -180,6 +180,20 @@ def test_a_field_with_a_reserved_name_is_refused() -> None:
         BodyCodec(Any_).encode(Odd(type="x"))
 
 
+class ByNumber(Message):
+    tags: dict[int, set[tuple[str, int]]]
+
+
+class ByTag(Message):
+    elements: dict[tuple[str, int], int]
+
+
+@pytest.mark.parametrize("message", [ByNumber({7: {("n1", 2)}}), ByTag({("n1", 2): 7})])
+def test_a_dict_arrives_unchanged_although_its_keys_are_not_strings(message: Message) -> None:
+    codec = BodyCodec(served.Keeper)
+    assert codec.decode(json.loads(json.dumps(codec.encode(message)))) == message
+
+
 def test_an_error_answers_a_call_in_a_simulation_as_for_real() -> None:
     class Refuser(Node):
         @on(served.Get)
