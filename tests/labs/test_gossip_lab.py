@@ -73,6 +73,13 @@ def test_the_measured_cost_of_direct_mail_is_what_arithmetic_gives() -> None:
 
 
 @pytest.mark.slow
+def test_a_counterexample_under_load_keeps_the_latencies_of_its_links() -> None:
+    suite = lab_suite("gossip")
+    (result,) = suite.judge(suite.wrong("has-no-fast-path"), [0], ["fast"], shrinking=400).parts
+    assert result.failure and [fault.action for fault in result.failure.faults][:2] == ["link", "link"]
+
+
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="labkit maelstrom needs Linux or macOS")
 def test_the_answer_runs_unchanged_under_maelstrom(capsys: pytest.CaptureFixture[str]) -> None:
     run_cells(COURSE.lab("gossip").solved, "given", "solution", "maelstrom")

@@ -23,7 +23,7 @@ def uninformed(program: type[Gossip], size: int, informed: int, rounds: int) -> 
 def _uninformed(program: type[Gossip], size: int, informed: int, seed: int) -> Iterator[int]:
     cluster = Cluster(program, size=size, seed=seed, latency=program.ROUND / 10, trace=False)
     cluster.run(program.ROUND / 2)
-    nodes = list(cluster.nodes.values())
+    nodes = [node for node in cluster.nodes.values() if isinstance(node, Gossip)]
     for node in nodes[:informed]:
         node.hear("closing early")
     while True:
