@@ -75,7 +75,7 @@ def test_the_measured_cost_of_direct_mail_is_what_arithmetic_gives() -> None:
 @pytest.mark.slow
 def test_a_counterexample_under_load_keeps_the_latencies_of_its_links() -> None:
     suite = lab_suite("gossip")
-    (result,) = suite.judge(suite.wrong("acknowledges-every-message"), [0], ["frugal"], shrinking=400).parts
+    (result,) = suite.judge(suite.wrong("waits-for-a-peer"), [0], ["fast"], shrinking=400).parts
     assert result.failure and list(result.failure.document["events"]["kind"]).count("link") == 2
 
 
