@@ -17,7 +17,7 @@ from labkit.errors import (
     RemoteError,
     UnknownNode,
 )
-from labkit.message import Error, Message
+from labkit.message import Error, Message, Signed
 from labkit.node import Node, on
 
 __version__ = "0.1.0"
@@ -39,6 +39,7 @@ __all__ = [
     "NodeDown",
     "Operation",
     "RemoteError",
+    "Signed",
     "Timer",
     "Trace",
     "UnknownNode",

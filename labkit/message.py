@@ -35,6 +35,17 @@ class Message(msgspec.Struct, frozen=True, gc=False, tag_field="$", tag=True):
     """
 
 
+class Signed(Message, kw_only=True):
+    """A message that can carry a digital signature. Subclass it, as you would `Message`.
+
+    `Node.sign` fills in `signer` and `signature`, and any node can check them with `Node.verify`, whoever forwarded the
+    message. Nothing is verified automatically: until it is, `signer` is only a claim.
+    """
+
+    signer: str = ""
+    signature: str = ""
+
+
 class Error(Message):
     """An error reply. When a handler returns it, the sender's `call` raises RemoteError.
 

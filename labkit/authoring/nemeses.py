@@ -296,6 +296,40 @@ class Pauses(Nemesis):
 
 
 @dataclass(frozen=True, kw_only=True)
+class Twins(Nemesis):
+    """Nodes become Byzantine: each gets a twin (`Cluster.twin`), and every other node hears one of the two copies late.
+    at_most: how many in a run; by default fewer than a third. Twins remain after the attack. Rules must exempt the
+    nodes in `Past.byzantine`, and the workload should give a twin other inputs than its original.
+
+    Twins equivocate, and forget what they have promised. They never forge a signature or send a malformed message.
+    """
+
+    at_most: int | None = None
+    kinds = ("twin", "delay")
+
+    def describe(self) -> str:
+        many = "Fewer than a third" if self.at_most is None else f"At most {self.at_most}"
+        return (
+            f"{many} of the {self.targets} may be Byzantine. Such a node may run as twins: two copies with one "
+            "identity, which send conflicting messages, and delay them as they like."
+        )
+
+    def run(self, a: Attack) -> Process:
+        cluster, rng, twins = a.s.cluster, a.rng, a.s.cluster.network.twins
+        originals = [id for id in a.nodes if id not in twins.values()]
+        most = (len(originals) - 1) // 3 if self.at_most is None else self.at_most
+        for _ in range(min(most, len(originals)) - len(twins)):
+            cluster.twin(a.victim(among=[id for id in originals if id not in twins]))
+        while twins:
+            others = [id for id in a.s.nodes() if id not in twins and id not in twins.values()]
+            late = [(rng.choice(pair), other) for pair in twins.items() for other in others]
+            for clog in (True, False):
+                for copy, other in late:
+                    cluster.link(copy, other, clog=clog)
+                yield a.pace * rng.uniform(0.5, 4) * clog
+
+
+@dataclass(frozen=True, kw_only=True)
 class ClockSkew(Nemesis):
     """Clocks disagree. drift: the largest relative error of a rate. jump: the largest step, in seconds."""
 

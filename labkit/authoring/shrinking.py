@@ -48,7 +48,7 @@ def _episodes(faults: list[Fault]) -> list[list[int]]:
             episode.append(place)
         elif fault.action in _UNDONE_BY.values() and (fault.action, fault.args[0]) in unfinished:
             unfinished.pop((fault.action, fault.args[0])).append(place)
-        elif fault.action not in ("add", "remove") and (fault_kinds(fault) or fault.action == "deliver"):
+        elif fault.action not in ("add", "remove", "twin") and (fault_kinds(fault) or fault.action == "deliver"):
             episodes.append([place])
     return episodes
 

@@ -153,13 +153,13 @@ def _listed(items: list[str], conjunction: str) -> str:
 
 _KINDS = {
     "restart": "crash", "remove": "crash", "cut": "partition", "drop": "loss", "corrupt": "loss", "clog": "delay",
-    "latency": "delay", "reorder": "delay", "bandwidth": "delay",
+    "latency": "delay", "reorder": "delay", "bandwidth": "delay", "withhold": "delay",
 }  # fmt: skip
 
 
 def fault_kinds(fault: Fault, timely: float = 0.0) -> set[str]:
     """The kinds of a fault: "crash", "wipe", "partition", "loss", "duplicate", "delay", "pause", "slow", "clock",
-    "disk" or "add". A repair has none. timely: a latency up to this bound is no fault."""
+    "disk", "add" or "twin". A repair has none. timely: a latency up to this bound is no fault."""
     action, options = fault.action, fault.options
     if action == "link":
         latency = options.get("latency") or 0.0

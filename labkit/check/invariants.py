@@ -45,8 +45,13 @@ class Violation:
 
 
 def no_errors(trace: Trace) -> Violation | None:
-    """The property that no node raised an exception."""
-    for event in trace.select("error"):
+    """The property that no node raised an exception. A node with a twin is Byzantine, so it may."""
+    byzantine: set[str | None] = set()
+    for event in trace.select("error", "add"):
+        if event.kind == "add" and event.id:
+            byzantine |= {event.node, event.peer}
+        if event.kind == "add" or event.node in byzantine:
+            continue
         what = f"{event.node} raised {event.data['error']} ({event.data['where']})"
         nodes, place = (str(event.node),), event.data["where"]
         return Violation("No exceptions", what, event.seq, event.time, nodes, diagnosis=place)

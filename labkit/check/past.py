@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from itertools import combinations
 from typing import Any, NamedTuple
 
 from labkit.check.stability import FAULTS, StablePeriod
 from labkit.check.steps import Call, Envelope, Fields, Step, encoded_size, kind_of, read_steps
+from labkit.engine import signatures
 from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
@@ -29,8 +30,8 @@ class Past:
     nodes: the ids of all nodes. now, seq: the current time and event. state: node to public attributes; a node that is
     down keeps its last ones. disk: node to durable contents. up: running node to the time of its boot. crashed: node to
     the time of its last crash. calls: all client requests, oldest first. faults: the events of faults and repairs,
-    oldest first. memory: the scratch space of the rule that is being checked. shared: what a rule has derived for the
-    rules after it, by name.
+    oldest first. byzantine: the nodes that have a twin, and those twins. memory: the scratch space of the rule that is
+    being checked. shared: what a rule has derived for the rules after it, by name.
     """
 
     def __init__(self, trace: Trace):
@@ -41,6 +42,7 @@ class Past:
         self.crashed: dict[str, float] = {}
         self.calls: list[Call] = []
         self.faults: list[Event] = []
+        self.byzantine: set[str] = set()
         self.memory: Any = None
         self.shared: dict[str, Any] = {}
         self.period = StablePeriod(trace.nodes)
@@ -91,6 +93,11 @@ class Past:
     def disk_size(self, node: str) -> int:
         """The bytes on a node's disk, keys included."""
         return encoded_size(self.disk[node])
+
+    def verify(self, fields: Mapping[str, Any]) -> bool:
+        """Whether a `Signed` message, given as plain data, has a valid signature."""
+        made = signatures.signature(self.trace.seed, fields.get("signer", ""), signatures.digest(fields))
+        return fields.get("signature") == made
 
     # --- the network now
 
@@ -173,6 +180,7 @@ class Past:
                 self.crashed[node] = event.time
             elif kind in ("add", "remove"):
                 self._membership.apply(event)
+                self.byzantine |= {node, str(event.peer)} if event.id else set()
             elif kind == "damage":
                 self.disk[node] = {k: v for k, v in (self.disk[node] | event.data["disk"]).items() if v is not None}
         return self.period.apply(event)

@@ -51,6 +51,19 @@ class FaultInjection:
         self.check_new_id(id)
         self.do(Fault(self._injection_time(), "add", id, **options))
 
+    def twin(self, id: str) -> None:
+        """Make a node Byzantine by booting a second copy of it, which has its identity and a copy of its disk (Bano et
+        al., "Twins: BFT Systems Made Robust", 2021). Each copy follows the protocol, but together they equivocate.
+
+        The twin of n1 is called n1' in faults, in the trace and by clients. Nodes cannot tell the two apart: both get
+        what is sent to n1, and both send and sign as n1. Raises LabkitError if the node has a twin or is one, or if the
+        cluster has a topology.
+        """
+        fault = Fault(self._injection_time(), "twin", self.check_id(id))
+        if not self.scripted:
+            self.check_new_id(fault.creates)
+        self.do(fault)
+
     def remove(self, id: str) -> None:
         """Remove a node and its disk permanently. The other nodes are not notified, and messages to it are lost."""
         self.do(Fault(self._injection_time(), "remove", self.check_id(id)))
@@ -94,6 +107,8 @@ class FaultInjection:
         burst: the mean number of consecutive losses, or None for independent losses.
         bandwidth: bytes per second in each direction. queue: how many messages may wait before more are dropped.
         cut: True drops all messages. clog: True holds all messages, and False releases them in order.
+        withhold: patterns of messages to hold until the setting changes, such as [{"$": "Vote", "term": 2}], where "$"
+        is the class name. A message is held if it, or a message inside it, has all the values of one pattern.
         clients: False leaves the links of clients alone. Settings that are not given keep their values.
         """
         for id in (a, b):

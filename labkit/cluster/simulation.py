@@ -229,9 +229,9 @@ class Cluster(FaultInjection, display.Displayable):
         faults = Faults(faults)
         expected = self._expected.copy()
         for fault in faults:
-            if fault.action == "add":
-                self.check_new_id(fault.args[0], expected)
-                expected.add(fault.args[0])
+            if fault.creates is not None:
+                self.check_new_id(fault.creates, expected)
+                expected.add(fault.creates)
             for id in fault.nodes:
                 if id not in expected:
                     self.check_id(id)
@@ -303,6 +303,9 @@ class Cluster(FaultInjection, display.Displayable):
             return
         if fault.action != "partition" and not all(id in self.ids for id in fault.nodes):
             return  # the node was removed, or has not joined yet
+        if fault.action == "twin":
+            self._add(str(fault.creates), fault.args[0], twin=True)
+            return
         if fault.action not in ("crash", "restart", "remove"):
             fault_effects.apply(self.network, fault)
             return
@@ -321,15 +324,15 @@ class Cluster(FaultInjection, display.Displayable):
             else:
                 machine.boots = 0
 
-    def _add(self, id: str, like: str | None = None, peers: Iterable[str] = ()) -> None:
+    def _add(self, id: str, like: str | None = None, peers: Iterable[str] = (), twin: bool = False) -> None:
         like = like or next(iter(self.programs))
         if id in self.network.machines or like not in self.programs:
             return  # as for a message that a scheduled fault does not find
         self.programs[id] = self.programs[like]
         self.ids = (*self.ids, id)
         self.trace.add_node(id, like)
-        machine = self.network.add(id, tuple(peers))
-        self.network.record((self.now, "add", id, like, None, None, list(peers)))
+        machine = self.network.add_twin(id, self.network.machines[like]) if twin else self.network.add(id, tuple(peers))
+        self.network.record((self.now, "add", id, like, 1 if twin else None, None, list(machine.peers)))
         if self.started:
             self._boot(machine)
 
@@ -417,6 +420,8 @@ class Cluster(FaultInjection, display.Displayable):
         """Raises LabkitError if no node of this id can be added. `expected`: ids that others will have by then."""
         if self.trace.edges is not None:
             raise LabkitError(f"{id} cannot join: this cluster has a topology, whose nodes and links are fixed")
+        if str(id).endswith("''"):
+            raise LabkitError(f"{id[:-1]} cannot have a twin, because its name marks it as one")
         if id in self.programs or id in self._clients or id in expected:
             raise LabkitError(f"{id} cannot join: the name has already been used in this run; choose a new one")
 
@@ -450,4 +455,5 @@ def _process(cluster: Cluster, machine: Machine, program: type[Node], seed: str,
         stored=machine.store.durable,
         traced=traced and network.traced,
         broken=machine.store.broken,
+        identity=machine.identity,
     )

@@ -20,7 +20,7 @@ _LOST = {
 }  # fmt: skip
 _WAITS = {
     "pause": "the node is paused", "slow": "the node is busy", "disk": "the node is waiting for its disk",
-    "clog": "the link is clogged",
+    "clog": "the link is clogged", "withhold": "the network withholds it",
 }  # fmt: skip
 _PLAIN = {
     "heal": "the partition heals", "pause": "{node} pauses", "resume": "{node} resumes", "note": "{node} notes: {data}",
@@ -55,6 +55,8 @@ def describe(event: Event, trace: Trace | None = None) -> str:
         return f"{node} crashes" + (" with an error" if data == "error" else "")
     if kind == "error":
         return f"{node} fails: {data['error']}"
+    if kind == "add" and event.id:
+        return f"{node} starts as a twin of {peer}"
     if kind == "add":
         return f"{node} joins the cluster, and knows {' '.join(data) or 'nobody'}"
     if kind == "state":

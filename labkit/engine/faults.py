@@ -18,7 +18,7 @@ NODE_OPTIONS = {
     "clock": CLOCK, "disk": tuple(faulty_disk.HEALTHY), "slow": ("seconds",), "add": ADD, "crash": ("within",),
     "restart": ("wipe",),
 }  # fmt: skip
-NODE_ACTIONS = ("crash", "restart", "pause", "resume", "slow", "clock", "disk", "add", "remove")
+NODE_ACTIONS = ("crash", "restart", "pause", "resume", "slow", "clock", "disk", "add", "remove", "twin")
 MESSAGE_ACTIONS = ("drop", "deliver", "delay", "duplicate")
 ACTIONS = (*NODE_ACTIONS, *MESSAGE_ACTIONS, "link", "partition", "heal")
 
@@ -59,6 +59,11 @@ class Fault(Displayable):
         if self.action == "partition":
             return [id for group in self.args for id in group]
         return [self.args[0]] if self.action in NODE_ACTIONS else []
+
+    @property
+    def creates(self) -> str | None:
+        """The id of the node that it adds, if any. A twin has the id of its original with a prime: n1'."""
+        return f"{self.args[0]}'" if self.action == "twin" else self.args[0] if self.action == "add" else None
 
     def waits_for(self, seq: int, kind: str, node: str | None) -> bool:
         """Whether it waits for this event."""

@@ -1,4 +1,4 @@
-"""Link faults: latency, loss, duplication, corruption, limited bandwidth, clogs, cuts and partitions.
+"""Link faults: latency, loss, duplication, corruption, limited bandwidth, withholding, clogs, cuts and partitions.
 
 Messages between nodes that no fault has touched bypass this module, unless the cluster has a bandwidth. Each link has
 its own random streams, so a fault on one link does not change what happens on another.
@@ -16,6 +16,7 @@ import msgspec
 from labkit.engine import latency
 from labkit.engine.corruption import alter
 from labkit.engine.envelope import Envelope
+from labkit.engine.values import messages_in, plain
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
@@ -23,11 +24,12 @@ if TYPE_CHECKING:
 
 SETTINGS = (
     "latency", "loss", "burst", "duplicate", "reorder", "corrupt", "checksum", "bandwidth", "queue", "cut", "clog",
+    "withhold",
 )  # fmt: skip
 SCOPE = ("one_way", "clients")  # options that say which links are meant
 HEALTHY: dict[str, Any] = {
     "latency": None, "loss": 0.0, "burst": None, "duplicate": 0.0, "reorder": 0.0, "corrupt": 0.0, "checksum": True,
-    "bandwidth": None, "queue": None, "cut": False, "clog": False,
+    "bandwidth": None, "queue": None, "cut": False, "clog": False, "withhold": None,
 }  # fmt: skip
 _size = msgspec.msgpack.Encoder().encode
 
@@ -45,6 +47,11 @@ def check_settings(settings: dict[str, Any]) -> None:
         elif name in ("cut", "clog", "checksum"):
             if not isinstance(value, bool):
                 raise LabkitError(f"{name}={value!r}: pass True or False")
+        elif name == "withhold":
+            if not (isinstance(value, list) and all(isinstance(pattern, dict) for pattern in value)):
+                raise LabkitError(
+                    f"withhold={value!r}: pass a list of patterns, such as [{{'$': 'Vote', 'term': 2}}], or None"
+                )
         elif name == "burst":
             if not (number and value >= 1):
                 raise LabkitError(f"burst={value!r}: pass the mean number of consecutive losses, at least 1")
@@ -74,7 +81,8 @@ class Link:
         self.bandwidth: float | None = None
         self.queue: int | None = None
         self.cut = self.clog = False
-        self.held: list[Envelope] = []  # what waits for a clogged link
+        self.withhold: list[dict[str, Any]] | None = None
+        self.held: list[Envelope] = []  # what is withheld, or waits for a clogged link
         self._failing = False  # in a burst of losses
         self._free = 0.0  # when the last message has gone out on the wire
         self._waiting: deque[float] = deque()  # when each message that waited for the wire began to go out
@@ -90,6 +98,14 @@ class Link:
                 setattr(self, name, value)
             else:
                 self.sample = None if value is None else latency.sampler(value, self.stream("latency"))
+
+    def withholds(self, message: Any) -> bool:
+        """Whether the message, or one inside it, has all the field values of one of the patterns."""
+        for fields in messages_in(plain(message)):
+            for pattern in self.withhold or ():
+                if pattern.items() <= fields.items():
+                    return True
+        return False
 
     def loses(self, chance: float) -> bool:
         """Whether the next message is lost. In bursts, the link is either good or bad and changes between the two with
@@ -186,9 +202,9 @@ class Links:
             self._network.drop(envelope, why)
             return True
         link = self._links.get((src, to))
-        if link is not None and link.clog:
+        if link is not None and (link.clog or (link.withhold and link.withholds(envelope.message))):
             link.held.append(envelope)
-            self._network.wait(envelope, "clog")
+            self._network.wait(envelope, "clog" if link.clog else "withhold")
             return True
         return False
 
@@ -260,9 +276,12 @@ class Links:
 
     def _release(self, link: Link) -> None:
         network = self._network
-        for envelope in link.held:
-            network.loop.push(network.now, network.arrive, envelope)
-        link.held.clear()
+        held, link.held = link.held, []
+        for envelope in held:
+            if link.withhold and link.withholds(envelope.message):
+                link.held.append(envelope)
+            else:
+                network.loop.push(network.now, network.arrive, envelope)
 
 
 def _altered(message: Any, rng: random.Random) -> Any:

@@ -9,7 +9,7 @@ An event is seven values, `(time, kind, node, peer, id, due, data)`, and its pos
 | duplicate | sender | receiver | message id of the copy | planned arrival | the message, copied by the network |
 | corrupt | sender | receiver | message id | | the message as it arrives, altered on its way |
 | retime | receiver | sender | message id | new planned arrival | by which fault: "deliver" or "delay" |
-| wait | receiver | sender | message id | | why it waits: "pause", "slow", "disk" (the node), "clog" (the link) |
+| wait | receiver | sender | message id | | why it waits: "pause", "slow", "disk" (the node), "clog", "withhold" |
 | deliver | receiver | sender | message id | | |
 | drop | receiver | sender | message id | | "loss", "partition", "cut", "down", "queue", "corrupt", "fault" |
 | set | node | | timer id | fires at | timer name; a set with the same id replaces it |
@@ -29,7 +29,7 @@ An event is seven values, `(time, kind, node, peer, id, due, data)`, and its pos
 | heal | | | | | |
 | link | from, or None | to, or None | | | {setting: value}; {"schedule": True} where a schedule decides |
 | clock | node | | | | {"offset": s, "rate": r}, and "jump": s if it jumped |
-| add | new node | whose program it runs | | | the nodes that it knows |
+| add | new node | whose program it runs | 1 if it is that node's twin | | the nodes that it knows |
 | remove | node | | | | |
 | invoke | client | node | operation number | | the request |
 | ok | client | node | operation number | | the reply |

@@ -305,6 +305,17 @@ def _plain_dict(value: dict[Any, Any]) -> dict[str, Any]:
     }
 
 
+def messages_in(data: Any) -> list[dict[str, Any]]:
+    """The messages in plain data, at any depth, outer ones first."""
+    if type(data) not in (dict, list):
+        return []
+    found = [data] if type(data) is dict and "$" in data else []
+    for item in data.values() if type(data) is dict else data:
+        if type(item) not in SCALARS:
+            found += messages_in(item)
+    return found
+
+
 def in_order(items: Any) -> list[Any]:
     """Items of a set in an order that does not depend on hashes."""
     items = list(items)

@@ -70,6 +70,12 @@ class World(Protocol):
     def sync(self, process: ProcessHandle) -> None:
         """Make the writes so far durable."""
 
+    def sign(self, process: Process, digest: str) -> str:
+        """The signature of the process's node on a digest (`labkit.engine.signatures`)."""
+
+    def verify(self, signer: str, digest: str, signature: str) -> bool:
+        """Whether this is the signature of `signer` on the digest."""
+
     def open_streams(self) -> None:
         """Raises LabkitError where nodes cannot have streams."""
 

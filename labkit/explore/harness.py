@@ -10,6 +10,7 @@ import random
 from collections.abc import Callable, Collection
 from typing import Any, NamedTuple, NoReturn
 
+from labkit.engine import signatures
 from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import CALLS, Clock, MidStepCrash, Process
@@ -220,6 +221,12 @@ class Harness:
             self.unsynced = []
             self.record((self.loop.now, "disk", self.member.id, None, None, None, plain(changed)))
             self._point("disk")
+
+    def sign(self, process: Any, digest: str) -> str:
+        return signatures.signature(0, process.id, digest)
+
+    def verify(self, signer: str, digest: str, signature: str) -> bool:
+        return signature == signatures.signature(0, signer, digest)
 
     def open_streams(self) -> None:
         raise NotSearched("streams cannot be searched: their retransmissions never end; send messages instead")

@@ -2,6 +2,7 @@
 (`labkit.engine.process`), but an `Outbox` records the effects of each event for the referee to apply."""
 
 import contextlib
+import functools
 import gc
 import importlib
 import random
@@ -86,8 +87,14 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     if not boot.id:
         link.sendall(wire.encode(wire.Loaded(True, "", printed.take(), declared_messages())) + b"\n")
         return
-    outbox = Outbox(boot, nodes[0])
     seq = -1
+
+    @functools.lru_cache(maxsize=4096)
+    def ask(digest: str, claim: tuple[str, str] | None) -> Any:
+        link.sendall(wire.encode(wire.Answer(seq, [], question=wire.Question(digest, claim))) + b"\n")
+        return msgspec.json.decode(next(lines))
+
+    outbox = Outbox(boot, nodes[0], ask)
     stop_endless_loops(lambda: seq if outbox.busy else None, boot.hurry)
     with _running(outbox.loop):
         for line in lines:
@@ -169,11 +176,12 @@ def _below(kind: type[msgspec.Struct]) -> Iterator[type[msgspec.Struct]]:
 
 
 class Outbox(Network):
-    """A network for one process that records its effects, in order, instead of applying them."""
+    """A network for one process that records its effects, in order, instead of applying them. `ask` puts a
+    `wire.Question` to the referee."""
 
-    def __init__(self, boot: wire.Boot, program: type[Node]):
+    def __init__(self, boot: wire.Boot, program: type[Node], ask: Callable[[str, tuple[str, str] | None], Any]):
         super().__init__(0, 0.0, VirtualLoop(), None)  # type: ignore[abstract]
-        self.record = self._list
+        self.record, self._ask = self._list, ask
         self.effects: list[wire.Effect] = []
         self._classes = _Classes()
         self._clock = Clock()
@@ -255,6 +263,12 @@ class Outbox(Network):
     def _list(self, event: tuple[Any, ...]) -> None:
         _, kind, _, _, id, due, data = event
         self.effects.append(_RECORDS[kind](id, due, data))
+
+    def sign(self, process: Any, digest: str) -> str:
+        return str(self._ask(digest, None))
+
+    def verify(self, signer: str, digest: str, signature: str) -> bool:
+        return bool(self._ask(digest, (signer, signature)))
 
     def open_streams(self) -> None:
         raise LabkitError(

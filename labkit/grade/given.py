@@ -56,7 +56,7 @@ class GivenProcess(Process):
         super().__init__(
             cluster.programs[machine.id], machine.id, machine.peers, loop=cluster.loop, world=cluster.network,
             seed=seed, boot=machine.boots, clock=machine.clock, stored=machine.store.durable,
-            traced=cluster.network.traced, broken=machine.store.broken,
+            traced=cluster.network.traced, broken=machine.store.broken, identity=machine.identity,
         )  # fmt: skip
 
     def deliver(self, message: Any, sender: str | None, call: int | None = None, reply: int | None = None) -> None:

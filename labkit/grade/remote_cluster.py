@@ -91,10 +91,10 @@ class RemoteProcess:
 
     def __init__(self, child: Child, program: str, network: Network, machine: Machine, seed: str, mirrors: "Mirrors"):
         self.id, self.alive, self.traceback = machine.id, True, ""
-        self.node = types.SimpleNamespace(id=machine.id)
+        self.node = types.SimpleNamespace(id=machine.identity)
         self._child, self._network, self._machine, self._mirrors = child, network, machine, mirrors
-        nodes = [id for id, other in network.machines.items() if not other.is_client]
-        self._known = set(nodes)  # the machines that it was told of
+        nodes = [id for id, other in network.machines.items() if not other.is_client and other.identity == id]
+        self._known = set(nodes)  # the machines that it was told of, or must not be told of: twins
         self.gate: Gate | None = None
         self._clock = (0.0, 1.0)
         self._full = False
@@ -104,10 +104,10 @@ class RemoteProcess:
         self._lists: dict[str, list[Any]] = {}  # as it wrote them last
         network.copies = False  # a node gets what is written down of a message, and that was copied on its way here
         self._send = network.sender(self, copies=False)
-        self._channel = child.start(len(nodes))
+        self._channel = child.start(len(nodes) + len(network.twins))
         reach = None if machine.reach is None else sorted(machine.reach)
         stored = wire.pack(machine.store.durable)
-        boot = wire.Boot(machine.id, program, list(machine.peers), nodes, reach, seed, stored, network.traced)
+        boot = wire.Boot(machine.identity, program, list(machine.peers), nodes, reach, seed, stored, network.traced)
         boot.hurry = child.looped
         boot.broken = wire.pack(machine.store.broken) if machine.store.broken else None
         self._first: bytes = wire.encode(boot) + b"\n"
@@ -157,13 +157,13 @@ class RemoteProcess:
             self._full = event.full = machine.store.full
         if len(network.machines) != len(self._known):
             new = [other for id, other in network.machines.items() if id not in self._known]
-            event.machines = [(other.id, other.is_client) for other in new]
+            event.machines = [(other.id, other.is_client) for other in new if other.identity == other.id] or None
             self._known.update(network.machines)
         line = self._first + wire.encode(event) + b"\n"
         self._first = b""
         said = self._channel.exchange(line, self.id)
         try:
-            answer = wire.decode_answer(said)
+            answer = self._final_answer(wire.decode_answer(said))
             if answer.seq != self._seq:
                 raise wire.WireError(f"it answered event {answer.seq} when asked about {self._seq}")
             if len(answer.effects) > wire.EFFECT_LIMIT:
@@ -178,6 +178,18 @@ class RemoteProcess:
         if answer.printed:
             self._child.keep_printed(f"{self.id} at {network.now:.3f} s: {answer.printed}")
 
+    def _final_answer(self, answer: wire.Answer) -> wire.Answer:
+        """Sign and verify for the node until it has finished its step."""
+        for _ in range(wire.EFFECT_LIMIT):
+            if (asked := answer.question) is None:
+                return answer
+            if asked.claim is None:
+                reply: str | bool = self._network.sign(self, asked.digest)
+            else:
+                reply = self._network.verify(asked.claim[0], asked.digest, asked.claim[1])
+            answer = wire.decode_answer(self._channel.exchange(wire.encode(reply) + b"\n", self.id))
+        raise wire.WireError(f"more than {wire.EFFECT_LIMIT:,} signatures in one event")
+
     # -- effects
 
     def _apply(self, effect: wire.Effect) -> None:
@@ -191,7 +203,7 @@ class RemoteProcess:
     def _sent(self, effect: wire.Send) -> None:
         to = effect.to
         target, reach = self._network.machines.get(to), self._machine.reach
-        if target is None or (reach is not None and to not in reach and not target.is_client):
+        if target is None or target.identity != to or (reach is not None and to not in reach and not target.is_client):
             raise wire.WireError(f"a message to {to!r}")
         message = wire.unpack(effect.message, self._mirrors)
         if not isinstance(message, Message):

@@ -164,12 +164,22 @@ class Failed(_Effect, tag="failed"):
 Effect = Send | Wake | State | Set | Cancel | Fired | Note | Error | Store | Sync | Failed
 
 
+class Question(msgspec.Struct, forbid_unknown_fields=True, array_like=True):
+    """Asks the referee for the node's own signature on a digest or, given a `claim` (a signer and a signature), whether
+    that claim is true. The reply is one line: a string or a boolean."""
+
+    digest: str
+    claim: tuple[str, str] | None = None
+
+
 class Answer(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """The effects of event `seq`, in the order in which the node's code caused them."""
+    """The effects of event `seq`, in the order in which the node's code caused them. An answer with a `question` is
+    provisional: the node waits for the reply in the middle of its step."""
 
     seq: int
     effects: list[Effect]
     printed: str = ""
+    question: Question | None = None
 
 
 class Declaration(msgspec.Struct, forbid_unknown_fields=True):

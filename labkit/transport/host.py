@@ -29,6 +29,11 @@ from labkit.node import Node
 STEPS = 1_000_000  # that one turn may take
 Transmit = Callable[[str, Any, int | None, int | None, int], None]  # to, message, call, reply, id
 
+_NO_SIGNATURES = (
+    "self.sign and self.verify are simulated by a Cluster or a TcpCluster, but this node runs as a separate program: "
+    "override both methods with real signatures, such as Ed25519 from the package cryptography"
+)
+
 
 class RealTime:
     """Seconds since the start by the wall clock, and a virtual loop that follows them.
@@ -252,6 +257,12 @@ class Host:
 
     def open_parts(self) -> None:
         """Every node can have parts."""
+
+    def sign(self, process: Process, digest: str) -> str:
+        raise LabkitError(_NO_SIGNATURES)
+
+    def verify(self, signer: str, digest: str, signature: str) -> bool:
+        raise LabkitError(_NO_SIGNATURES)
 
     def open_streams(self) -> None:
         raise LabkitError(

@@ -189,6 +189,7 @@ _LINKS = {
     "latency": "messages take {}",
     "cut": "no message gets through",
     "clog": "messages are held back",
+    "withhold": "some messages are held back",
 }
 
 
@@ -212,6 +213,13 @@ def _link(step: Step) -> Sequence[Caption]:
         words = (f"{what[0].upper()}{what[1:]}.", *said)
     why = () if settings.get("clients", True) else ("The clients' links are not affected.",)
     return [Caption(words, why, [node for node in (one, other) if node], STEP, "fault")]
+
+
+def _add(step: Step) -> Sequence[Caption]:
+    if step.data is None:
+        return _plain("{} joins the cluster.", "The other nodes do not know about it yet.", HEADLINE)(step)
+    words, why = ("{} is a twin of {}.", step.node, step.data), ("The other nodes cannot tell the two apart.",)
+    return [Caption(words, why, [step.node, step.data], HEADLINE, "fault", chapter=words)]
 
 
 def _damage(step: Step) -> Sequence[Caption]:
@@ -282,7 +290,7 @@ _SETTINGS = ("link", "clock", "slow", "faulty")  # at the very beginning they se
 _FAULTS: dict[str, Callable[[Step], Sequence[Caption]]] = {
     "start": _start,
     "crash": _crash,
-    "add": _plain("{} joins the cluster.", "The other nodes do not know about it yet.", HEADLINE),
+    "add": _add,
     "remove": _plain("{} is removed from the cluster.", "Its disk is removed with it.", HEADLINE),
     "drop": _drop,
     "partition": _partition,

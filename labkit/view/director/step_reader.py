@@ -172,6 +172,7 @@ class StepReader:
                     before = states.pop(node, {})
                 elif kind == "add":
                     self._run.nodes = (*self._run.nodes, node)
+                    about = peer if id else None  # whose twin it is
                 elif kind == "remove":
                     self._run.nodes = tuple(id for id in self._run.nodes if id != node)
                 elif kind == "invoke":

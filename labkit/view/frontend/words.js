@@ -98,6 +98,7 @@ const WAITS = {
   slow: "the node is busy",
   disk: "the node is waiting for its disk",
   clog: "the link is clogged",
+  withhold: "the network withholds it",
 };
 
 const DAMAGES = {
@@ -168,7 +169,7 @@ export function clause(trace, seq) {
     case "faulty":
       return `${node}'s disk is set: ${settings(data)}`;
     case "add":
-      return `${node} joins the cluster`;
+      return trace.id[seq] ? `${node} starts as a twin of ${peer}` : `${node} joins the cluster`;
     case "remove":
       return `${node} is removed from the cluster`;
     case "partition":

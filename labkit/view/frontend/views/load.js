@@ -72,7 +72,7 @@ class Queues {
     if (!trace.spans.has(id)) return;
     const server = this._server(id);
     if (kind === "state") this._state(trace, id, trace.data[seq], server);
-    else if (kind === "wait" && trace.data[seq] !== "clog") server.door.add(trace.match[seq]);
+    else if (kind === "wait" && !["clog", "withhold"].includes(trace.data[seq])) server.door.add(trace.match[seq]);
     else if (kind === "deliver" || kind === "drop") {
       server.door.delete(trace.match[seq]);
       if (kind === "deliver") this._asked(trace, seq, server);

@@ -387,6 +387,7 @@ export const ZH = {
   "{} notes “{=}”": "{} 注释：“{}”",
   "{} fails: {=}": "{} 出错：{}",
   "{} crashes": "{} 崩溃",
+  "{} starts as a twin of {}": "{} 作为 {} 的孪生节点启动",
   "{} joins the cluster": "{} 加入集群",
   "{} is removed from the cluster": "{} 被移出集群",
   "{} pauses": "{} 暂停",
@@ -415,6 +416,7 @@ export const ZH = {
   "the node is paused": "节点已暂停",
   "the node is busy": "节点正忙",
   "the node is waiting for its disk": "节点在等待磁盘",
+  "the network withholds it": "网络将其扣留",
   "the link is clogged": "链路堵塞",
 
   /* the frame and the legend */
@@ -481,6 +483,7 @@ export const STORY_ZH = {
   "{} of the messages are reordered": "{} 的消息超过其他消息",
   "messages take {}": "消息需时 {}",
   "no message gets through": "没有消息能通过",
+  "some messages are held back": "部分消息在途中等待",
   "messages are held back": "消息在途中等待",
   "messages are delivered normally": "消息照常传送",
   "{} sets {} to {}.": "{} 把 {} 设为 {}。",
@@ -523,6 +526,8 @@ export const STORY_ZH = {
   "The request may or may not have taken effect: {}.": "可能已执行，也可能没有：{}。",
   "The network heals.": "网络恢复完整。",
   "All nodes can reach each other again.": "所有节点又可以互相通信。",
+  "{} is a twin of {}.": "{} 是 {} 的孪生节点。",
+  "The other nodes cannot tell the two apart.": "其他节点无法区分二者。",
   "{} joins the cluster.": "{} 加入集群。",
   "The other nodes do not know about it yet.": "其他节点还不知道它。",
   "{} is removed from the cluster.": "{} 被移出集群。",

@@ -1,0 +1,378 @@
+"""Checks for the lab on one height of Tendermint (Buchman, Kwon and Milosevic 2018).
+
+Byzantine nodes come in two kinds. A twin runs the learner's own code (Bano et al. 2021), so a program could make its
+twins harmless. A `Puppet` sends what its script says, and does not depend on the program at all.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+from labkit.authoring import (
+    Adversary,
+    Attack,
+    Exercise,
+    Finding,
+    Nemesis,
+    Part,
+    Past,
+    Process,
+    Rule,
+    Scenario,
+    SystemModel,
+    Twins,
+    Until,
+    scenario,
+    shows_attributes,
+)
+from labkit.protocols.tendermint import invariants
+
+from .given import valid
+
+LATENCY = (0.01, 0.02)  # two hops take at least as long as one, so Start arrives before all other messages
+PATIENCE = 5.0  # seconds from the end of the delays to the last decision
+ROUNDS = 5  # that the adversary interferes with
+FOREVER = 1000.0
+Lie = list[Any]  # seconds, receivers, class, signer and fields, as `Puppet` reads them
+Pattern = dict[str, Any]  # of messages to withhold
+
+
+def pattern(kind: str, round: int, signer: str | None = None) -> Pattern:
+    return {"$": kind, "round": round} | ({"signer": signer} if signer else {})
+
+
+def withhold(s: Scenario, node: str, *patterns: Pattern) -> None:
+    """From now on, hold back these messages to a node, whoever forwards them, and release all others."""
+    s.cluster.link(None, node, one_way=True, withhold=list(patterns) or None)
+
+
+def members(s: Scenario) -> list[str]:
+    return [id for id in s.nodes() if not id.endswith("'")]
+
+
+def byzantine(s: Scenario) -> list[str]:
+    return [id for id in members(s) if id in s.nodes("Puppet") or f"{id}'" in s.nodes()]
+
+
+def precommit_in(s: Scenario, round: int) -> Callable[[], Any]:
+    """The condition that a validator precommits in this round or a later one."""
+    puppets = s.nodes("Puppet")
+    return s.sends("Precommit", lambda msg: msg["signer"] not in puppets and (msg["round"] or 0) >= round)
+
+
+@dataclass(frozen=True, kw_only=True)
+class DelaysByRound(Nemesis):
+    """Withholds messages by round, kind and signer, so that some nodes lock on a value and others do not. Delays that
+    are chosen by time alone almost never achieve that twice in a row."""
+
+    kinds = ("delay",)
+
+    def describe(self) -> str:
+        return "Any message may be delayed until the network becomes timely, but none is lost."
+
+    def run(self, a: Attack) -> Process:
+        s, rng = a.s, a.rng
+        held: dict[str, list[Pattern]] = {node: [] for node in s.nodes("Validator")}
+        for round in range(ROUNDS):
+            for node, one in self._plan(s, rng, round):
+                held[node].append(one)
+        for node, patterns in held.items():
+            withhold(s, node, *patterns)
+        for round in range(ROUNDS):
+            progress = yield Until(precommit_in(s, round), 0.6)
+            for node, patterns in held.items() if not all_decided(s) else ():
+                kept = [one for one in patterns if one["round"] >= round]
+                if kept != patterns and (not progress or rng.random() < 0.6):
+                    held[node] = kept
+                    withhold(s, node, *kept)
+
+    def _plan(self, s: Scenario, rng: random.Random, round: int) -> Iterator[tuple[str, Pattern]]:
+        """A node misses the votes of at most f signers, so that it usually gets through the round."""
+        ids, f = members(s), (len(members(s)) - 1) // 3
+        proposer, faulty = ids[round % len(ids)], byzantine(s)
+        blind = rng.sample([id for id in ids if id != proposer and id not in faulty], rng.choice([0, f, f, f, f + 1]))
+        for node in s.nodes("Validator"):
+            others = [id for id in ids if id != node.removesuffix("'")]
+            if node in blind:
+                yield node, pattern("Proposal", round)
+            for kind, chance in (("Prevote", 0.75 if node in blind else 0.4), ("Precommit", 0.6)):
+                if rng.random() < chance:
+                    signers = faulty if rng.random() < 0.5 else rng.sample(others, f)
+                    yield from ((node, pattern(kind, round, signer)) for signer in signers)
+
+
+def cluster_of(size: int, *puppets: str) -> dict[str, str]:
+    return {f"n{number}": "Puppet" if f"n{number}" in puppets else "Validator" for number in range(1, size + 1)}
+
+
+MODEL = SystemModel(
+    clusters=(
+        *(cluster_of(4, f"n{number}") for number in (1, 2, 3, 4) * 6), *[cluster_of(4)] * 12,
+        cluster_of(7), cluster_of(7, "n2", "n3"),
+    ),
+    faults=(Twins(), DelaysByRound()),
+    latency=LATENCY,
+    assumptions=(
+        "There are 4 or 7 nodes in all, so f is 1 or 2. A Puppet is Byzantine too: it may send any Proposal, Prevote "
+        "or Precommit to anyone at any time, or stay silent. It cannot produce another node's signature.",
+        "Every validator receives Start before any other message. Correct nodes do not crash.",
+        f"Safety must not depend on timing. Once the network is timely, every correct node must decide within "
+        f"{PATIENCE:g} s, even if the Byzantine nodes go on lying.",
+    ),
+)  # fmt: skip
+
+
+# --- what all scenarios do
+
+
+def values(s: Scenario) -> list[str]:
+    """Distinct valid values. The validators get the first ones, in order, and the puppets may use the last ones."""
+    return [f"B{number}" for number in s.rng("values").sample(range(10, 100), 12)]
+
+
+def lie(s: Scenario, kind: str, *fields: Any, to: Iterable[str] = (), signer: str = "", at: float = 0.0) -> Lie:
+    """A message of a puppet: by default to all validators, in its own name, and at once."""
+    return [at, list(to or (id for id in s.nodes("Validator") if id in members(s))), kind, signer, *fields]
+
+
+def votes(s: Scenario, round: int, prevote: str | None, precommit: str | None, **how: Any) -> list[Lie]:
+    return [lie(s, "Prevote", round, prevote, **how), lie(s, "Precommit", round, precommit, **how)]
+
+
+def begin(s: Scenario, *scripts: list[Lie]) -> None:
+    """Give each validator its value, and each puppet its script, as soon as the twins have booted."""
+
+    def clients() -> Process:
+        yield 1e-6
+        lies = dict(zip(s.nodes("Puppet"), scripts, strict=False))
+        for node, value in zip(s.nodes(), values(s), strict=False):
+            if node in s.nodes("Validator"):
+                s.invoke(s.idle_client(), node, "Start", value=value, timeout=FOREVER)
+            elif node in lies:
+                s.invoke(s.idle_client(), node, "Script", lies=lies[node], timeout=FOREVER)
+
+    s.spawn(clients())
+
+
+def all_decided(s: Scenario) -> bool:
+    return all(s.state(id)["decision"] is not None for id in members(s) if id not in byzantine(s))
+
+
+def finish(s: Scenario) -> None:
+    """End the delays, and run until all correct nodes have decided or the time for that is over."""
+    s.repair()
+    deadline = s.now + PATIENCE
+    while not all_decided(s) and s.now <= deadline:
+        s.wait(0.1)
+    s.wait(0.25)
+
+
+def until_round(s: Scenario, round: int) -> None:
+    """Run until a validator precommits in this round. Long timeouts do not help a program to outlast the delays."""
+    s.wait_until(precommit_in(s, round), 3 * PATIENCE)
+
+
+# --- the learner's traitor
+
+betrayal = Rule("The traitor wins", "Two correct Hasty nodes decide different values.", "liveness")
+
+
+@betrayal.on_end
+def _still_agree(past: Past) -> Finding | None:
+    decisions = {node: past.state[node]["decision"] for node in past.nodes[1:]}
+    if len(set(decisions.values()) - {None}) > 1:
+        return None
+    told = [message.fields for message in past.sent("n1") if message.kind in invariants.KINDS]
+    hint, diagnosis = "Who needs which votes to decide? You need not send everyone the same messages", "agree"
+    if not all(map(past.verify, told)):
+        hint, diagnosis = "A message of yours has no valid signature. You can sign only in your own name", "forged"
+    first = next((node for node, value in decisions.items() if value is not None), None)
+    text = f"every node that decides agrees on {decisions[first]!r}" if first else "no node decides"
+    return Finding(text, past.nodes[:1], hint, diagnosis)
+
+
+@scenario
+def hasty(s: Scenario) -> None:
+    s.wait(1.1)
+
+
+# --- the learner's validators
+
+
+@scenario
+def agree(s: Scenario) -> None:
+    """All nodes are correct. With odd seeds, the first proposal is late for one node, or for all."""
+    begin(s)
+    if s.cluster.seed % 2:
+        for node in s.others("n1")[: s.cluster.seed % 4]:
+            withhold(s, node, pattern("Proposal", 0))
+        until_round(s, 1)
+    finish(s)
+
+
+@scenario
+def silent(s: Scenario) -> None:
+    """The first two proposers of seven say nothing, except that with odd seeds one proposes to a single node."""
+    begin(s, [lie(s, "Proposal", 0, values(s)[-1], -1, to=s.others("n1", "n2")[:1])] * (s.cluster.seed % 2))
+    finish(s)
+
+
+@scenario
+def twins(s: Scenario) -> None:
+    """The first proposer has a twin. One or two nodes hear only of the twin's value at first, or all hear of both."""
+    s.cluster.twin("n1")
+    begin(s)
+    if misled := s.others("n1", "n1'")[: s.cluster.seed % 3]:
+        for node in s.nodes():
+            withhold(s, node, {"round": 0, "value": values(s)[0 if node in ("n1'", *misled) else 4]})
+        until_round(s, 1)
+    finish(s)
+
+
+@scenario
+def lies(s: Scenario) -> None:
+    """The first proposer is a puppet. It tells another kind of lie with each seed."""
+    x, y = values(s)[-2:]
+    lucky, other, blind = s.others("n1")
+    case, propose = s.cluster.seed % 8, partial(lie, s, "Proposal")
+    forged = [one for node in s.others("n1") for one in votes(s, 0, x, x, signer=node)]
+    ahead = [one for n in range(1, 210) for one in votes(s, 4 * n, None, None, at=0.025 * n)] if case == 7 else []
+    if case in (0, 3, 4, 6):
+        withhold(s, blind, pattern("Proposal", 0))
+    scripts = (
+        [propose(0, x, -1), *forged],
+        [propose(1, x, -1, signer="n2"), propose(0, "junk", -1), *votes(s, 0, "junk", "junk")],
+        [propose(1, x, -1), propose(4, y, -1)],  # out of turn, and for a later round
+        [propose(0, x, -1), lie(s, "Precommit", 0, x), *votes(s, 0, y, y), *votes(s, 1, x, None)],  # no such prevote
+        [propose(0, x, -1), *votes(s, 0, x, None), lie(s, "Precommit", 1, x)],  # no such precommit
+        [propose(0, x, -1), propose(0, y, -1), *votes(s, 0, x, x), *votes(s, 0, y, y)],
+        [propose(0, x, -1, to=[lucky, other]), lie(s, "Prevote", 0, x), lie(s, "Precommit", 0, x, to=[lucky])],
+        ahead,
+    )
+    begin(s, scripts[case])
+    s.wait(0.1) if case == 7 else until_round(s, 1)
+    finish(s)
+
+
+def unaware(round: int) -> tuple[Pattern, ...]:
+    """Without the proposal and the puppet's prevote, a node prevotes nil and sees no quorum for the value."""
+    return pattern("Proposal", round), pattern("Prevote", round, "n3")
+
+
+def locked(s: Scenario) -> None:
+    """n1 and n4 lock in round 0. Then n2 proposes its own value, and the puppet another with a false valid_round."""
+    a, x = values(s)[0], values(s)[-1]
+    claims = [lie(s, "Proposal", 2, x, s.cluster.seed // 4 % 2 * 2 - 1)]
+    withhold(s, "n2", *unaware(0))
+    begin(s, [*votes(s, 0, a, None), *votes(s, 1, None, None), *claims, *votes(s, 2, x, None)])
+    until_round(s, 2)
+
+
+def two_locks(s: Scenario) -> None:
+    """n1 locks in round 0, and n2 and n4 on another value in round 1. Then the quorum of round 0 becomes known, and the
+    puppet proposes its value. After that it is silent, so n1 must give up its lock."""
+    a, b = values(s)[:2]
+    withhold(s, "n1", *unaware(1))
+    withhold(s, "n2", pattern("Prevote", 0, "n3"))
+    withhold(s, "n4", *unaware(0))
+    begin(s, [*votes(s, 0, a, None), *votes(s, 1, b, None), lie(s, "Proposal", 2, a, 0)])
+    until_round(s, 1)
+    s.wait(0.05)
+    for node in ("n2", "n4"):
+        withhold(s, node)
+    until_round(s, 2)
+
+
+def locked_again(s: Scenario) -> None:
+    """n1 locks on one value in rounds 0 and 2, and n4 on another in round 1, which it proposes in round 3."""
+    a, b = values(s)[:2]
+    withhold(s, "n1", pattern("Prevote", 1, "n3"))
+    withhold(s, "n2", *(pattern("Prevote", round, "n3") for round in range(3)))
+    withhold(s, "n4", *unaware(0), pattern("Prevote", 2, "n3"))
+    script = [one for round, value in enumerate((a, b, a)) for one in votes(s, round, value, None)]
+    begin(s, [*script, lie(s, "Proposal", 2, a, -1)])
+    until_round(s, 2)
+    s.wait(0.05)
+    withhold(s, "n1")
+    until_round(s, 3)
+
+
+def one_decides(s: Scenario) -> None:
+    """n1 decides in round 0, but n2 and n4 do not learn of that, and go on with the puppet's help."""
+    a, b = values(s)[:2]
+    withhold(s, "n2", *unaware(0), pattern("Precommit", 0, "n3"))
+    withhold(s, "n4", pattern("Precommit", 0, "n3"))
+    begin(s, [*votes(s, 0, a, a), *votes(s, 1, b, b)])
+    until_round(s, 1)
+
+
+@scenario
+def locks(s: Scenario) -> None:
+    """The puppet n3 and the delays make nodes lock in different rounds."""
+    (one_decides, locked, two_locks, locked_again)[s.cluster.seed % 4](s)
+    finish(s)
+
+
+def random_script(s: Scenario, puppet: str) -> list[Lie]:
+    """Votes that usually support what is likely to be proposed, proposals with any valid_round, and some forgeries."""
+    rng, ids, script = s.rng(puppet), members(s), list[Lie]()
+    proposed, rounds = list[str](), rng.choice([2, 3, ROUNDS, ROUNDS])
+    for round in range(rounds):
+        proposer, at = ids[round % len(ids)], rng.choice([0.0, 0.2 * round])
+        own = values(s)[round % len(ids)]
+        value = rng.choice(proposed) if proposed and rng.random() < (0.75 if proposer == puppet else 0.25) else own
+        value = "junk" if proposer == puppet and rng.random() < 0.1 else value
+        some = partial(rng.sample, s.nodes("Validator"), rng.randint(1, len(s.nodes("Validator"))))
+        if proposer == puppet:
+            claim = proposed.index(value) if value in proposed and rng.random() < 0.7 else rng.randint(-1, round)
+            script.append(lie(s, "Proposal", round, value, rng.choice([-1, claim, claim]), to=some(), at=at))
+        script.append(lie(s, "Prevote", round, value if rng.random() < 0.85 else None, to=some(), at=at))
+        script.append(lie(s, "Precommit", round, value if rng.random() < 0.25 else None, to=some(), at=at))
+        proposed.append(value)
+        if rng.random() < 0.25:
+            kind, false = rng.choice(invariants.KINDS), rng.choice([value, values(s)[-1], "junk"])
+            signers = rng.choice([[puppet], [proposer]]) if kind == "Proposal" else ids
+            script += [lie(s, kind, round, false, signer=signer) for signer in signers]
+    return script
+
+
+@scenario
+def adversary(s: Scenario) -> None:
+    """Puppets and twins never occur together, because there would be more than f of them."""
+    puppets = s.nodes("Puppet")
+    begin(s, *(random_script(s, puppet) for puppet in puppets))
+    s.attack(replace(MODEL, faults=(DelaysByRound(),)) if puppets else MODEL, 2.0)
+    finish(s)
+
+
+RULES = (
+    shows_attributes({"decision": (str, type(None))}), invariants.agreement, invariants.no_equivocation,
+    invariants.validity(valid), invariants.justified, invariants.lock_rule, invariants.termination(PATIENCE),
+)  # fmt: skip
+part = partial(Part, properties=RULES, latency=LATENCY)
+
+
+def traitor_part(name: str, title: str, size: int) -> Part:
+    roles = dict.fromkeys(cluster_of(size), "Hasty") | {"n1": "Traitor"}
+    return Part(name, title, 1, hasty, (betrayal,), roles=roles, latency=LATENCY, defended=False, runs=2)
+
+
+exercise = Exercise(
+    "Byzantine consensus", ("Validator", "Traitor"),
+    (
+        traitor_part("split", "Your traitor splits five nodes that trust a majority", 5),
+        traitor_part("outwit", "Your traitor splits four nodes that have no locks", 4),
+        part("agree", "Four correct validators decide", 2, agree, roles=cluster_of(4)),
+        part("silent", "Seven validators decide although two are silent", 1.5, silent,
+             roles=cluster_of(7, "n1", "n2"), runs=2),
+        part("twins", "A proposer with a twin does not split the others", 1.5, twins, roles=cluster_of(4), runs=6),
+        part("lies", "Forged, misplaced and selective messages do no harm", 2, lies,
+             roles=cluster_of(4, "n1"), runs=8),
+        part("locks", "What may have been decided stays locked", 3, locks, roles=cluster_of(4, "n3"), runs=8),
+        Adversary(4, MODEL, adversary, RULES, runs=400, strict_runs=20),
+    ),
+)  # fmt: skip

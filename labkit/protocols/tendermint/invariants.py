@@ -1,0 +1,298 @@
+"""The properties of Tendermint, and the invariants on which their proof rests (Buchman, Kwon and Milosevic 2018,
+sections II and IV).
+
+They are judged from the signed messages that a node has sent and received, also inside other messages, and from its
+attribute `decision`. They apply to correct nodes: those without a twin that have a `decision` or were sent `Start`.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+from labkit.check import Envelope, Finding, Past, Rule, Step
+from labkit.engine.values import messages_in
+
+KINDS = ("Proposal", "Prevote", "Precommit")
+
+
+class Statement(NamedTuple):
+    """What a signed message says."""
+
+    kind: str
+    round: int
+    value: str | None
+
+    def __str__(self) -> str:
+        value = "nil" if self.value is None else repr(self.value)
+        return f"a {self.kind.lower()} for {value} in round {self.round}"
+
+
+Signers = dict[Statement, set[str]]
+
+
+class MessageLogs:
+    """What each node knows. genuine, forged: by node and statement, the signers with valid and with invalid signatures.
+    signed: by node, its own statements. new: those of the current step. unsigned: one that it did not sign properly."""
+
+    def __init__(self, past: Past):
+        self.members = [node for node in past.nodes if node not in past.trace.joined]
+        self.quorum = len(self.members) - (len(self.members) - 1) // 3
+        self.genuine: dict[str, Signers] = defaultdict(lambda: defaultdict(set))
+        self.forged: dict[str, Signers] = defaultdict(lambda: defaultdict(set))
+        self.signed: dict[str, list[Statement]] = defaultdict(list)
+        self.new: list[Statement] = []
+        self.unsigned: Statement | None = None
+        self._step: Step | None = None
+        self._parsed: dict[Any, list[tuple[Statement, str, bool]]] = {}
+
+    def read(self, past: Past, step: Step) -> None:
+        """Take a step into account, unless that has been done."""
+        if step is self._step:
+            return
+        self._step, self.new, self.unsigned, node = step, [], None, step.node
+        for said, signer, genuine in self._parse(past, step.message) if step.message else ():
+            (self.genuine if genuine else self.forged)[node][said].add(signer)
+        for envelope in step.sent:
+            for said, signer, genuine in self._parse(past, envelope):
+                if not genuine and signer not in self.forged[node][said]:
+                    self.unsigned = said
+                elif genuine and signer == node and said not in self.signed[node]:
+                    self.genuine[node][said].add(node)
+                    self.signed[node].append(said)
+                    self.new.append(said)
+        if (self.new or self.unsigned) and not is_correct(past, node):
+            self.new, self.unsigned = [], None
+
+    def _parse(self, past: Past, envelope: Envelope) -> list[tuple[Statement, str, bool]]:
+        try:
+            if envelope.message not in self._parsed:
+                self._parsed[envelope.message] = list(_statements(past, envelope))
+            return self._parsed[envelope.message]
+        except TypeError:  # it holds a list, so it cannot be a key
+            return list(_statements(past, envelope))
+
+    def has_quorum(self, node: str, said: Statement) -> bool:
+        return len(self.genuine[node].get(said, ())) >= self.quorum
+
+
+def _statements(past: Past, envelope: Envelope) -> Iterator[tuple[Statement, str, bool]]:
+    for fields in messages_in(dict(envelope.fields)):
+        kind, round, value = fields["$"], fields.get("round"), fields.get("value")
+        if kind in KINDS and isinstance(round, int) and isinstance(value, str | None):
+            yield Statement(kind, round, value), str(fields.get("signer")), past.verify(fields)
+
+
+def _logs(past: Past, step: Step | None = None) -> MessageLogs:
+    logs: MessageLogs = past.shared.get("tendermint") or past.shared.setdefault("tendermint", MessageLogs(past))
+    if step is not None:
+        logs.read(past, step)
+    return logs
+
+
+def _inputs(past: Past, node: str) -> list[Any]:
+    return [call.request["value"] for call in past.calls if call.node == node and call.kind == "Start"]
+
+
+def is_correct(past: Past, node: str) -> bool:
+    """Whether a node is a validator that must follow the protocol."""
+    return node not in past.byzantine and ("decision" in past.state[node] or bool(_inputs(past, node)))
+
+
+agreement = Rule("Agreement", "No two correct nodes decide different values, and a decision never changes.")
+
+
+@agreement.on_change("decision")
+def _disagree(past: Past, step: Step) -> Finding | None:
+    node, before, value = step.node, step.before["decision"], step.after["decision"]
+    if node in past.byzantine or before == value:
+        return None
+    if before is not None:
+        return Finding(f"{node} had decided {before!r}, and changed that to {value!r}", [node], diagnosis="changed")
+    other, first = past.memory.setdefault("first", (node, value))
+    if first != value and other not in past.byzantine:
+        return Finding(f"{other} decided {first!r}, and {node} decided {value!r}", [other, node])
+    return None
+
+
+no_equivocation = Rule(
+    "No equivocation", "A correct node signs what it says: at most one proposal, prevote and precommit in each round."
+)
+
+
+@no_equivocation.on_step
+def _equivocates(past: Past, step: Step) -> Finding | None:
+    logs, node = _logs(past, step), step.node
+    if logs.unsigned:
+        hint = "self.sign(msg) returns a signed copy. Send that copy unchanged"
+        return Finding(f"{node} sent {logs.unsigned} without a valid signature", [node], hint, "unsigned")
+    for said in logs.new:
+        first = next(other for other in logs.signed[node] if other[:2] == said[:2])
+        if first != said:
+            hint = f"What records that {node} has already taken this step in this round?"
+            return Finding(f"{node} signed {first}, and then {said}", [node], hint, "twice")
+    return None
+
+
+def validity(valid: Callable[[str], bool]) -> Rule:
+    """The rule that correct nodes invent no values, and prevote only for those that `valid` accepts."""
+    rule = Rule(
+        "Validity", "A correct node proposes its own value or one it has heard of, and prevotes only for valid ones."
+    )
+
+    @rule.on_step
+    def _invalid(past: Past, step: Step) -> Finding | None:
+        logs, node = _logs(past, step), step.node
+        for said in logs.new:
+            if said.kind == "Prevote" and said.value is not None and not valid(said.value):
+                hint = "A Byzantine proposer can sign any value. Who tests it?"
+                return Finding(f"{node} signed {said}, but that value is not valid", [node], hint, "invalid")
+            if said.kind == "Proposal" and said.value not in _inputs(past, node):
+                known = [other for other, signers in logs.genuine[node].items() if signers - {node}]
+                if not any(other.value == said.value for other in known):
+                    text = f"{node} signed {said}, which is neither its own value nor one that it has heard of"
+                    return Finding(text, [node], diagnosis="invented")
+        return None
+
+    @rule.on_change("decision")
+    def _nobodys(past: Past, step: Step) -> Finding | None:
+        """A twin runs the same program, so it invents a value only if a correct node would."""
+        if (value := step.after["decision"]) is None or step.node in past.byzantine:
+            return None
+        logs = _logs(past, step)
+        for node in past.nodes:
+            if value in (_inputs(past, node) or [said.value for said in logs.signed[node]]):
+                return None
+        return Finding(f"{step.node} decided {value!r}, which is no node's own value", [step.node], "", "invented")
+
+    return rule
+
+
+justified = Rule(
+    "Justified steps",
+    "A correct node prevotes for a value only if the round's proposer has proposed it, precommits it only after a "
+    "quorum of prevotes for it in that round, and decides it only after a quorum of precommits for it in one round.",
+)
+
+
+@justified.on_step
+def _unjustified(past: Past, step: Step) -> Finding | None:
+    logs, node = _logs(past, step), step.node
+    for said in logs.new:
+        if said.kind == "Prevote" and said.value is not None and (found := _not_proposed(logs, node, said)):
+            return found
+        needed = said._replace(kind="Prevote")
+        if said.kind == "Precommit" and said.value is not None and not logs.has_quorum(node, needed):
+            return _no_quorum(logs, node, f"signed {said}", needed)
+    if (value := step.changed.get("decision")) is None or node in past.byzantine:
+        return None
+    known = [said for said in (*logs.genuine[node], *logs.forged[node]) if said.kind == "Precommit"]
+    candidates = [said for said in known if said.value == value] or [Statement("Precommit", 0, str(value))]
+    if any(logs.has_quorum(node, said) for said in candidates):
+        return None
+    best = max(candidates, key=lambda said: len(logs.genuine[node][said] | logs.forged[node][said]))
+    return _no_quorum(logs, node, f"decided {value!r}", best)
+
+
+def _not_proposed(logs: MessageLogs, node: str, vote: Statement) -> Finding | None:
+    proposal, proposer = vote._replace(kind="Proposal"), logs.members[vote.round % len(logs.members)]
+    if proposer in logs.genuine[node][proposal]:
+        return None
+    text = f"{node} signed {vote}, but has no such proposal from {proposer}, the proposer of that round"
+    if proposer in logs.forged[node][proposal]:
+        hint = f"It received one in {proposer}'s name, with a forged signature. Is every proposal verified?"
+        return Finding(text, [node, proposer], hint, "unverified")
+    if others := sorted(logs.genuine[node][proposal]):
+        hint = f"It received one that {others[0]} signed. Do you check whose turn it is?"
+        return Finding(text, [node, others[0]], hint, "not-the-proposer")
+    return Finding(text, [node, proposer], "Which proposal did it vote for, and of which round?", "not-proposed")
+
+
+def _no_quorum(logs: MessageLogs, node: str, did: str, needed: Statement) -> Finding:
+    known, votes = logs.genuine[node], f"{needed.kind.lower()}s"
+    signers, forged = known[needed], logs.forged[node][needed] - known[needed]
+    have = f"it has {needed} only from {', '.join(sorted(signers))}" if signers else f"it has no {votes} for that value"
+    text = f"{node} {did}, but {have}, and a quorum is {logs.quorum} of {len(logs.members)}"
+    if len(signers | forged) >= logs.quorum:
+        hint = f"It also received forged {votes} in the name of {', '.join(sorted(forged))}. Is every vote verified?"
+        return Finding(text, [node], hint, "unverified")
+    anywhere = {one for said, some in known.items() if said._replace(round=needed.round) == needed for one in some}
+    if len(anywhere) >= logs.quorum:
+        hint = f"It would have a quorum with the {votes} of other rounds. Do you count each round separately?"
+        return Finding(text, [node], hint, "other-rounds")
+    hint = "How many votes do you require? Do you count each signer once, and only for this kind, round and value?"
+    return Finding(text, [node], hint, "too-few")
+
+
+lock_rule = Rule(
+    "Lock rule",
+    "A correct node that has precommitted a value prevotes for another one in a later round only if it has a quorum of "
+    "prevotes for that other value, from the round of its precommit or later.",
+)
+
+
+@lock_rule.on_step
+def _breaks_lock(past: Past, step: Step) -> Finding | None:
+    logs, node = _logs(past, step), step.node
+    votes = [said for said in logs.signed[node] if said.value is not None] if logs.new else []
+    for lock in (said for said in reversed(votes) if said.kind == "Precommit"):
+        for vote in (said for said in votes if said.kind == "Prevote" and said.round > lock.round):
+            if vote.value == lock.value or not (vote in logs.new or lock in logs.new):
+                continue
+            quorums = [said.round for said in logs.genuine[node] if logs.has_quorum(node, said)
+                       and said == vote._replace(round=said.round) and said.round <= vote.round]  # fmt: skip
+            if max(quorums, default=-1) >= lock.round:
+                continue
+            text = f"{node} signed {lock} and {vote}"
+            if lock in logs.new:
+                return Finding(text, [node], "It precommitted in a round that it had already left", "went-back")
+            why = f"Another node may have decided {lock.value!r} in round {lock.round}"
+            if quorums:
+                hint = f"{why}. The quorum of prevotes for {vote.value!r} is from round {max(quorums)}, before the lock"
+                return Finding(text, [node], hint, "older-quorum")
+            hint = f"{why}. {node} has no quorum of prevotes for {vote.value!r}, so what released its lock?"
+            return Finding(text, [node], hint, "no-quorum")
+    return None
+
+
+def termination(within: float) -> Rule:
+    """The rule that every correct node has decided if the run ends `within` seconds or more after the network's last
+    fault. A Byzantine node cannot postpone that by crashing."""
+    rule = Rule("Termination", f"Once the network is timely, every correct node decides within {within:g} s.", "liveness")
+
+    @rule.on_step
+    def _read(past: Past, step: Step) -> None:
+        _logs(past, step)
+
+    @rule.on_end
+    def _undecided(past: Past) -> Finding | None:
+        since = max((event.time for event in past.faults if event.node not in past.byzantine or event.kind != "crash"),
+                    default=0.0)  # fmt: skip
+        correct = [node for node in past.up if is_correct(past, node)]
+        node = next((node for node in correct if past.state[node]["decision"] is None), None)
+        if node is None or past.period.since is None or past.now - since < within:
+            return None
+        text = f"{node} has not decided after {within:g} s of a timely network"
+        return Finding(text, [node], *_why_undecided(_logs(past), node, correct))
+
+    return rule
+
+
+def _why_undecided(logs: MessageLogs, node: str, correct: list[str]) -> tuple[str, str]:
+    """A hint and a diagnosis."""
+    if not logs.signed[node]:
+        return f"{node} has signed nothing. What does it do after Start, and if no proposal arrives?", "silent"
+    last = logs.signed[node][-1]
+    for other in correct:
+        for said, signers in logs.genuine[other].items():
+            if said.round < 2 * len(logs.members) and (missing := sorted(signers - logs.genuine[node][said])):
+                return f"{other} has {said} from {missing[0]}, which never reached {node}. Who forwards it?", "gossip"
+    if last.round < 2 * len(logs.members):
+        return f"The last thing that it signed is {last}. Which rule or timeout should apply next?", "stuck"
+    if len({said.round for said in logs.signed[node]}) * 2 < last.round or not any(
+        said.kind == "Precommit" for said in logs.signed[node][-9:]
+    ):
+        return f"It has reached round {last.round} without finishing the rounds. What makes it leave one?", "hurried"
+    hint = f"It has reached round {last.round}. What do the proposers propose, and may a locked node prevote for that?"
+    return hint, "endless-rounds"

@@ -1,0 +1,183 @@
+"""Tendermint, for one height.
+
+Ethan Buchman, Jae Kwon and Zarko Milosevic, "The latest gossip on BFT consensus", 2018. Algorithm 1, with one method
+for each `upon` rule.
+
+Assumptions (section II): fewer than a third of the nodes are Byzantine, and signatures cannot be forged. Safety needs
+no timing. Termination needs partial synchrony: messages between correct nodes are never lost, and are eventually
+timely. A node that restarts forgets its votes, so it counts as Byzantine.
+
+Differences from the paper: all nodes have the same voting power, a vote carries the value instead of its hash, and the
+gossip layer is flooding.
+"""
+
+from labkit import Message, Node, Signed, on
+
+
+class Start(Message):
+    """A client gives a node the value to propose, and so starts it (the paper's `getValue`)."""
+
+    value: str
+
+
+class Proposal(Signed):
+    """The value of a round's proposer. valid_round: an earlier round in which a quorum prevoted for it, or -1."""
+
+    round: int
+    value: str
+    valid_round: int = -1
+
+
+class Prevote(Signed):
+    """The first vote of a round. None is the paper's nil."""
+
+    round: int
+    value: str | None
+
+
+class Precommit(Signed):
+    """The second vote of a round. Whoever precommits a value is locked on it."""
+
+    round: int
+    value: str | None
+
+
+class Tendermint(Node):
+    """A validator. Its `decision` is None until it has decided."""
+
+    drawn = {"label": "prevoted", "badge": "round"}
+    TIMEOUT, INCREASE = 0.1, 0.02  # seconds; timeouts grow with the round, until they exceed the network's delay
+
+    def start(self):
+        self.round, self.step = -1, None
+        self.prevoted = self.decision = None
+        self.locked_value, self.locked_round = None, -1
+        self.valid_value, self.valid_round = None, -1
+        self._members = sorted([self.id, *self.peers], key=lambda id: (len(id), id))
+        self._faulty = (len(self._members) - 1) // 3
+        self._quorum = len(self._members) - self._faulty  # 2f + 1 of 3f + 1
+        self._log = {}  # round: its messages, in order of arrival
+        self._scheduled = set()
+
+    def valid(self, value):
+        """The application's test of a value. Override it."""
+        return True
+
+    def proposer(self, round):
+        return self._members[round % len(self._members)]
+
+    @on(Start)
+    def begin(self, msg, sender):
+        if self.step is None:
+            self._own = msg.value
+            self.start_round(0)
+            self.apply_rules()
+
+    # --- the message log and gossip
+
+    @on(Proposal, Prevote, Precommit)
+    def receive_signed(self, msg, sender):
+        if msg not in self._log.get(msg.round, ()) and self.verify(msg):
+            self.gossip(msg)
+            self.apply_rules()
+
+    def gossip(self, msg):
+        """What one correct node has received, all will receive."""
+        self._log.setdefault(msg.round, []).append(msg)
+        self.broadcast(msg)
+
+    def proposals(self, round):
+        logged = self._log.get(round, ())
+        return [msg for msg in logged if isinstance(msg, Proposal) and msg.signer == self.proposer(round)]
+
+    def has_quorum(self, kind, round, value=...):
+        """Whether a quorum has signed this kind of vote in this round: for this value, or by default for any."""
+        votes = (msg for msg in self._log.get(round, ()) if isinstance(msg, kind) and value in (..., msg.value))
+        return len({msg.signer for msg in votes}) >= self._quorum
+
+    # --- actions
+
+    def start_round(self, round):
+        self.round, self.step = round, "propose"
+        if self.proposer(round) == self.id:
+            value = self._own if self.valid_value is None else self.valid_value
+            self.gossip(self.sign(Proposal(round, value, self.valid_round)))
+        else:
+            self.schedule("propose")
+
+    def prevote(self, value):
+        self.step, self.prevoted = "prevote", value
+        self.gossip(self.sign(Prevote(self.round, value)))
+
+    def precommit(self, value):
+        self.step = "precommit"
+        self.gossip(self.sign(Precommit(self.round, value)))
+
+    def schedule(self, step):
+        """Start the timeout of a step, the first time that it is asked for in this round."""
+        if (self.round, step) not in self._scheduled:
+            self._scheduled.add((self.round, step))
+            self.after(self.TIMEOUT + self.round * self.INCREASE, self.timeout, self.round, step)
+
+    def timeout(self, round, step):
+        if round != self.round or self.decision is not None:
+            return
+        if step == "precommit":
+            self.start_round(round + 1)
+        elif step == self.step == "propose":
+            self.prevote(None)
+        elif step == self.step == "prevote":
+            self.precommit(None)
+        self.apply_rules()
+
+    # --- the upon rules, in an order in which none enables an earlier one
+
+    def apply_rules(self):
+        if self.step is not None and self.decision is None:
+            self.upon_later_round()
+            self.upon_proposal()
+            self.upon_prevotes_for_value()
+            self.upon_other_prevotes()
+            self.upon_any_precommits()
+            self.upon_precommits_for_value()
+
+    def upon_later_round(self):
+        """Among f + 1 nodes in a later round, at least one is correct."""
+        for round in sorted(self._log, reverse=True):
+            if round > self.round and len({msg.signer for msg in self._log[round]}) > self._faulty:
+                self.start_round(round)
+
+    def upon_proposal(self):
+        """The two rules for a proposal: of a new value, and of one that had a quorum of prevotes in `valid_round`."""
+        for msg in self.proposals(self.round):
+            earlier = msg.valid_round
+            justified = earlier == -1 or (0 <= earlier < self.round and self.has_quorum(Prevote, earlier, msg.value))
+            if self.step == "propose" and justified:
+                allowed = self.locked_round <= earlier or self.locked_value == msg.value
+                self.prevote(msg.value if allowed and self.valid(msg.value) else None)
+
+    def upon_prevotes_for_value(self):
+        for msg in self.proposals(self.round):
+            if self.step != "propose" and self.valid(msg.value) and self.has_quorum(Prevote, self.round, msg.value):
+                if self.step == "prevote":
+                    self.locked_value, self.locked_round = msg.value, self.round
+                    self.precommit(msg.value)
+                self.valid_value, self.valid_round = msg.value, self.round
+
+    def upon_other_prevotes(self):
+        """The two rules for a quorum of prevotes that are nil, or that disagree."""
+        if self.step == "prevote" and self.has_quorum(Prevote, self.round, None):
+            self.precommit(None)
+        elif self.step == "prevote" and self.has_quorum(Prevote, self.round):
+            self.schedule("prevote")
+
+    def upon_any_precommits(self):
+        if self.has_quorum(Precommit, self.round):
+            self.schedule("precommit")
+
+    def upon_precommits_for_value(self):
+        """A quorum of precommits decides, in whichever round."""
+        for round in self._log:
+            for msg in self.proposals(round):
+                if self.decision is None and self.valid(msg.value) and self.has_quorum(Precommit, round, msg.value):
+                    self.decision = msg.value

@@ -1,0 +1,107 @@
+"""The tasks of the unit "Byzantine faults": a traitor, a lieutenant who checks signatures, and the size of a quorum."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from labkit import Cluster, Message, Node, on
+from labkit.authoring import StepCheck
+
+Find = Callable[[str], Any]
+LIEUTENANTS = ("ann", "bob")
+
+
+def decisions(**nodes: type[Node]) -> dict[str, Any]:
+    """What the lieutenants decide in a siege with these nodes."""
+    cluster = Cluster(nodes=nodes, seed=1)
+    cluster.limit(steps=2_000, seconds=0.5, still=500)
+    cluster.advance(0.3)
+    for event in cluster.trace.select("error"):
+        raise AssertionError(f"{event.node} raised {event.data['error']} ({event.data['where']})")
+    return {id: getattr(cluster.nodes[id], "decision", None) for id in LIEUTENANTS}
+
+
+def betray(find: Find) -> str:
+    traitor, obedient = find("Traitor"), find("Obedient")
+    ann, bob = decisions(general=traitor, ann=obedient, bob=obedient).values()
+    for order in (ann, bob):
+        assert order in ("attack", "retreat"), f"An order must be “attack” or “retreat”, but you sent {order!r}"
+    assert ann != bob, f"With you as the general, Ann and Bob both {ann}. They need not get the same order"
+    ann = decisions(general=find("General"), ann=find("Cautious"), bob=traitor)["ann"]
+    assert ann == "retreat", "With you as Bob, Ann obeys the loyal general and attacks. What would make her doubt him?"
+    return "As the general, you split the obedient lieutenants. As Bob, you made the cautious Ann disobey."
+
+
+def sends(make: Callable[[Node], dict[str, Message]], delay: float = 0.0) -> type[Node]:
+    """A node that sends each receiver its message, once."""
+
+    class Sender(Node):
+        async def start(self) -> None:
+            await self.sleep(delay)
+            for receiver, message in make(self).items():
+                self.send(receiver, message)
+
+        @on(Message)
+        def ignore(self, msg: Message, sender: str) -> None:
+            pass
+
+    return Sender
+
+
+def forgeries(order: Any) -> Iterator[tuple[str, type[Node]]]:
+    """What a treacherous Bob can send to Ann, each with a description."""
+    yield "he has signed himself", sends(lambda bob: {"ann": bob.sign(order("retreat"))})
+    forged = order("retreat", signer="general", signature="0123456789abcdef")
+    yield "names the general as its signer, but has a false signature", sends(lambda bob: {"ann": forged})
+
+
+def check_signatures(find: Find) -> str:
+    careful, order = find("Careful"), find("SignedOrder")
+    for value in ("retreat", "attack"):
+        loyal = sends(lambda node, value=value: dict.fromkeys(LIEUTENANTS, node.sign(order(value))))  # type: ignore[misc]
+        for id, decision in decisions(general=loyal, ann=careful, bob=careful).items():
+            assert decision == value, (
+                f"Everyone is loyal and the order is “{value}”, but {id.title()} decides to {decision}. "
+                "Does `self.orders` hold the order's value, and only once?"
+            )
+    for what, bob in forgeries(order):
+        ann = decisions(general=loyal, ann=careful, bob=bob)["ann"]
+        assert ann == "attack", f"The loyal general orders an attack, but Ann retreats: Bob sent her an order that {what}"
+    plots = {
+        "tells Ann to attack and Bob to retreat": {"ann": "attack", "bob": "retreat"},
+        "tells Bob to attack and Ann to retreat": {"ann": "retreat", "bob": "attack"},
+        "tells only Ann to attack": {"ann": "attack"},
+    }
+    for what, plot in plots.items():
+        general = sends(lambda node, plot=plot: {id: node.sign(order(value)) for id, value in plot.items()})  # type: ignore[misc]
+        ann, bob = decisions(general=general, ann=careful, bob=careful).values()
+        assert ann == bob, (
+            f"The general {what}. Then Ann {ann}s and Bob {bob}s. Does each get, and keep, the other's order "
+            "with the general's signature still on it?"
+        )
+    return "Bob can no longer fool Ann, and the general can no longer split the two."
+
+
+def quorum_size(find: Find) -> str:
+    for n, f in sorted(((n, f) for n in range(1, 14) for f in range(min(n, 5))), key=lambda pair: pair[1] != 1):
+        size, call = find("quorum")(n, f), f"`quorum({n}, {f})`"
+        safe = [q for q in range(1, n - f + 1) if 2 * q - n > f]
+        if size is None:
+            assert not safe, f"{call} returns None, but there is a size that is safe and can be reached"
+            continue
+        assert size in range(1, 100), f"{call} returns {size!r}, which is not a positive whole number"
+        assert size <= n - f, f"{call} returns {size}, but if {f} of the {n} nodes stay silent, only {n - f} can vote"
+        assert size in safe, (
+            f"{call} returns {size}. Two such quorums may overlap in only {max(0, 2 * size - n)} of the {n} nodes, "
+            f"and {f} may lie, so they need not share a correct node"
+        )
+        assert size == safe[0], f"{call} returns {size}. That works, but a smaller quorum does too"
+    return "Your quorums are right for up to 13 nodes and 4 traitors."
+
+
+STEPS = (
+    StepCheck("be the traitor", ("Traitor",), betray),
+    StepCheck("check the signature", ("Careful",), check_signatures),
+    StepCheck("size a quorum", ("quorum",), quorum_size),
+)
