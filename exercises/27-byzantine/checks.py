@@ -6,11 +6,10 @@ twins harmless. A `Puppet` sends what its script says, and does not depend on th
 
 from __future__ import annotations
 
-import random
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.authoring import (
     Adversary,
@@ -64,6 +63,38 @@ def precommit_in(s: Scenario, round: int) -> Callable[[], Any]:
     return s.sends("Precommit", lambda msg: msg["signer"] not in puppets and (msg["round"] or 0) >= round)
 
 
+class Round(NamedTuple):
+    """The adversary's plan for a round. value, valid_round: the proposal that it expects, or that a puppet makes.
+    unaware: the nodes that are to miss that proposal. locking: those that are to see a quorum of prevotes for it."""
+
+    value: str
+    valid_round: int
+    unaware: list[str]
+    locking: list[str]
+
+
+def plot(s: Scenario) -> list[Round]:
+    """A plan in which nodes lock on different values in turn. A node whose lock would be in the way is left unaware."""
+    rng, ids, plan = s.rng("plot"), members(s), list[Round]()
+    correct, f = [id for id in ids if id not in byzantine(s)], (len(ids) - 1) // 3
+    locks: dict[str, tuple[str, int]] = {}
+    for round in range(ROUNDS):
+        proposer = ids[round % len(ids)]
+        value, claim = locks.get(proposer, (values(s)[round % len(ids)], -1))
+        if proposer not in correct and plan and rng.random() < 0.8:
+            value = plan[claim := rng.randrange(round)].value
+            claim = rng.choice([claim, claim, -1, rng.randint(0, round)])
+        others = rng.sample([id for id in correct if id != proposer], len(correct) - (proposer in correct))
+        if rng.random() < 0.7:
+            others = [id for id in others if locks.get(id, (value,))[0] != value] + others
+        unaware = list(dict.fromkeys(others))[: rng.choice([0, *[f] * 8, f + 1])]
+        aware = [id for id in correct if id not in unaware]
+        locking = rng.sample(aware, min(len(aware), rng.choice([0, 1, f, f, f + 1])))
+        locks |= dict.fromkeys(locking, (value, round))
+        plan.append(Round(value, claim, unaware, locking))
+    return plan
+
+
 @dataclass(frozen=True, kw_only=True)
 class DelaysByRound(Nemesis):
     """Withholds messages by round, kind and signer, so that some nodes lock on a value and others do not. Delays that
@@ -76,33 +107,28 @@ class DelaysByRound(Nemesis):
 
     def run(self, a: Attack) -> Process:
         s, rng = a.s, a.rng
-        held: dict[str, list[Pattern]] = {node: [] for node in s.nodes("Validator")}
-        for round in range(ROUNDS):
-            for node, one in self._plan(s, rng, round):
-                held[node].append(one)
+        held = {node: list(self._patterns(a, node, plan)) for plan in [plot(s)] for node in s.nodes("Validator")}
         for node, patterns in held.items():
             withhold(s, node, *patterns)
         for round in range(ROUNDS):
             progress = yield Until(precommit_in(s, round), 0.6)
             for node, patterns in held.items() if not all_decided(s) else ():
                 kept = [one for one in patterns if one["round"] >= round]
-                if kept != patterns and (not progress or rng.random() < 0.6):
+                if kept != patterns and (not progress or rng.random() < 0.7):
                     held[node] = kept
                     withhold(s, node, *kept)
 
-    def _plan(self, s: Scenario, rng: random.Random, round: int) -> Iterator[tuple[str, Pattern]]:
+    def _patterns(self, a: Attack, node: str, plan: list[Round]) -> Iterator[Pattern]:
         """A node misses the votes of at most f signers, so that it usually gets through the round."""
-        ids, f = members(s), (len(members(s)) - 1) // 3
-        proposer, faulty = ids[round % len(ids)], byzantine(s)
-        blind = rng.sample([id for id in ids if id != proposer and id not in faulty], rng.choice([0, f, f, f, f + 1]))
-        for node in s.nodes("Validator"):
-            others = [id for id in ids if id != node.removesuffix("'")]
-            if node in blind:
-                yield node, pattern("Proposal", round)
-            for kind, chance in (("Prevote", 0.75 if node in blind else 0.4), ("Precommit", 0.6)):
-                if rng.random() < chance:
-                    signers = faulty if rng.random() < 0.5 else rng.sample(others, f)
-                    yield from ((node, pattern(kind, round, signer)) for signer in signers)
+        identity, faulty = node.removesuffix("'"), byzantine(a.s)
+        others, correct = [id for id in members(a.s) if id != identity], identity not in faulty
+        for round, step in enumerate(plan):
+            if node in step.unaware:
+                yield pattern("Proposal", round)
+            late = {"Prevote": correct and node not in step.locking, "Precommit": a.rng.random() < 0.5}
+            for kind in filter(late.get, late):
+                signers = faulty if a.rng.random() < 0.85 else a.rng.sample(others, len(others) // 3)
+                yield from (pattern(kind, round, signer) for signer in signers)
 
 
 def cluster_of(size: int, *puppets: str) -> dict[str, str]:
@@ -258,7 +284,7 @@ def lies(s: Scenario) -> None:
     finish(s)
 
 
-def unaware(round: int) -> tuple[Pattern, ...]:
+def blindfold(round: int) -> tuple[Pattern, ...]:
     """Without the proposal and the puppet's prevote, a node prevotes nil and sees no quorum for the value."""
     return pattern("Proposal", round), pattern("Prevote", round, "n3")
 
@@ -267,7 +293,7 @@ def locked(s: Scenario) -> None:
     """n1 and n4 lock in round 0. Then n2 proposes its own value, and the puppet another with a false valid_round."""
     a, x = values(s)[0], values(s)[-1]
     claims = [lie(s, "Proposal", 2, x, s.cluster.seed // 4 % 2 * 2 - 1)]
-    withhold(s, "n2", *unaware(0))
+    withhold(s, "n2", *blindfold(0))
     begin(s, [*votes(s, 0, a, None), *votes(s, 1, None, None), *claims, *votes(s, 2, x, None)])
     until_round(s, 2)
 
@@ -276,9 +302,9 @@ def two_locks(s: Scenario) -> None:
     """n1 locks in round 0, and n2 and n4 on another value in round 1. Then the quorum of round 0 becomes known, and the
     puppet proposes its value. After that it is silent, so n1 must give up its lock."""
     a, b = values(s)[:2]
-    withhold(s, "n1", *unaware(1))
+    withhold(s, "n1", *blindfold(1))
     withhold(s, "n2", pattern("Prevote", 0, "n3"))
-    withhold(s, "n4", *unaware(0))
+    withhold(s, "n4", *blindfold(0))
     begin(s, [*votes(s, 0, a, None), *votes(s, 1, b, None), lie(s, "Proposal", 2, a, 0)])
     until_round(s, 1)
     s.wait(0.05)
@@ -292,7 +318,7 @@ def locked_again(s: Scenario) -> None:
     a, b = values(s)[:2]
     withhold(s, "n1", pattern("Prevote", 1, "n3"))
     withhold(s, "n2", *(pattern("Prevote", round, "n3") for round in range(3)))
-    withhold(s, "n4", *unaware(0), pattern("Prevote", 2, "n3"))
+    withhold(s, "n4", *blindfold(0), pattern("Prevote", 2, "n3"))
     script = [one for round, value in enumerate((a, b, a)) for one in votes(s, round, value, None)]
     begin(s, [*script, lie(s, "Proposal", 2, a, -1)])
     until_round(s, 2)
@@ -304,7 +330,7 @@ def locked_again(s: Scenario) -> None:
 def one_decides(s: Scenario) -> None:
     """n1 decides in round 0, but n2 and n4 do not learn of that, and go on with the puppet's help."""
     a, b = values(s)[:2]
-    withhold(s, "n2", *unaware(0), pattern("Precommit", 0, "n3"))
+    withhold(s, "n2", *blindfold(0), pattern("Precommit", 0, "n3"))
     withhold(s, "n4", pattern("Precommit", 0, "n3"))
     begin(s, [*votes(s, 0, a, a), *votes(s, 1, b, b)])
     until_round(s, 1)
@@ -318,23 +344,16 @@ def locks(s: Scenario) -> None:
 
 
 def random_script(s: Scenario, puppet: str) -> list[Lie]:
-    """Votes that usually support what is likely to be proposed, proposals with any valid_round, and some forgeries."""
-    rng, ids, script = s.rng(puppet), members(s), list[Lie]()
-    proposed, rounds = list[str](), rng.choice([2, 3, ROUNDS, ROUNDS])
-    for round in range(rounds):
-        proposer, at = ids[round % len(ids)], rng.choice([0.0, 0.2 * round])
-        own = values(s)[round % len(ids)]
-        value = rng.choice(proposed) if proposed and rng.random() < (0.75 if proposer == puppet else 0.25) else own
-        value = "junk" if proposer == puppet and rng.random() < 0.1 else value
-        some = partial(rng.sample, s.nodes("Validator"), rng.randint(1, len(s.nodes("Validator"))))
+    """Follow the plot for some rounds, tell some nodes only, and add a few forgeries. Then fall silent."""
+    rng, ids, validators, script = s.rng(puppet), members(s), s.nodes("Validator"), list[Lie]()
+    for round, (value, claim, *_) in enumerate(plot(s)[: rng.choice([2, 3, ROUNDS, ROUNDS])]):
+        proposer = ids[round % len(ids)]
+        how: dict[str, Any] = {"to": rng.sample(validators, rng.randint(1, 3)), "at": rng.choice([0.0, 0.1 * round])}
         if proposer == puppet:
-            claim = proposed.index(value) if value in proposed and rng.random() < 0.7 else rng.randint(-1, round)
-            script.append(lie(s, "Proposal", round, value, rng.choice([-1, claim, claim]), to=some(), at=at))
-        script.append(lie(s, "Prevote", round, value if rng.random() < 0.85 else None, to=some(), at=at))
-        script.append(lie(s, "Precommit", round, value if rng.random() < 0.25 else None, to=some(), at=at))
-        proposed.append(value)
-        if rng.random() < 0.25:
-            kind, false = rng.choice(invariants.KINDS), rng.choice([value, values(s)[-1], "junk"])
+            script.append(lie(s, "Proposal", round, value if rng.random() < 0.9 else "junk", claim, **how))
+        script += votes(s, round, value if rng.random() < 0.9 else None, value if rng.random() < 0.2 else None, **how)
+        if rng.random() < 0.3:
+            kind, false = rng.choice(["Proposal", *invariants.KINDS]), rng.choice([value, values(s)[-1]])
             signers = rng.choice([[puppet], [proposer]]) if kind == "Proposal" else ids
             script += [lie(s, kind, round, false, signer=signer) for signer in signers]
     return script

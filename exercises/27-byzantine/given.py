@@ -46,7 +46,7 @@ class Hasty(Node):
         self.round, self._voted = self.round + 1, False
         self.after(0.2, self.next_round)
         if proposer(self.round, self._size) == self.id:
-            self.tell_all(Proposal(self.round, self.decision or f"B{self.random.randrange(100)}"))
+            self.tell_all(Proposal(self.round, self.decision or f"B-{self.id}"))
 
     def tell_all(self, msg):
         for node in (self.id, *self.peers):

@@ -8,7 +8,17 @@ from labkit.authoring.exercise import Exercise
 from labkit.authoring.load import Load
 from labkit.authoring.measure import Measure
 from labkit.authoring.model_checked import ModelSetting, SearchVerdict, WrongAnswer, initial_state, model_check
-from labkit.authoring.nemeses import ClockSkew, Crashes, Delays, Duplicates, MessageLoss, NodeLoss, Partitions, Pauses, Twins
+from labkit.authoring.nemeses import (
+    ClockSkew,
+    Crashes,
+    Delays,
+    Duplicates,
+    MessageLoss,
+    NodeLoss,
+    Partitions,
+    Pauses,
+    Twins,
+)
 from labkit.authoring.parts import Adversary, Build, ModelCheckedPart, Part, Property
 from labkit.authoring.requests import request
 from labkit.authoring.scenario import Process, Scenario, Until, scenario

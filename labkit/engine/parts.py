@@ -109,7 +109,9 @@ class PartProcess:
         main = self.main
         self.path: str = f"{outer.path}.{name}" if outer.path else name
         self.id, self.identity = main.id, main.identity
-        self.peers: tuple[str, ...] = outer.peers if peers is None else tuple(peer for peer in peers if peer != self.identity)
+        self.peers: tuple[str, ...] = (
+            outer.peers if peers is None else tuple(peer for peer in peers if peer != self.identity)
+        )
         self.random = random.Random(f"{main.parts.seed}/{self.path}")
         self.disk: Disk = outer.disk.corner(name)
         self.clock, self.sleep, self.note = main.clock, main.sleep, main.note

@@ -31,6 +31,7 @@ class NodeSpec(NamedTuple):
     program: type[Node]
     peers: tuple[str, ...]
     reach: frozenset[str] | None
+    seed: int = 0  # of the cluster, for signatures
 
 
 class ScheduledCall(NamedTuple):
@@ -223,10 +224,10 @@ class Harness:
             self._point("disk")
 
     def sign(self, process: Any, digest: str) -> str:
-        return signatures.signature(0, process.id, digest)
+        return signatures.signature(self.member.seed, process.id, digest)
 
     def verify(self, signer: str, digest: str, signature: str) -> bool:
-        return signature == signatures.signature(0, signer, digest)
+        return signature == signatures.signature(self.member.seed, signer, digest)
 
     def open_streams(self) -> None:
         raise NotSearched("streams cannot be searched: their retransmissions never end; send messages instead")

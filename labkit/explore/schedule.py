@@ -18,7 +18,7 @@ from labkit.engine.process import CALLS
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
-from labkit.explore.harness import PACE, Harness, NodeSpec
+from labkit.explore.harness import PACE, Harness, NodeSpec, NotSearched
 
 if TYPE_CHECKING:
     from labkit.cluster import Cluster
@@ -93,12 +93,14 @@ class Schedule(list[Choice]):
 
 def members(cluster: Cluster) -> list[NodeSpec]:
     """The nodes of a cluster, and who has a link to whom."""
+    if cluster.network.twins:
+        raise NotSearched("twins cannot be searched exhaustively: use a randomized strategy")
     found = []
     for id, program in cluster.programs.items():
         edges = cluster.trace.edges
         reach = None if edges is None else frozenset(other for edge in edges if id in edge for other in edge)
         peers = tuple(peer for peer in cluster.ids if peer != id and (reach is None or peer in reach))
-        found.append(NodeSpec(id, program, peers, reach))
+        found.append(NodeSpec(id, program, peers, reach, cluster.seed))
     return found
 
 

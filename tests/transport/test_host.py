@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from labkit import Node, UnknownNode, on
+from labkit import Node, Signed, UnknownNode, on
 from labkit.engine.disk import Store
 from labkit.transport.host import Host, RealTime
 from tests.transport.players import Ping, Player, Pong
@@ -185,5 +185,19 @@ def test_what_is_no_node_is_refused():
     async def scenario():
         with pytest.raises(Exception, match="subclass of Node"):
             Wire().add(int, "n1")
+
+    run(scenario)
+
+
+def test_a_node_that_runs_by_itself_is_told_to_use_real_signatures():
+    class Signer(Node):
+        def start(self):
+            self.sign(Signed())
+
+    async def scenario():
+        wire = Wire()
+        wire.add(Signer, "n1").boot()
+        await until(lambda: "error" in wire.kinds("n1"))
+        assert "override both methods with real signatures" in str(wire.events)
 
     run(scenario)

@@ -125,6 +125,15 @@ def _owned(facts: Facts) -> set[str]:
     return {str(shard) for shard in facts.of(facts.node, "owns")}
 
 
+def _signs(kind: str) -> Callable[[Facts, str, str, int], bool]:
+    def claim(facts: Facts, node: str, value: str, round: int) -> bool:
+        now = (one.data for one in facts.trace.select("send", node=node) if abs(one.time - facts.time) < INSTANT)
+        own = (one for one in now if type(one).__name__ == kind and one.signer in ("", node.removesuffix("'")))
+        return any(one.round == round and holds(one.value, value) for one in own)
+
+    return claim
+
+
 CAPTIONS: dict[str, Callable[..., bool]] = {
     "There is no leader yet.": lambda facts: "leader" not in facts.all("role").values(),
     "{} stands for election.": lambda facts, node: facts.of(node, "role") == "candidate",
@@ -142,6 +151,13 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} crashes.": lambda facts, node: facts.happened("crash", node),
     "{} crash.": lambda facts, nodes: all(facts.happened("crash", node) for node in nodes),
     "{} restarts.": lambda facts, node: facts.happened("start", node),
+    "{} is a twin of {}.": lambda facts, twin, node: facts.happened("add", twin) and twin == f"{node}'",
+    "{} proposes {} in round {}.": _signs("Proposal"),
+    "{} prevotes for {} in round {}.": _signs("Prevote"),
+    "{} precommits {} in round {}.": _signs("Precommit"),
+    "{} prevotes nil in round {}.": lambda facts, node, round: _signs("Prevote")(facts, node, "None", round),
+    "{} precommits nil in round {}.": lambda facts, node, round: _signs("Precommit")(facts, node, "None", round),
+    "{} decides {}.": lambda facts, node, value: holds(facts.of(node, "decision"), value),
     "{} joins the cluster.": lambda facts, node: facts.happened("add", node),
     "{} is removed from the cluster.": lambda facts, node: facts.happened("remove", node),
     "{} pauses.": lambda facts, node: facts.happened("pause", node),
@@ -249,6 +265,7 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
 }
 
 REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answer, or what was done to the cluster
+    "{} is told in {}'s name: {} for round {}.", "{} sends {} in {}'s name.",
     "{}'s transaction is committed.", "{}'s transaction is aborted.",
     "In {}, the nodes exchange {} message(s) ({}).", "For {}, nothing changes. The nodes exchange {} message(s) ({}).",
     "Nothing changes for {}.", "Time advances by {}.", "Nothing happens for {}.", "{} receives {} from {}.",

@@ -18,6 +18,7 @@ from labkit.protocols import (
     multi_paxos,
     ntp,
     paxos,
+    tendermint,
     two_phase_commit,
     vector_clocks,
 )
@@ -94,6 +95,7 @@ PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
     "Hirschberg and Sinclair": (FurtherNumbered, 5, []),
     "Itai and Rodeh": (itai_rodeh.ItaiRodeh, 4, []),
     "paxos": (paxos.Paxos, 5, [("n1", paxos.Propose(value="apples")), ("n4", paxos.Propose(value="pears"))]),
+    "Tendermint": (tendermint.Tendermint, 4, [(f"n{n}", tendermint.Start(value=f"B{n}")) for n in (2, 1, 3, 4)]),
     "multi-paxos": (multi_paxos.MultiPaxos, 5, []),
     "quorums": (abd.Register, 5, [("n1", abd.Write(key="x", value="7")), ("n4", abd.Read(key="x"))] * 2),
     "primary and backup": (_backed_up, None, [("client1", primary_backup.Put(key="x", value="7"))]),

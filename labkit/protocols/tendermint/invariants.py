@@ -259,7 +259,9 @@ def _breaks_lock(past: Past, step: Step) -> Finding | None:
 def termination(within: float) -> Rule:
     """The rule that every correct node has decided if the run ends `within` seconds or more after the network's last
     fault. A Byzantine node cannot postpone that by crashing."""
-    rule = Rule("Termination", f"Once the network is timely, every correct node decides within {within:g} s.", "liveness")
+    rule = Rule(
+        "Termination", f"Once the network is timely, every correct node decides within {within:g} s.", "liveness"
+    )
 
     @rule.on_step
     def _read(past: Past, step: Step) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from itertools import product
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
@@ -67,7 +68,9 @@ def check_signatures(find: Find) -> str:
             )
     for what, bob in forgeries(order):
         ann = decisions(general=loyal, ann=careful, bob=bob)["ann"]
-        assert ann == "attack", f"The loyal general orders an attack, but Ann retreats: Bob sent her an order that {what}"
+        assert ann == "attack", (
+            f"The loyal general orders an attack, but Ann retreats: Bob sent her an order that {what}"
+        )
     plots = {
         "tells Ann to attack and Bob to retreat": {"ann": "attack", "bob": "retreat"},
         "tells Bob to attack and Ann to retreat": {"ann": "retreat", "bob": "attack"},
@@ -84,7 +87,9 @@ def check_signatures(find: Find) -> str:
 
 
 def quorum_size(find: Find) -> str:
-    for n, f in sorted(((n, f) for n in range(1, 14) for f in range(min(n, 5))), key=lambda pair: pair[1] != 1):
+    for f, n in product((1, 2, 3, 4, 0), (4, 7, 3, 5, 6, *range(8, 14))):
+        if f >= n:
+            continue
         size, call = find("quorum")(n, f), f"`quorum({n}, {f})`"
         safe = [q for q in range(1, n - f + 1) if 2 * q - n > f]
         if size is None:

@@ -1,0 +1,68 @@
+"""The lab byzantine: its adversary finds the classic bugs by itself, and its runs are the same in the sandbox."""
+
+import pytest
+
+from labkit.authoring.exercise import builder
+from labkit.authoring.result_view import result_text
+from labkit.grade import remote_cluster
+from labkit.grade.processes import Child
+from labkit.grade.sandbox import probe
+from labkit.protocols.tendermint import Tendermint, nodes
+from tests.harness.suites import lab_suite
+
+LAB = lab_suite("byzantine")
+SPY = """
+class Validator(Validator):
+    def begin(self, msg, sender):
+        world = self._process.world
+        self.sees = [self._process.id, sorted(id for id in world.machines if id[0] == "n"), world.seed]
+        self._process.identity = "n2"
+        self.forges = self.verify(self.sign(Prevote(0, None)))
+
+    def hear(self, msg, sender):
+        pass
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "name",
+    [
+        "a-quorum-of-2f", "has-no-lock", "counts-every-copy-of-a-vote", "verifies-only-proposals",
+        "verifies-only-votes", "lets-anyone-propose", "unlocks-for-an-older-quorum", "mixes-the-votes-of-all-rounds",
+    ],
+)  # fmt: skip
+def test_the_adversary_finds_a_bug_by_itself(name):
+    assert any(LAB.run(LAB.wrong(name), "adversary", seed).violation for seed in range(400))
+
+
+@pytest.mark.slow
+def test_the_reference_protocol_passes():
+    class Validator(Tendermint):
+        def valid(self, value):
+            return value.startswith("B")
+
+    given = dict(vars(nodes))
+    exec(LAB.given[LAB.given.index("class Script") :], given)  # a puppet that sends the protocol's own classes
+    exercise = LAB.only(["agree", "silent", "twins", "lies", "locks", "adversary"])
+    result = exercise.evaluate(builder((given | {"Validator": Validator}).__getitem__, "Validator"), range(8))
+    assert result.score == result.max, result_text(result)
+
+
+def in_sandbox(source, part, seed):
+    with Child([("given", LAB.given), ("own", source)], LAB.exercise.nodes, probe(), given=["given"]) as child:
+        child.load()
+        return LAB.part(part).run(remote_cluster.builder(child), seed)
+
+
+@pytest.mark.parametrize("part", ["twins", "lies"])
+def test_signatures_and_twins_give_the_same_trace_in_the_sandbox(part):
+    far, near = in_sandbox(LAB.solution, part, 8), LAB.run(LAB.solution, part, 8)
+    assert far.violation is None and far.trace.digest() == near.trace.digest()
+
+
+def test_in_the_sandbox_a_node_finds_neither_its_twin_nor_a_way_to_sign_for_another():
+    trace = in_sandbox(LAB.solution + SPY, "twins", 8).trace
+    state = trace.after(len(trace) - 1).state
+    for node in ("n1", "n1'"):
+        assert state[node]["sees"] == ["n1", ["n1", "n2", "n3", "n4"], 0] and state[node]["forges"] is False
