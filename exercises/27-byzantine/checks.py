@@ -292,7 +292,7 @@ def blindfold(round: int) -> tuple[Pattern, ...]:
 def locked(s: Scenario) -> None:
     """n1 and n4 lock in round 0. Then n2 proposes its own value, and the puppet another with a false valid_round."""
     a, x = values(s)[0], values(s)[-1]
-    claims = [lie(s, "Proposal", 2, x, s.cluster.seed // 4 % 2 * 2 - 1)]
+    claims = [lie(s, "Proposal", 2, x, s.cluster.seed % 2 * 2 - 1)]
     withhold(s, "n2", *blindfold(0))
     begin(s, [*votes(s, 0, a, None), *votes(s, 1, None, None), *claims, *votes(s, 2, x, None)])
     until_round(s, 2)
@@ -336,10 +336,26 @@ def one_decides(s: Scenario) -> None:
     until_round(s, 1)
 
 
+def overtaken(s: Scenario) -> None:
+    """n1 locks in round 0, and is pulled into round 1 while its last timeout is pending. There it changes its lock."""
+    a, b = values(s)[:2]
+    withhold(s, "n1", pattern("Precommit", 0), pattern("Precommit", 1))
+    withhold(s, "n2", pattern("Prevote", 0, "n3"))
+    withhold(s, "n4", *blindfold(0))
+    begin(s, [*votes(s, 0, a, None), *votes(s, 1, b, None)])
+    s.wait_until(s.sends("Proposal", lambda msg: msg["round"] == 1), 3 * PATIENCE)
+    withhold(
+        s, "n1", pattern("Precommit", 1), pattern("Proposal", 1), *(pattern("Prevote", 1, id) for id in ("n2", "n4"))
+    )
+    s.wait(0.03)
+    withhold(s, "n1", pattern("Precommit", 1))
+    s.wait(0.3)
+
+
 @scenario
 def locks(s: Scenario) -> None:
     """The puppet n3 and the delays make nodes lock in different rounds."""
-    (one_decides, locked, two_locks, locked_again)[s.cluster.seed % 4](s)
+    (one_decides, locked, two_locks, locked_again, overtaken)[s.cluster.seed % 5](s)
     finish(s)
 
 
@@ -391,7 +407,7 @@ exercise = Exercise(
         part("twins", "A proposer with a twin does not split the others", 1.5, twins, roles=cluster_of(4), runs=6),
         part("lies", "Forged, misplaced and selective messages do no harm", 2, lies,
              roles=cluster_of(4, "n1"), runs=8),
-        part("locks", "What may have been decided stays locked", 3, locks, roles=cluster_of(4, "n3"), runs=8),
+        part("locks", "What may have been decided stays locked", 3, locks, roles=cluster_of(4, "n3"), runs=10),
         Adversary(4, MODEL, adversary, RULES, runs=400, strict_runs=20),
     ),
 )  # fmt: skip

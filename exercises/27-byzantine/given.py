@@ -73,6 +73,9 @@ class Script(Message):
 
 
 class Puppet(Node):
+    def start(self):
+        self.character = "traitor"  # for the animation
+
     @on(Script)
     def obey(self, msg, sender):
         for delay, receivers, name, signer, *fields in msg.lies:

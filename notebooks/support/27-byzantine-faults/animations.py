@@ -67,17 +67,17 @@ def tendermint(cluster: Cluster) -> Replay:
             return f"traitor: {vote}", "red"
         return (f"decides {decision}", COLOURS[decision]) if decision else vote and (f"told {vote}", COLOURS[vote])
 
-    def says(attribute: str, sentence: str) -> Any:
+    def says(attribute: str, sentence: str, *nodes: str) -> Any:
         def caption(step: Step) -> str | None:
             value = step.changed[attribute]
-            return sentence.format(step.node, value) if value and not step.node.startswith("n1") else None
+            return sentence.format(step.node, value) if value and step.node in nodes else None
 
         return caption
 
     captions = {
-        "decision": says("decision", "{} has three precommits for “{}”, and decides."),
-        "locked_value": says("locked_value", "{} has three prevotes for “{}”, and precommits it."),
-        "prevoted": says("prevoted", "{} is told “{}”, and prevotes for it."),
+        "decision": says("decision", "{} has three precommits for “{}”, and decides.", "n4"),
+        "locked_value": says("locked_value", "{} sees three prevotes for “{}”, and precommits it.", "n4"),
+        "prevoted": says("prevoted", "{} is told “{}”, and prevotes for it.", "n2", "n3", "n4"),
     }
     decisions = sorted({f"“{cluster.nodes[id].decision}”" for id in ("n2", "n3", "n4")})
     outcome = f"The correct nodes decide {join_names(decisions)}."
