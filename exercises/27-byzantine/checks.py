@@ -190,6 +190,7 @@ def all_decided(s: Scenario) -> bool:
 
 def finish(s: Scenario) -> None:
     """End the delays, and run until all correct nodes have decided or the time for that is over."""
+    s.cluster.start()
     s.repair()
     deadline = s.now + PATIENCE
     while not all_decided(s) and s.now <= deadline:
