@@ -30,7 +30,7 @@ from labkit.authoring import (
 )
 from labkit.protocols.tendermint import invariants
 
-from .given import valid
+from .given import TIMEOUT, valid
 
 LATENCY = (0.01, 0.02)  # two hops take at least as long as one, so Start arrives before all other messages
 PATIENCE = 5.0  # seconds from the end of the delays to the last decision
@@ -293,7 +293,7 @@ def blindfold(round: int) -> tuple[Pattern, ...]:
 def locked(s: Scenario) -> None:
     """n1 and n4 lock in round 0. Then n2 proposes its own value, and the puppet another with a false valid_round."""
     a, x = values(s)[0], values(s)[-1]
-    claims = [lie(s, "Proposal", 2, x, s.cluster.seed % 2 * 2 - 1)]
+    claims = [lie(s, "Proposal", 2, x, s.cluster.seed // 6 % 2 * 2 - 1)]
     withhold(s, "n2", *blindfold(0))
     begin(s, [*votes(s, 0, a, None), *votes(s, 1, None, None), *claims, *votes(s, 2, x, None)])
     until_round(s, 2)
@@ -353,10 +353,19 @@ def overtaken(s: Scenario) -> None:
     s.wait(0.3)
 
 
+def last_moment(s: Scenario) -> None:
+    """The puppet completes a quorum for n1 and n2 in turn, just before TIMEOUT. If rounds end by the clock alone, and
+    not after a quorum of precommits, the others never learn of the newest lock in time."""
+    withhold(s, "n2", pattern("Proposal", 0))
+    rounds = [r for r in range(int(PATIENCE / TIMEOUT) + 10) if r % 4 < 2]
+    begin(s, [lie(s, "Prevote", r, values(s)[r % 4], to=[f"n{r % 4 + 1}"], at=TIMEOUT * (r + 0.8)) for r in rounds])
+    s.wait(1.5 * TIMEOUT)
+
+
 @scenario
 def locks(s: Scenario) -> None:
     """The puppet n3 and the delays make nodes lock in different rounds."""
-    (one_decides, locked, two_locks, locked_again, overtaken)[s.cluster.seed % 5](s)
+    (one_decides, locked, two_locks, locked_again, overtaken, last_moment)[s.cluster.seed % 6](s)
     finish(s)
 
 
@@ -408,7 +417,8 @@ exercise = Exercise(
         part("twins", "A proposer with a twin does not split the others", 1.5, twins, roles=cluster_of(4), runs=6),
         part("lies", "Forged, misplaced and selective messages do no harm", 2, lies,
              roles=cluster_of(4, "n1"), runs=8),
-        part("locks", "What may have been decided stays locked", 3, locks, roles=cluster_of(4, "n3"), runs=10),
+        part("locks", "What may have been decided stays locked", 3, locks,
+             roles=cluster_of(4, "n3"), latency=0.015, runs=12),
         Adversary(4, MODEL, adversary, RULES, runs=400, strict_runs=20),
     ),
 )  # fmt: skip

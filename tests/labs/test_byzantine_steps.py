@@ -1,4 +1,4 @@
-"""The tasks of the unit on Byzantine faults reject plausible mistakes with the true reason, and accept other designs."""
+"""The tasks of the unit on Byzantine faults reject plausible mistakes for the true reason, and accept other code."""
 
 import nbformat
 import pytest
