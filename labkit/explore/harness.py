@@ -10,6 +10,7 @@ import random
 from collections.abc import Callable, Collection
 from typing import Any, NamedTuple, NoReturn
 
+from labkit.engine import signatures
 from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import CALLS, Clock, MidStepCrash, Process
@@ -30,6 +31,7 @@ class NodeSpec(NamedTuple):
     program: type[Node]
     peers: tuple[str, ...]
     reach: frozenset[str] | None
+    seed: int = 0  # of the cluster, for signatures
 
 
 class ScheduledCall(NamedTuple):
@@ -220,6 +222,12 @@ class Harness:
             self.unsynced = []
             self.record((self.loop.now, "disk", self.member.id, None, None, None, plain(changed)))
             self._point("disk")
+
+    def sign(self, process: Any, digest: str) -> str:
+        return signatures.signature(self.member.seed, process.id, digest)
+
+    def verify(self, signer: str, digest: str, signature: str) -> bool:
+        return signature == signatures.signature(self.member.seed, signer, digest)
 
     def open_streams(self) -> None:
         raise NotSearched("streams cannot be searched: their retransmissions never end; send messages instead")
