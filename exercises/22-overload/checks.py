@@ -26,6 +26,7 @@ from .rules import CROWD, DATABASE, SERVER, amplification, availability, honesty
 NORMAL, SURGE = 11.0, 40.0  # orders a second; the database can process 20
 SLOWDOWN = 3.0  # times the usual service time
 LOSS = 0.03  # of the messages between clients and server, in normal operation
+QUIET = 90.0  # seconds without a fault, in which a retry budget without a limit saves enough for a storm
 STALL = 3.0  # seconds that the database pauses at most
 RECOVERY, QUICKLY = 15.0, 3.0  # seconds from the end of the trouble to normal operation; the same for the server alone
 
@@ -82,9 +83,9 @@ def stall(s: Scenario) -> None:
     s.cluster.resume(DATABASE)
 
 
-def crash(s: Scenario, seconds: float) -> None:
-    """After a while the database crashes, and loses its queue."""
-    phase(s, s.random.uniform(2.0, 8.0))
+def crash(s: Scenario, seconds: float, delay: float = 0.0) -> None:
+    """After `delay` seconds and a while longer, the database crashes, and loses its queue."""
+    phase(s, delay + s.random.uniform(2.0, 8.0))
     s.crash(DATABASE)
     phase(s, seconds)
     s.restart(DATABASE)
@@ -100,9 +101,12 @@ def lossy(s: Scenario) -> None:
 
 @scenario
 def long_outage(s: Scenario) -> None:
-    """No attempt can succeed for ten seconds."""
-    lose_some(s)
-    crash(s, 10.0)
+    """No attempt can succeed for ten seconds. In every fourth run, a long time without any retries comes first."""
+    if s.cluster.seed % 4 == 3:
+        crash(s, 10.0, delay=QUIET)
+    else:
+        lose_some(s)
+        crash(s, 10.0)
     return_to_normal(s, RECOVERY, 15.0)
 
 
@@ -168,7 +172,7 @@ exercise = Exercise(
         server("surge", "Server: goodput stays high at twice the database's capacity", 1.25, surge,
                measure=goodput(52.0, full=1.2, none=2.0)),
         server("slowdown", "Server: goodput stays high when the database slows down", 1.25, slowdown,
-               measure=goodput(160.0, full=1.3, none=2.5)),
+               measure=goodput(160.0, full=1.5, none=2.5)),
         Adversary(2.5, MODEL, adversary, (*SERVED, amplification), runs=300),
     ),
 )  # fmt: skip

@@ -40,9 +40,14 @@ class Order:
         return [one for one in found if one.sender.startswith(sender) and one.receiver.startswith(to)]
 
     @property
+    def attempts(self) -> list[Envelope]:
+        """The clients' messages to the server, whatever their class."""
+        return [one for one in self.messages if one.receiver == SERVER and one.sender.startswith("client")]
+
+    @property
     def lossy(self) -> bool:
         """Whether the network lost the first attempt or the first reply. Further messages cannot change this."""
-        firsts = self.sent("Order", to=SERVER)[:1] + self.sent("Done", SERVER)[:1]
+        firsts = self.attempts[:1] + self.sent("Done", SERVER)[:1]
         return any(one.dropped for one in firsts)
 
 
@@ -66,7 +71,7 @@ def orders(past: Past, begin: float, end: float) -> list[Order]:
 # --- safety
 
 tiers = Rule("Tiers", "Messages pass only between neighbours: crowd, clients, server, database.")
-honesty = Rule("Real work", "A user is told Done only after the database has processed that user's order.")
+honesty = Rule("Real work", "The database gets only users' orders, and none is reported Done before it is processed.")
 
 
 @tiers.on_send()
@@ -120,9 +125,9 @@ def _amplified(past: Past, message: Envelope) -> Finding | None:
     text = f"{client} sent {len(sent)} requests for {len(got)} orders within {min(WINDOW, past.now):.0f} s"
     rejected = past.received(client, "Busy", since=past.now - WINDOW)
     if len(rejected) > (len(sent) - len(got)) / 2:
-        hint = f"The server rejected {len(rejected)} of them. Is a retry after Busy limited like any other?"
+        hint = f"The server rejected {len(rejected)} of them. What limits retries after Busy while others succeed?"
         return Finding(text, [client, SERVER], hint, "retries-rejections")
-    hint = "What limits the retries of all orders together, when every attempt fails?"
+    hint = "What limits the retries of all orders together, when every attempt fails? How many can be saved up?"
     return Finding(text, [client, SERVER], hint, "unlimited-retries")
 
 
@@ -130,7 +135,8 @@ def _amplified(past: Past, message: Envelope) -> Finding | None:
 
 availability = Rule(
     "Availability",
-    f"In normal operation, of the orders whose first attempt is not lost, at most {UNLUCKY} plus {SHARE:.0%} fail.",
+    f"In normal operation, at most {UNLUCKY} plus {SHARE:.0%} of the orders fail, not counting those whose first "
+    "attempt or reply is lost.",
     "liveness",
 )
 retries = Rule(
@@ -147,7 +153,8 @@ CAUSES = {  # what happened to an order that failed, and a hint
     ),
     "rejected": (
         "were rejected by the server",
-        "Does a short burst fit within your limit? Do orders that the database will never answer still count?",
+        "Does a short burst fit within your limit? If the limit adapts, does it grow again? Do orders that the "
+        "database will never answer still count?",
     ),
     "not-forwarded": (
         "reached the server, but not the database",
@@ -166,7 +173,7 @@ CAUSES = {  # what happened to an order that failed, and a hint
 
 def _cause(past: Past, order: Order) -> str:
     """Why an order failed, as a key of `CAUSES`."""
-    attempts, forwarded = order.sent("Order", to=SERVER), order.sent("Order", to=DATABASE)
+    attempts, forwarded = order.attempts, order.sent("Order", to=DATABASE)
     if not attempts:
         return "not-sent"
     if order.lossy and len(attempts) == 1:

@@ -7,7 +7,7 @@ from html import escape
 from typing import Any
 
 from labkit.units.choosing.choice import REGIONS, Choice, round_trip
-from labkit.units.choosing.experiments import simulate
+from labkit.units.choosing.experiments import lagging, simulate
 
 from labkit import LabkitError
 from labkit.display import STYLE, Card
@@ -79,6 +79,9 @@ def watch(choices: Any, name: str) -> Replay | Card:
     if not runs:
         return _nothing(f"this choice has {choice.servers} servers, and the budget is {brief.servers}")
     one, outcome = min(runs, key=lambda pair: (pair[0].met, pair[0].met and pair[0].requirement != "Availability"))
-    cluster, _ = simulate(choice, brief.workload, outcome.fault, outcome.region, trace=True)
+    if outcome.fault == "lag":
+        cluster, _ = lagging(choice, outcome.region, trace=True)
+    else:
+        cluster, _ = simulate(choice, brief.workload, outcome.fault, outcome.region, trace=True)
     title, said = f"What happens {outcome.situation}?", f"{one.requirement}: {one.text}."
     return Replay(cluster, title=title, start=outcome.struck - 0.01, outcome=said)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from math import inf
 
 from labkit.units.choosing.choice import Choice, region_of, round_trip
-from labkit.units.choosing.experiments import DURATION, FAULTS, Outcome, forged, run, throughput
+from labkit.units.choosing.experiments import DURATION, FAULTS, Outcome, forged, lagging, run, throughput
 from labkit.units.choosing.workload import Workload
 
 from labkit import LabkitError
@@ -65,7 +65,7 @@ class Brief:
             "Availability": f"when {events}, no request waits longer than {self.outage:g} s"
             + cut_off * ("partition" in self.faults),
             "Durability": f"{lost} acknowledged writes are lost in any run",
-            "Consistency": self.fresh and "no read is stale in any run",
+            "Consistency": self.fresh and "no read is stale in any run, even if some replicas lag",
             "Network attacker": self.outsider < 1 and f"corrupts {_share(self.outsider, 'at most ')} (model)",
             "Attacker in one server": self.insider < 1 and f"corrupts {_share(self.insider, 'at most ')} (model)",
         }
@@ -109,7 +109,8 @@ def measure(brief: Brief, choice: Choice) -> Iterator[Measurement]:
     if not fails_unprovoked:
         yield _durability(max(calm, *faulty, key=lambda one: len(one.lost)), brief)
     if brief.fresh:
-        yield _consistency(next((one for one in (calm, *faulty) if one.stale), calm))
+        probes = [lagging(choice, behind)[1] for behind in choice.groups[0][1:]]
+        yield _consistency(next((one for one in (calm, *faulty, *probes) if one.stale), calm))
 
 
 def _share(share: float, bound: str = "") -> str:

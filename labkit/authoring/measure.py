@@ -45,12 +45,13 @@ class Measure:
         if math.isinf(mean):
             missing = sum(math.isinf(value) for value in values)
             return f"{self.name}: the event being measured never occurred in {missing} of {len(values)} runs"
+        rounded = float(f"{mean:.3g}")  # shown as 1530, not as 1.53e+03
         wish = (
             ""
             if times <= self.full
             else f"; full marks up to {self.full:g} times the reference, and none at {self.none:g} times or more"
         )
         return (
-            f"{self.name}: {mean:.3g} {self.unit} on average over {len(values)} run{'s' if len(values) != 1 else ''}, "
+            f"{self.name}: {rounded:g} {self.unit} on average over {len(values)} run{'s' * (len(values) != 1)}, "
             f"{times:.2f} times the reference's {self.reference:.3g} {self.unit}{wish}"
         )

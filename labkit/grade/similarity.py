@@ -55,7 +55,9 @@ def _fingerprints(tokenized: str) -> set[int]:
 
 def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity:
     """Compare the programs (`tokens` by student) with each other and with the course's answers. What students were
-    handed does not count: the stubs, the given code and the released answers."""
+    handed does not count: the stubs, the given code and the released answers. Programs without a function are not
+    compared: they are plain data, and without their strings, independent answers look the same."""
+    programs = {student: text for student, text in programs.items() if "def" in text}
     handed_out = [text for one in course.labs if one.released for text in _sources(one.solved)]
     common = _fingerprints(tokens(_sources(lab.notebook))).union(*(_fingerprints(tokens([one])) for one in handed_out))
     prints = {student: _fingerprints(text) - common for student, text in programs.items()}

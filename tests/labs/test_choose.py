@@ -9,7 +9,7 @@ from labkit.labs.choose import checks
 from labkit.labs.choose.display import report, watch
 from labkit.labs.choose.rules import measure
 from labkit.units.choosing.choice import REGIONS, SETTINGS, Choice
-from labkit.units.choosing.experiments import FAULTS, forged, run, simulate, throughput
+from labkit.units.choosing.experiments import FAULTS, forged, lagging, run, simulate, throughput
 from labkit.units.choosing.workload import Workload
 
 from labkit import LabkitError
@@ -103,6 +103,19 @@ def test_raft_keeps_every_write_and_asynchronous_replication_does_not(fault):
     raft, backup = (run(Choice(design, THREE), workload, fault, "virginia") for design in ("raft", "primary-backup"))
     assert any(write.start > raft.struck for write in raft.writes) and not raft.lost and not raft.stale
     assert backup.lost and all(write.server.startswith("virginia") for write in backup.lost)
+
+
+def test_lagging_replicas_expose_exactly_the_choices_that_can_read_stale_data():
+    for choice in (one for one in choices(THREE) if one.tls):
+        if choice.design == "quorums":
+            fresh = choice.write_quorum + choice.read_quorum > 3
+        else:
+            fresh = choice.design != "crdt" and (not choice.local_reads or choice.write_quorum == 3)
+        probes = [lagging(choice, behind)[1] for behind in choice.groups[0][1:]]
+        assert all(len(one.writes) == 1 and one.history[1].end < one.until for one in probes), choice
+        assert any(one.stale for one in probes) != fresh, choice
+    answer = {"records": RAFT | {"replicas": ["ohio"] * 3, "timeout": 0.1, "local_reads": True}}
+    assert "replication to ohio-" in watch(answer, "records").document["title"]
 
 
 def test_a_watched_run_is_the_one_that_was_measured():

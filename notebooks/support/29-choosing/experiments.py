@@ -27,6 +27,8 @@ FAULTS = {
     "partition": "{} is cut off",
 }
 
+LAG = 0.03  # seconds that a message takes to or from the replicas that lag behind
+
 SERVICE = 0.001  # seconds that a server spends on each message that it receives, and on each timer
 TLS_FACTOR = 1.25  # on that time
 BANDWIDTH = 1_000_000  # bytes per second of each link
@@ -39,7 +41,8 @@ class Outcome:
     """What the clients saw in one run across regions.
 
     history: their operations. lost: the acknowledged writes that no surviving replica has in the end. fault: a key of
-    `FAULTS`, or "". region: where it struck. struck, until: the period that is observed, in virtual seconds.
+    `FAULTS`, "lag" or "". region: where it struck; for "lag", the first replica that lags. struck, until: the period
+    that is observed, in virtual seconds.
     """
 
     history: list[Operation]
@@ -52,6 +55,8 @@ class Outcome:
     @property
     def situation(self) -> str:
         """The run in a few words."""
+        if self.fault == "lag":
+            return f"when replication to {self.region} and any later replicas is slow"
         return f"when {FAULTS[self.fault].format(self.region)}" if self.fault else "without any fault"
 
     @property
@@ -130,6 +135,30 @@ def _inject(cluster: Cluster, choice: Choice, workload: Workload, fault: str, re
 def run(choice: Choice, workload: Workload, fault: str = "", region: str = "") -> Outcome:
     """The outcome of `simulate`."""
     return simulate(choice, workload, fault, region)[1]
+
+
+class Prober(Client):
+    """Writes an item at the first replica, and then reads it at the last."""
+
+    async def work(self):
+        self._current[0] = self.choice.groups[0][0]
+        await self.perform(0, "list", "item", 1)
+        await self.sleep(0.001)
+        self._current[0] = self.choice.groups[0][-1]
+        await self.perform(0, "list")
+
+
+def lagging(choice: Choice, behind: str, trace: bool = False) -> tuple[Cluster, Outcome]:
+    """A run of a `Prober` in which the first shard's replicas from `behind` on have slow links to those before them.
+    Distances are left out and nothing times out, so a stale read does not depend on luck."""
+    history: list[Operation] = []
+    choice, group = replace(choice, timeout=1.0), choice.groups[0]
+    prober = type("Prober", (Prober,), {"choice": choice, "history": history})
+    cluster = deploy(choice, {f"{choice.replicas[0]}-client": prober}, latency=0.001, trace=trace)
+    for one, other in product(group[: group.index(behind)], group[group.index(behind) :]):
+        cluster.link(one, other, latency=LAG)
+    cluster.run(BEGIN + 10 * LAG)
+    return cluster, Outcome(history, [], "lag", behind, BEGIN, cluster.now)
 
 
 class Hammer(Client):
