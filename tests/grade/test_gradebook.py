@@ -78,3 +78,9 @@ def test_a_disguised_copy_is_found_and_untouched_stubs_are_not_paired() -> None:
     assert {student: name for student, (_, name) in found.references.items()} == dict.fromkeys(
         ("ann", "bo"), "the reference answer"
     )
+
+
+def test_answers_that_are_plain_data_are_not_reported_as_copies():
+    course, answer = current_course(), similarity.tokens([lab_suite("choose").solution])
+    found = similarity.compare(course, course.lab("choose"), {"ann": answer, "bo": answer})
+    assert not found.pairs and not found.references
