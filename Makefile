@@ -51,7 +51,7 @@ types: $(DEV) ## Check types
 	@echo "Checking types (mypy)."
 	@$(RUN) tests.repo.course_types
 	@echo "Checking the frontend's types (deno)."
-	@$(call deno,check --quiet labkit/view/frontend)
+	@$(call deno,check --quiet labkit/view/frontend labkit/site)
 
 tests: $(DEV) ## Run tests alone, quick or slow; TEST_ARGS="tests/repo -k name" chooses among them
 	@echo "Running the tests (pytest)."

@@ -11,10 +11,8 @@ from pathlib import Path
 from PIL import Image
 from playwright.sync_api import Browser, sync_playwright
 
-from labkit import Cluster
 from labkit.cli.doctor import find_chromium
-from labkit.protocols.raft.nodes import log as raft_log
-from labkit.protocols.sessions import Put
+from labkit.site.book import FILM_START, film
 from labkit.view import Replay
 from tests.harness.browser import CHROMIUM_FLAGS
 
@@ -22,20 +20,7 @@ DOCS = Path(__file__).parents[1] / "docs"
 WIDTH = 880  # GitHub shows a README about 830 pixels wide
 SHARPNESS = 1.25  # pixels of the film for each of the page
 FRAMES = 10  # a second
-START = 0.18  # virtual seconds: where the film begins
 REST = 1200  # milliseconds for which the last frame stays
-
-
-def run() -> Cluster:
-    """n3 is elected, x = 7 is committed, and n3 crashes."""
-    cluster = Cluster(raft_log.RaftLog, size=5, seed=6, title="Raft")
-    cluster.run(0.35)
-    leader = next(id for id, node in cluster.nodes.items() if node.role == "leader")
-    cluster.client("c1").call(leader, Put(key="x", value=7, serial=1))
-    cluster.run(0.08)
-    cluster.crash(leader)
-    cluster.run(0.15)
-    return cluster
 
 
 def frames(browser: Browser, page: Path, theme: str) -> Iterator[Image.Image]:
@@ -69,7 +54,7 @@ def main() -> None:
         sys.exit("Chromium is not installed: `labkit doctor` says how to get it")
     with sync_playwright() as playwright, tempfile.TemporaryDirectory() as folder:
         browser = playwright.chromium.launch(executable_path=chromium, args=CHROMIUM_FLAGS)
-        page = Replay(run().trace, at=START).save(Path(folder) / "raft.html")
+        page = Replay(film().trace, at=FILM_START).save(Path(folder) / "raft.html")
         for theme in options.themes:
             first, *others = frames(browser, page, theme)
             file = options.to / f"film-{theme}.webp"

@@ -29,6 +29,7 @@ COMMANDS: Commands = {
     "maelstrom": ("labkit.cli:maelstrom", "Test node programs in any language, or run as a Maelstrom node."),
     "node": ("labkit.cli.transport:node", "Run one node in its own process, on a real network."),
     "release": ("labkit.cli.course:release", "Generate the learners' notebooks, or a handout for a class."),
+    "site": ("labkit.cli.site:site", "Build the course as a static site: a book, and JupyterLite."),
     "start": ("labkit.cli.start:start", "Copy the course into your own folder, and open it in JupyterLab."),
     "trace": ("labkit.cli.trace:trace", "Inspect a recorded run, or export it as an HTML page."),
 }

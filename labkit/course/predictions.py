@@ -140,10 +140,14 @@ def _formatted(value: Any) -> str:
     return f"{value:g}" if isinstance(value, float) else str(value)
 
 
+def _is_figure(thing: Any) -> bool:
+    return hasattr(type(thing), "savefig")
+
+
 def _hold_back(show: Any) -> None:
     """Close the figures, because a notebook displays every open figure when a cell ends."""
     for thing in show if isinstance(show, tuple) else (show,):
-        if hasattr(thing, "savefig"):
+        if _is_figure(thing):
             from matplotlib import pyplot
 
             pyplot.close(thing)
@@ -159,7 +163,7 @@ def _shown(thing: Any) -> str:
         return sealed.rendered(thing)
     if isinstance(thing, Cluster | Trace):
         return Replay(thing).fragment()
-    if hasattr(thing, "savefig"):
+    if _is_figure(thing):
         drawn = io.BytesIO()
         thing.savefig(drawn, format="svg", metadata={"Date": None})
         image = drawn.getvalue().replace(b"<defs>", DARK + b"<defs>", 1)

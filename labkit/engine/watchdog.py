@@ -3,7 +3,7 @@
 Virtual time cannot pass inside a plain `while True:`, so no step budget of the loop's own would ever see it. One idle
 daemon thread looks, while a cluster runs, whether time still stands where it stood; after `SECONDS` of processor time,
 or a million messages, it raises `EndlessLoop` in the running thread (as Ctrl-C would). Without threads (JupyterLite)
-there is only the kernel's interrupt.
+a signal handler calls `poll` instead.
 """
 
 from __future__ import annotations
@@ -47,6 +47,8 @@ class Watchdog:
         self._loop: VirtualLoop | None = None
         self._ident = 0
         self._thread: threading.Thread | None = None
+        self._stuck: tuple[VirtualLoop, float] | None = None  # the step at the last look
+        self._since = 0.0  # the processor time at the first look at that step
 
     def watch(self, loop: VirtualLoop | None) -> VirtualLoop | None:
         """Watch this loop, run by the calling thread, or none. Returns the one watched before."""
@@ -63,35 +65,42 @@ class Watchdog:
             self._wanted.set()
         return before
 
+    def poll(self) -> None:
+        """Raise `EndlessLoop` if the current step is endless. Without threads, a signal handler calls this often."""
+        loop = self._loop
+        if (error := self._look(loop, self._ident)) and loop is not None and loop.current is not None:
+            raise error
+
+    def _look(self, loop: VirtualLoop | None, ident: int) -> type[EndlessLoop] | None:
+        """The error to raise, if the loop's time has stood still for too long since an earlier look."""
+        step = None if loop is None else (loop, loop.now)
+        if loop is None or step != self._stuck:
+            self._stuck, self._since = step, 0.0 if loop is None else _cpu(ident)
+            return None
+        flood = len(loop.heap) > PENDING_LIMIT
+        if not flood and _cpu(ident) - self._since < loop.patience:
+            return None
+        self._stuck = None
+        return Flood if flood else EndlessLoop
+
     def _run(self) -> None:
-        stuck: tuple[object, float] | None = None
-        spent = last = 0.0
         while True:
             with self._lock:
                 loop, ident = self._loop, self._ident
+            now, error = loop and loop.now, self._look(loop, ident)
             if loop is None:
                 self._wanted.clear()
-                stuck = None
                 if self._loop is None:
                     self._wanted.wait()
                 continue
-            step = (loop, loop.now)
-            if step != stuck:
-                stuck, spent, last = step, 0.0, _cpu(ident)
-            else:
-                now = _cpu(ident)
-                spent, last = spent + now - last, now
-                flood = len(loop.heap) > PENDING_LIMIT
-                if spent >= loop.patience or flood:
-                    why = Flood if flood else EndlessLoop
-                    for _ in range(1000):  # Python would swallow the error there
-                        if not _warns(ident):
-                            break
-                        time.sleep(0.0005)
-                    with self._lock:
-                        if self._loop is loop and loop.now == step[1] and loop.current is not None:
-                            ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(ident), ctypes.py_object(why))
-                    stuck = None
+            if error:
+                for _ in range(1000):  # Python would swallow the error there
+                    if not _warns(ident):
+                        break
+                    time.sleep(0.0005)
+                with self._lock:
+                    if self._loop is loop and loop.now == now and loop.current is not None:
+                        ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(ident), ctypes.py_object(error))
             time.sleep(_LOOK_EVERY)
 
 

@@ -33,6 +33,7 @@ NOTICE = 1 / 30  # real seconds between two notices that the trace has grown
 KEPT_EVENTS = 30_000  # in a saved recording, at most: about half a megabyte
 HOLD = 0.02  # virtual seconds between the last event of a cluster that has come to rest and its outcome
 KEEP = 0.4  # real seconds of quiet before the saved recording is made anew
+PREVIEW_EVENTS, PREVIEW_SECONDS = 1_000, 30.0  # how much further a preview runs, at most
 
 
 class LiveView(anywidget.AnyWidget):
@@ -118,6 +119,19 @@ class LiveView(anywidget.AnyWidget):
             replay.document["bookmarks"] = kept
         replay.document |= self._runs.recorded(self._shown, KEPT_EVENTS)
         replay.live = self.header["run"]
+        return replay
+
+    def preview(self) -> Replay:
+        """A replay for a page without a kernel. If the view opens at the present, it shows what Play would show."""
+        opens = float(self._open_at or 0.0)
+        if self._stays or self._stop is not None:
+            replay = self.recording(opens)
+        else:
+            later, limit = self._cluster.fork(), len(self._cluster.trace) + PREVIEW_EVENTS
+            later.run(until=lambda _: len(later.trace) > limit or not later.loop.heap, limit=PREVIEW_SECONDS)
+            options = {"speed": self.speed, "views": self.views, "layout": self.header["layout"]}
+            replay = Replay(later, at=opens, language=self.language or None, **options, **vars(self._focus))
+        replay.live = None
         return replay
 
     def __repr__(self) -> str:

@@ -122,9 +122,9 @@ class Replay:
             f' srcdoc="{escape(self._page(still=False))}"></iframe></div></div>'
         )
 
-    def html(self) -> str:
-        """A whole page, to be opened by itself."""
-        return self._page(still=True)
+    def html(self, *, still: bool = True) -> str:
+        """A whole page, to be opened by itself. With `still=False` it is for a frame: no heading, no still image."""
+        return self._page(still=still)
 
     def save(self, path: str | Path) -> Path:
         """Write the page to a file; returns its path."""

@@ -1,0 +1,86 @@
+"""Builds JupyterLite, which is JupyterLab without a server, with a handout as its files."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import sys
+import zipfile
+from collections.abc import Mapping
+from pathlib import Path
+
+import nbformat
+from jupyter_core.paths import jupyter_path
+
+from labkit.catalog import Course, CourseError
+from labkit.course.handout import MANIFEST
+from labkit.site import pyodide, tools
+from labkit.site.pages import Figures
+
+# Downloaded, not installed: an ordinary JupyterLab in the same environment would try to load it, and report errors.
+KERNEL = ("jupyterlite-pyodide-kernel", "0.8.8")
+WIDGETS = ("anywidget", "@jupyter-widgets/jupyterlab-manager")
+STARTUP = f"/lib/python{pyodide.PYTHON}/site-packages/labkit/site/browser/startup.py"
+SETTINGS = {
+    "exposeAppInBrowser": True,  # to workbench.js
+    "litePluginSettings": {
+        "@jupyterlite/pyodide-kernel-extension:kernel": {
+            "pyodideUrl": "./pyodide/pyodide.mjs",
+            "disablePyPIFallback": True,
+            "loadPyodideOptions": {"packages": ["labkit"], "env": {"PYTHONSTARTUP": STARTUP}},
+        }
+    },
+    "settingsOverrides": {"@jupyterlab/docmanager-extension:plugin": {"autosaveInterval": 5}},
+}
+WORKBENCH = (
+    '<link rel="stylesheet" href="../workbench/workbench.css">'
+    '<script type="module" src="../workbench/workbench.js"></script></head>'
+)
+
+
+def build(handout: Course, figures: Mapping[Path, Figures], target: Path, work: Path, cache: Path) -> None:
+    """Build JupyterLite in `target`. The handout's folder is changed, and Pyodide is moved from `work / "pyodide"`.
+
+    figures: the figures in the book, by notebook. Raises `CourseError` if a download or the build fails.
+    """
+    (handout.root / MANIFEST).unlink()
+    for file, by_cell in figures.items():
+        _note_figures(file, by_cell)
+    project = work / "lite"
+    project.mkdir()
+    extensions = [_kernel_extension(cache, work / "kernel"), *map(_installed_extension, WIDGETS)]
+    options = {
+        "apps": ["lab"], "contents": [str(handout.root)], "output_dir": str(target), "ignore_sys_prefix": True,
+        "federated_extensions": list(map(str, extensions)), "no_sourcemaps": True, "ignore_contents": [r"\.pyc$"],
+    }  # fmt: skip
+    configuration = {"LiteBuildConfig": options, "ContentsManager": {"allow_hidden": True}}
+    (project / "jupyter_lite_config.json").write_text(json.dumps(configuration), "utf-8")
+    settings = {"jupyter-lite-schema-version": 0, "jupyter-config-data": SETTINGS | {"appName": handout.title}}
+    (project / "jupyter-lite.json").write_text(json.dumps(settings), "utf-8")
+    tools.run("build JupyterLite", sys.executable, "-m", "jupyterlite_core", "build", folder=project)
+    shutil.move(work / "pyodide", target / "pyodide")
+    shutil.copytree(Path(__file__).with_name("workbench"), target / "workbench")
+    page = target / "lab" / "index.html"
+    page.write_text(page.read_text("utf-8").replace("</head>", WORKBENCH), "utf-8")
+
+
+def _note_figures(file: Path, figures: Figures) -> None:
+    """Put the addresses of a cell's figures in its metadata, which JupyterLab sends to the kernel with its code."""
+    notebook = nbformat.read(file, as_version=4)
+    for cell in notebook.cells:
+        if cell.id in figures:
+            cell.metadata.setdefault("labkit", {})["figures"] = figures[cell.id]
+    nbformat.write(notebook, file)
+
+
+def _kernel_extension(cache: Path, folder: Path) -> Path:
+    with zipfile.ZipFile(tools.wheel(cache, *KERNEL)) as archive:
+        archive.extractall(folder)
+    return next(folder.glob("*.data/data/share/jupyter/labextensions/@jupyterlite/*"))
+
+
+def _installed_extension(name: str) -> Path:
+    for folder in jupyter_path("labextensions"):
+        if Path(folder, name).is_dir():
+            return Path(folder, name)
+    raise CourseError(f"the JupyterLab extension {name} is not installed. `labkit doctor` says how to repair that.")
