@@ -7,7 +7,6 @@ import hashlib
 import json
 import posixpath
 import re
-import zlib
 from collections.abc import Iterator
 from html import escape, unescape
 from pathlib import Path
@@ -22,7 +21,7 @@ from labkit.view.fallback import NOTICE
 MEDIA = "_media"  # the site's folder for replays, their player, and figures
 IMAGES = {"image/svg+xml": "svg", "image/png": "png"}
 _REPLAY = re.compile(r'<iframe sandbox="allow-scripts"([^>]*) srcdoc="([^"]*)"')
-_PLAYER = re.compile(r'<script type="text/plain" id="labkit-player">(.*?)</script>.*</script>', re.DOTALL)
+_PLAYER = re.compile(r'<script type="text/plain" id="labkit-player">[^<]*</script>')
 _FIGURE = re.compile(r'<img class="figure" alt="" src="data:(image/[\w+]+);base64,([^"]*)">')
 
 Figures = dict[str, list[str]]  # by the id of a cell: the addresses of its figures, relative to the site
@@ -47,11 +46,10 @@ def write_replay(media: Path, page: str, name: str = "") -> str:
     """Write the page of a replay so that it loads the player that all replays share. Returns the file's name."""
 
     def shared(found: re.Match[str]) -> str:
-        style, script = json.loads(zlib.decompress(base64.b64decode(found[1])))
-        player = f"player-{_digest(found[1])}"
-        (media / f"{player}.css").write_text(style, "utf-8")
-        (media / f"{player}.js").write_text(script, "utf-8")
-        return f'<link rel="stylesheet" href="{player}.css"><script type="module" src="{player}.js"></script>'
+        player = f"player-{_digest(found[0])}.js"  # it puts back what it replaces, for the loader that follows
+        script = f'document.currentScript.insertAdjacentHTML("afterend", {json.dumps(found[0])});'
+        (media / player).write_text(script, "utf-8")
+        return f'<script src="{player}"></script>'
 
     name = name or f"replay-{_digest(page)}.html"
     (media / name).write_text(_PLAYER.sub(shared, page), "utf-8")

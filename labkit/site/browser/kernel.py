@@ -73,7 +73,7 @@ class Kernel:
 def load_ipython_extension(shell: Any) -> None:
     """Install the hooks."""
     kernel = Kernel(shell)
-    shell.Completer.use_jedi = False
+    shell.Completer.use_jedi, shell.rl_next_input = False, None
     shell.kernel.lite_transform_manager.cleanup_transforms.append(kernel.before_cell)
     shell.events.register("post_run_cell", kernel.after_cell)
     signal.signal(signal.SIGUSR1, kernel.tick)

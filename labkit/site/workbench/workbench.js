@@ -17,7 +17,7 @@ async function until(condition) {
 }
 
 function showWaiting() {
-  const text = "Python is starting in your browser. The first visit downloads about 15 MB.";
+  const text = "Python is starting in your browser. The first visit downloads about 14 MB.";
   const panel = element(
     "aside",
     { id: "labkit-waiting" },

@@ -1,0 +1,188 @@
+"""A sample of the stock course as a site: under a path prefix, with every other host blocked."""
+
+import json
+import re
+import zipfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, BrowserContext, Page, expect
+
+from labkit.catalog import cells, read_course
+from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
+from tests.harness.courses import labkit
+from tests.harness.lab import REPOSITORY
+from tests.harness.site import Host, Workbench, hosted
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+
+COURSE = read_course(REPOSITORY)
+WELCOME, RPC = "notebooks/01-welcome.ipynb", "exercises/02-rpc/rpc.ipynb"
+MISSING_LISTING = r"404.*/lite/api/"  # JupyterLite asks the host about folders that exist only in the browser
+
+
+@pytest.fixture(scope="module")
+def host(browser: Browser, tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Host]:
+    site = tmp_path_factory.mktemp("site")
+    sample = [f"--only={name}" for name in (1, 3, 6, "rpc")]
+    result = labkit("site", site, "--course", REPOSITORY, "--cache", pytestconfig.cache.mkdir("site"), *sample)
+    assert result.exit_code == 0, result.output
+    with hosted(site) as host:
+        yield host
+
+
+@pytest.fixture
+def start_browser(
+    browser: Browser, chromium_path: str, guard: PageGuard, tmp_path: Path
+) -> Iterator[Callable[[str], Page]]:
+    """Ends the previous browser process, and starts another with the profile of this name."""
+    running: list[BrowserContext] = []
+
+    def start(profile: str) -> Page:
+        while running:
+            running.pop().close()
+        launch = browser.browser_type.launch_persistent_context
+        running.append(launch(tmp_path / profile, executable_path=chromium_path, args=CHROMIUM_FLAGS))
+        guard.watch(running[0])
+        return running[0].new_page()
+
+    guard.allow(MISSING_LISTING)
+    yield start
+    for context in running:
+        context.close()
+
+
+def solved_cells(path: Path) -> dict[str, str]:
+    return {cell.id: cell.source for cell in cells.read(path).cells if cells.has_solution(cell.source)}
+
+
+def test_the_landing_page_plays_by_itself_within_500_kb_even_uncompressed(host: Host, page: Page) -> None:
+    host.sent.clear()
+    page.goto(host.url)
+    expect(page.frame_locator(".film").locator(".lk-play")).to_have_attribute("aria-label", "Pause")
+    assert sum((host.folder / path).stat().st_size for path, _ in host.sent) < 500_000
+
+
+def test_a_unit_hides_each_answer_until_a_prediction_and_its_replays_share_a_player(host: Host, page: Page) -> None:
+    host.sent.clear()
+    page.goto(f"{host.url}notebooks/01-welcome.html")
+    question = page.locator("#cell-asleep")
+    expect(question.get_by_text("The answer is").first).to_be_hidden()
+    expect(question.get_by_text("Explanation", exact=True)).to_be_hidden()
+    question.locator("summary", has_text="a minute").click()
+    expect(question.get_by_text("You predicted “a minute”. The answer is “no time is enough”.")).to_be_visible()
+    for cell in ("opening", "break"):  # a replay, and a live view that nobody has played
+        page.locator(f"#cell-{cell}").scroll_into_view_if_needed()
+        replay = page.frame_locator(f"#cell-{cell} iframe")
+        replay.locator(".lk-play").click()
+        expect(replay.locator(".lk-words")).to_contain_text("hears the rumour")
+    assert len([path for path, _ in host.sent if "player" in path]) == 1
+    assert "reference code" not in page.content()
+
+
+def test_pages_fit_a_phone(host: Host, page: Page) -> None:
+    page.set_viewport_size({"width": 375, "height": 700})
+    for path in ("index", "notebooks/index", "notebooks/06-clocks-and-causes", "docs/glossary", "api/labkit"):
+        page.goto(f"{host.url}{path}.html")
+        assert page.evaluate("document.documentElement.scrollWidth") <= 375, path
+
+
+def test_no_file_of_the_site_has_the_solution_to_a_lab(host: Host) -> None:
+    lines = [line.strip() for source in solved_cells(COURSE.lab("rpc").solved).values() for line in source.split("\n")]
+    public = COURSE.lab("rpc").notebook.read_text("utf-8")
+    secret = max((line for line in lines if not re.search(r"""["'<>&#]""", line) and line not in public), key=len)
+    files = [path for path in host.folder.rglob("*") if path.is_file()]
+    assert not [path for path in files if secret.encode() in path.read_bytes() or "solutions" in str(path.parts[-3:])]
+    with zipfile.ZipFile(next(host.folder.glob("lite/pyodide/labkit-*.whl"))) as wheel:
+        assert not [name for name in wheel.namelist() if name.startswith("labkit/stock/")]
+
+
+def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
+    host: Host, start_browser: Callable[[str], Page], tmp_path: Path
+) -> None:
+    lite = Workbench(start_browser("laptop"))
+    lite.page.goto(host.url)
+    host.sent.clear()
+    lite.page.get_by_text("Start in your browser").click()
+    expect(lite.page.frame_locator("#labkit-waiting iframe").locator(".lk-play")).to_be_visible()
+    lite.wait(WELCOME)
+    assert "Will everyone hear the rumour?" in lite.run("opening")
+    assert sum(size for _, size in host.sent) <= 16_000_000
+    expect(lite.page.locator("#labkit-waiting")).to_have_count(0)
+    complete_the_unit(lite)
+    lite.open(RPC)
+    complete_the_lab(lite)
+
+    lite = Workbench(start_browser("laptop"))
+    lite.page.goto(f"{host.url}lite/lab/index.html?path={RPC}")
+    lite.page.wait_for_function("path => window.jupyterapp?.shell.currentWidget?.context?.isReady")
+    with lite.page.expect_download() as download:
+        lite.page.get_by_role("button", name="Export work").click()
+    download.value.save_as(tmp_path / "work.zip")
+    with zipfile.ZipFile(tmp_path / "work.zip") as work:
+        assert work.testzip() is None and "exercises/passed/rpc.py" in work.namelist()
+        assert cells.sources(json.loads(work.read(RPC))) == cells.read_sources(COURSE.lab("rpc").solved)
+
+    lite = Workbench(start_browser("library"))
+    lite.page.goto(f"{host.url}lite/lab/index.html?path={WELCOME}")
+    lite.wait(WELCOME)
+    lite.page.on("dialog", lambda dialog: dialog.accept())
+    lite.page.locator("#labkit-buttons input").set_input_files(tmp_path / "work.zip")
+    expect(lite.page.get_by_text(re.compile(r"Imported \d+ files"))).to_be_visible()
+    assert "YOUR CODE HERE" not in lite.source("chatterbox")
+    progress = lite.run("opening", "from labkit.course import overview\noverview()")
+    assert "✓ 2 of 2 tasks, 1 of 2 predictions" in progress and "✓ 10 of 10 points" in progress
+
+
+def complete_the_unit(lite: Workbench) -> None:
+    solutions = solved_cells(COURSE.units[0].solved)
+    for cell in ("village", "thousand"):
+        lite.run(cell)
+    lite.page.get_by_role("button", name="500", exact=True).click()
+    expect(lite.page.locator(".labkit-widget").get_by_text("You predicted 500")).to_be_visible()
+    for cell in ("chatterbox", "rumour", "bob", "ada", "patience", "break"):
+        lite.run(cell, solutions.get(cell))
+    lite.page.locator(".labkit-live .lk-play").click()
+    expect(lite.page.locator(".labkit-live .lk-words")).to_contain_text("hears the rumour")
+    endless = "class Stuck(Node):\n    def start(self):\n        while True: pass\n\nCluster(Stuck, size=1).run(1)"
+    assert "is there an endless loop?" in lite.run("village", endless)
+    impatient = "import labkit.site.browser.kernel as kernel\nkernel.PATIENCE = 1\nwhile True: pass"
+    assert "is there an endless loop?" in lite.run("village", impatient)
+    with lite.page.expect_popup() as book:
+        lite.page.locator("a[href$='glossary.md#deterministic']").click()
+    assert book.value.url.endswith("/docs/glossary.html#deterministic")
+    book.value.close()
+    lite.wait_saved()
+
+
+def complete_the_lab(lite: Workbench) -> None:
+    lite.run("model", "import os\nos.environ['LABKIT_ADVERSARY_RUNS'] = '5'")
+    lite.run("given")
+    for cell, source in solved_cells(COURSE.lab("rpc").solved).items():
+        lite.run(cell, source)
+    assert "saved in exercises/passed/rpc.py" in lite.run("check")
+    lite.wait_saved()
+    assert f"and in the file {RPC}" in lite.run("submit")
+    lite.run("play", "from labkit.course import continue_from\ncontinue_from('rpc', 'Store')")
+    assert "class Store" in lite.source("play")
+    lite.run("play", "")
+    lite.wait_saved()
+
+
+def test_units_run_to_their_end_without_sockets_and_matplotlib(host: Host, page: Page, guard: PageGuard) -> None:
+    guard.allow(MISSING_LISTING)
+    page.goto(f"{host.url}notebooks/03-sockets.html")
+    expect(page.locator("#cell-chat-tcp")).to_contain_text("over TCP: I am not angry")
+    page.get_by_text("Open in your browser").click()
+    lite = Workbench(page)
+    lite.wait("notebooks/03-sockets.ipynb")
+    outputs = lite.run_all()
+    assert "This cell was skipped" in outputs["chat-tcp"] and "after the restart" in outputs["labkit-system"]
+    lite.open("notebooks/06-clocks-and-causes.ipynb")
+    lite.run_all()
+    lite.run("which")
+    page.get_by_role("button", name="Ann had", exact=True).click()
+    figure = page.locator(".labkit-widget").get_by_alt_text("The figure in the book")
+    expect(figure).to_have_attribute("src", f"{host.url}_media/06-clocks-and-causes-which-1.svg")
+    expect(figure).not_to_have_js_property("naturalWidth", 0)
