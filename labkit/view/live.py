@@ -11,6 +11,7 @@ import time
 import traceback
 import uuid
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Any
 
 import anywidget
@@ -124,13 +125,13 @@ class LiveView(anywidget.AnyWidget):
     def preview(self) -> Replay:
         """A replay for a page without a kernel. If the view opens at the present, it shows what Play would show."""
         opens = float(self._open_at or 0.0)
-        if self._stays or self._stop is not None:
-            replay = self.recording(opens)
-        else:
-            later, limit = self._cluster.fork(), len(self._cluster.trace) + PREVIEW_EVENTS
-            later.run(until=lambda _: len(later.trace) > limit or not later.loop.heap, limit=PREVIEW_SECONDS)
-            options = {"speed": self.speed, "views": self.views, "layout": self.header["layout"]}
-            replay = Replay(later, at=opens, language=self.language or None, **options, **vars(self._focus))
+        replay = self.recording(opens)
+        if not self._stays and self._stop is None:
+            with suppress(LabkitError):  # a cluster that was changed from outside cannot be forked
+                later, limit = self._cluster.fork(), len(self._cluster.trace) + PREVIEW_EVENTS
+                later.run(until=lambda _: len(later.trace) > limit or not later.loop.heap, limit=PREVIEW_SECONDS)
+                options = {"speed": self.speed, "views": self.views, "layout": self.header["layout"]}
+                replay = Replay(later, at=opens, language=self.language or None, **options, **vars(self._focus))
         replay.live = None
         return replay
 

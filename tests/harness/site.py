@@ -97,12 +97,6 @@ class Workbench:
         }"""
         return str(self.page.evaluate(script, [cell, source]))
 
-    def run_all(self) -> dict[str, str]:
-        """Run every code cell, and return the outputs by the cells' ids. Fails if a cell raises or writes to stderr."""
-        outputs = {cell["id"]: self.run(cell["id"]) for cell in self.page.evaluate(CELLS)}
-        assert not [cell for cell in self.page.evaluate(CELLS) if cell["error"] or cell["stderr"]]
-        return outputs
-
     def source(self, cell: str) -> str:
         return str(next(one["source"] for one in self.page.evaluate(CELLS) if one["id"] == cell))
 

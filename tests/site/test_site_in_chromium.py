@@ -1,7 +1,9 @@
 """A sample of the stock course as a site: under a path prefix, with every other host blocked."""
 
 import json
+import os
 import re
+import subprocess
 import zipfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -42,8 +44,8 @@ def start_browser(
     def start(profile: str) -> Page:
         while running:
             running.pop().close()
-        launch = browser.browser_type.launch_persistent_context
-        running.append(launch(tmp_path / profile, executable_path=chromium_path, args=CHROMIUM_FLAGS))
+        options = {"executable_path": chromium_path, "args": CHROMIUM_FLAGS, "reduced_motion": "reduce"}  # less to draw
+        running.append(browser.browser_type.launch_persistent_context(tmp_path / profile, **options))
         guard.watch(running[0])
         return running[0].new_page()
 
@@ -116,7 +118,7 @@ def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
 
     lite = Workbench(start_browser("laptop"))
     lite.page.goto(f"{host.url}lite/lab/index.html?path={RPC}")
-    lite.page.wait_for_function("path => window.jupyterapp?.shell.currentWidget?.context?.isReady")
+    lite.page.wait_for_function("() => window.jupyterapp?.shell.currentWidget?.context?.isReady")
     with lite.page.expect_download() as download:
         lite.page.get_by_role("button", name="Export work").click()
     download.value.save_as(tmp_path / "work.zip")
@@ -149,6 +151,8 @@ def complete_the_unit(lite: Workbench) -> None:
     assert "is there an endless loop?" in lite.run("village", endless)
     impatient = "import labkit.site.browser.kernel as kernel\nkernel.PATIENCE = 1\nwhile True: pass"
     assert "is there an endless loop?" in lite.run("village", impatient)
+    lite.page.evaluate("jupyterapp.shell.currentWidget.content.activeCell.model.setMetadata('tags', ['needs-os'])")
+    assert "This cell was skipped" in lite.run("village")
     with lite.page.expect_popup() as book:
         lite.page.locator("a[href$='glossary.md#deterministic']").click()
     assert book.value.url.endswith("/docs/glossary.html#deterministic")
@@ -170,19 +174,14 @@ def complete_the_lab(lite: Workbench) -> None:
     lite.wait_saved()
 
 
-def test_units_run_to_their_end_without_sockets_and_matplotlib(host: Host, page: Page, guard: PageGuard) -> None:
-    guard.allow(MISSING_LISTING)
-    page.goto(f"{host.url}notebooks/03-sockets.html")
-    expect(page.locator("#cell-chat-tcp")).to_contain_text("over TCP: I am not angry")
-    page.get_by_text("Open in your browser").click()
-    lite = Workbench(page)
-    lite.wait("notebooks/03-sockets.ipynb")
-    outputs = lite.run_all()
-    assert "This cell was skipped" in outputs["chat-tcp"] and "after the restart" in outputs["labkit-system"]
-    lite.open("notebooks/06-clocks-and-causes.ipynb")
-    lite.run_all()
-    lite.run("which")
-    page.get_by_role("button", name="Ann had", exact=True).click()
-    figure = page.locator(".labkit-widget").get_by_alt_text("The figure in the book")
-    expect(figure).to_have_attribute("src", f"{host.url}_media/06-clocks-and-causes-which-1.svg")
-    expect(figure).not_to_have_js_property("naturalWidth", 0)
+def test_units_run_to_their_end_in_pyodide_without_sockets_and_matplotlib(host: Host) -> None:
+    command = ["node", Path(__file__).with_name("run_in_pyodide.mjs"), host.folder]
+    done = subprocess.run(command, env=os.environ | {"OUTPUTS": "1"}, capture_output=True, text=True, check=False)
+    reports = {Path(report["path"]).stem: report for report in map(json.loads, done.stdout.splitlines())}
+    assert [report["errors"] for report in reports.values()] == [{}] * 4, done.stderr
+    sockets = reports["03-sockets"]["outputs"]
+    assert "This cell was skipped" in sockets["chat-tcp"] and "after the restart" in sockets["labkit-system"]
+    assert "over TCP: I am not angry" in (host.folder / "notebooks/03-sockets.html").read_text("utf-8")
+    figure = "_media/06-clocks-and-causes-which-1.svg"
+    assert f'src="SITE/{figure}"' in reports["06-clocks-and-causes"]["outputs"]["which"]
+    assert (host.folder / figure).is_file()

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import dis
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from html import escape
 from importlib.machinery import ModuleSpec
 from types import ModuleType
@@ -50,17 +50,17 @@ class Blank:
 
 
 class Figure(Blank):
-    """A figure, which is displayed as the picture at `url`, or as a notice if that is empty."""
+    """A figure, which is displayed as the picture at `next_url()`, or as a notice if that is empty."""
 
-    def __init__(self, url: str):
+    def __init__(self, next_url: Callable[[], str]):
         super().__init__(self)
-        self.url, self.shown = url, False
+        self._next_url, self.closed = next_url, False
 
     def subplots(self, nrows: int = 1, ncols: int = 1, **options: Any) -> Blank:
         return Blank(self, nrows * ncols)
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
-        self.shown, url = True, escape(self.url)
+        self.closed, url = True, escape(self._next_url())
         picture = f'<a href="{url}" target="_blank"><img alt="The figure in the book" src="{url}"></a>' if url else ""
         notice = FROM_BOOK if url else NOT_DRAWN
         return {"text/html": f"{picture}<p><small>{notice}</small></p>", "text/plain": notice}
@@ -77,30 +77,34 @@ class MissingMatplotlib:
         self._urls = (self._site + figure for figure in figures)
 
     def figure(self, *arguments: Any, **options: Any) -> Figure:
-        self._figures.append(Figure(next(self._urls, "")))
+        self._figures.append(Figure(lambda: next(self._urls, "")))
         return self._figures[-1]
 
     def subplots(self, nrows: int = 1, ncols: int = 1, **options: Any) -> tuple[Figure, Blank]:
         figure = self.figure()
         return figure, figure.subplots(nrows, ncols)
 
+    def close(self, figure: Any = None) -> None:
+        for one in [figure] if isinstance(figure, Figure) else self._figures[-1:]:
+            one.closed = True
+
     def show(self) -> None:
         """Display the figures that the cell has not displayed itself, as a notebook does when a cell ends."""
         while self._figures:
-            if not (figure := self._figures.pop(0)).shown:
+            if not (figure := self._figures.pop(0)).closed:
                 display(figure)  # type: ignore[no-untyped-call]
 
     def _attribute(self, module: str, name: str) -> Any:
-        if module == "matplotlib.pyplot" and name in ("figure", "subplots", "show"):
+        if module == "matplotlib.pyplot" and name in ("figure", "subplots", "close", "show"):
             return getattr(self, name)
-        if module == "matplotlib.pyplot" and not name.startswith("_") and name not in ("close", "rcParams", "style"):
+        if module == "matplotlib.pyplot" and not name.startswith("_") and name not in ("rcParams", "style"):
             return Blank(self._figures[-1] if self._figures else self.figure())  # it draws in the current figure
         if (module, name) == ("matplotlib", "pyplot"):
             raise AttributeError(name)  # so that it is imported
         return getattr(Blank(), name)
 
     def find_spec(self, name: str, path: Any = None, target: Any = None) -> ModuleSpec | None:
-        provided = name.partition(".")[0] in ("matplotlib", "cycler")
+        provided = name.partition(".")[0] in ("matplotlib", "matplotlib_inline", "cycler")
         return ModuleSpec(name, self, is_package=True) if provided else None  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:

@@ -33,7 +33,7 @@ class Kernel:
         has_matplotlib = hasattr(pyodide_js.lockfile.packages, "matplotlib")
         self._missing = None if has_matplotlib else MissingMatplotlib(js.location.href.rpartition("lite/ext")[0])
         if self._missing:
-            sys.meta_path.append(self._missing)
+            sys.meta_path.insert(0, self._missing)
 
     async def before_cell(self, lines: list[str]) -> list[str]:
         """Return the code to run for a cell. JupyterLab sends the cell's metadata along with it."""
@@ -44,7 +44,8 @@ class Kernel:
             return [f"print({NEEDS_OS!r})\n"]
         if self._missing:
             self._missing.begin_cell(figures)
-        elif figures or DRAWS.search("".join(lines)):
+            return [line for line in lines if not line.startswith("%matplotlib")]
+        if figures or DRAWS.search("".join(lines)):
             await pyodide_js.loadPackage("matplotlib", messageCallback=js.console.log)
         return lines
 

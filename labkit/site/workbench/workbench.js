@@ -30,7 +30,8 @@ function showWaiting() {
 
 /** @param {any} app */
 function addButtons(app) {
-  const notify = (message, type) => app.commands.execute("apputils:notify", { message, type, options: { autoClose: 8000 } });
+  const notify = (message, type) =>
+    app.commands.execute("apputils:notify", { message, type, options: { autoClose: 8000 } });
   const chooser = element("input", { type: "file", accept: ".zip", hidden: true });
   chooser.onchange = async () => {
     const [file] = chooser.files;

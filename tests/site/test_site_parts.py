@@ -1,0 +1,150 @@
+"""The parts of `labkit site` that need neither a download nor a browser."""
+
+import json
+import sys
+import zipfile
+from pathlib import Path
+
+import nbformat
+import pytest
+
+from labkit.catalog import CourseError, read_course, use_course
+from labkit.course import handout
+from labkit.site import api, book, execution, links, pyodide, tools
+from labkit.site.browser.figures import NOT_DRAWN, MissingMatplotlib
+from tests.harness.courses import labkit, replace_in
+from tests.harness.lab import REPOSITORY
+
+
+def write(folder: Path, files: dict[str, str]) -> Path:
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text, "utf-8")
+    return folder
+
+
+def resolved(tmp_path: Path, html: str) -> str:
+    site = write(tmp_path / "site", {"notebooks/a.html": html, "docs/terms.html": '<a id="some-term"></a>'})
+    sources = write(tmp_path / "sources", {"notebooks/data.csv": "1"})
+    links.resolve(site, sources, write(tmp_path / "course", {"solutions/a.ipynb": "", "private.png": ""}))
+    return (site / "notebooks/a.html").read_text("utf-8")
+
+
+def test_links_lead_to_pages_and_public_files_and_never_to_private_ones(tmp_path: Path) -> None:
+    html = '<a href="../docs/terms.md#Some-term"></a><a href="data.csv"></a><a href="../solutions/a.ipynb"></a>'
+    assert resolved(tmp_path, html) == (
+        '<a href="../docs/terms.html#some-term"></a><a href="data.csv"></a><a title="Not on this site"></a>'
+    )
+    assert (tmp_path / "site/notebooks/data.csv").is_file() and not (tmp_path / "site/solutions").exists()
+
+
+@pytest.mark.parametrize(
+    ("html", "problem"),
+    [
+        ('<a href="b.ipynb">', "leads to no file"),
+        ("<a href='../docs/terms.md#other'>", "leads to no heading"),
+        ('<a href="/docs/terms.md">', "under a path prefix"),
+        ('<img src="//example.org/a.png">', "another host"),
+        ('<img src="../private.png">', "no file that is handed out"),
+    ],
+)
+def test_a_bad_link_is_an_error_that_names_its_page(tmp_path: Path, html: str, problem: str) -> None:
+    with pytest.raises(CourseError, match=f"notebooks/a: .*{problem}"):
+        resolved(tmp_path, html)
+
+
+def test_the_index_puts_every_guide_into_one_of_four_parts_and_an_unlisted_page_is_kept() -> None:
+    guides = [f"docs/{path.name}" for path in (REPOSITORY / "docs").glob("*.md")]
+    found = book.sections((REPOSITORY / book.GUIDES).read_text("utf-8"), [*guides, "syllabus.md"])
+    assert list(found) == ["Tutorials", "How-to guides", "Reference", "Explanation", "More"]
+    assert found["More"] == ["syllabus.md"], "list these in docs/index.md"
+
+
+def test_a_docstring_becomes_a_list_of_parameters_and_keeps_its_example() -> None:
+    text = "Run *it*.\n\na, b_c: `x`s in\n    seconds. Note: no. Raises KeyError. As in::\n\n    run(1)"
+    assert api.as_rst(text, {"a", "b_c"}).split("\n\n") == [
+        r"Run \*it\*.", r"- **a, b_c**: \ ``x``\ s in seconds. Note: no.", "Raises KeyError. As in:", "::", "    run(1)",
+    ]  # fmt: skip
+
+
+def test_without_matplotlib_a_cell_runs_on_and_its_figures_come_from_the_book(monkeypatch: pytest.MonkeyPatch) -> None:
+    missing = MissingMatplotlib("site/")
+    missing.begin_cell(["first.svg"])
+    figure, axes = missing.subplots(1, 3)
+    (line,) = axes[0].plot([1, 2])
+    low, high = line.axes.get_ylim()
+    assert (high - low).figure is figure and len(list(zip(axes, "abcd", strict=False))) == 3
+    assert 'src="site/first.svg"' in figure._repr_mimebundle_()["text/html"]
+    missing.figure()
+    shown: list[str] = []
+    module = sys.modules[MissingMatplotlib.__module__]
+    monkeypatch.setattr(module, "display", lambda one: shown.append(one._repr_mimebundle_()["text/plain"]))
+    missing.show()
+    assert shown == [NOT_DRAWN]
+
+
+def test_the_full_distribution_adds_matplotlib_with_its_dependencies_but_not_to_the_first_download(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    depends = dict.fromkeys([*pyodide.LOCKED, "numpy", "scipy"], ()) | {"matplotlib": ("NumPy",)}
+    packages = {name: {"version": "1", "file_name": f"{name}.whl", "depends": depends[name]} for name in depends}
+    lock = json.dumps({"info": {"python": f"{pyodide.PYTHON}.0", "abi_version": "0"}, "packages": packages})
+    files = dict.fromkeys([*pyodide.RUNTIME, *(f"{name}.whl" for name in depends)], "") | {pyodide.LOCK: lock}
+
+    def empty_wheel(cache: Path, name: str, *rest: str) -> Path:
+        zipfile.ZipFile(file := tmp_path / f"{name.replace('-', '_')}-1-py3-none-any.whl", "w").close()
+        return file
+
+    monkeypatch.setattr(tools, "wheel", empty_wheel)
+    pyodide.assemble(tmp_path / "out", tmp_path, write(tmp_path / "full", files))
+    listed = json.loads((tmp_path / "out" / pyodide.LOCK).read_bytes())["packages"]
+    assert all((tmp_path / "out" / entry["file_name"]).is_file() for entry in listed.values())
+    assert set(listed) - {"labkit", *listed["labkit"]["depends"]} == {"matplotlib", "numpy"}
+
+
+def test_the_workflow_downloads_the_pyodide_that_the_build_expects() -> None:
+    for file in (".github/workflows/pages.yml", "docs/site.md"):
+        assert pyodide.VERSION in (REPOSITORY / file).read_text("utf-8")
+
+
+def test_a_foreign_folder_and_an_unknown_unit_are_refused(tmp_path: Path) -> None:
+    result = labkit("site", write(tmp_path, {"thesis.txt": "mine"}))
+    assert result.exit_code == 2 and "is not a site" in result.output
+    result = labkit("site", tmp_path / "site", "--week", 1, "--only", 9)
+    assert result.exit_code == 2 and "no unit or lab '9' up to week 1. Choose among: 1, 2, rpc." in result.output
+
+
+@pytest.mark.slow
+def test_a_warning_fails_the_book(tmp_path: Path) -> None:
+    sources = write(tmp_path / "book", {"index.md": "# Title\n\n```{nonsense}\n```\n", "_extra/file": ""})
+    with pytest.raises(CourseError, match=r"index\.md:3: WARNING: Unknown directive"):
+        book.render(sources, tmp_path / "site", "Title")
+
+
+@pytest.mark.slow
+def test_the_book_of_another_course_has_its_included_files_and_no_private_ones(tmp_path: Path) -> None:
+    labkit("course", "new", tmp_path / "course")
+    labkit("lab", "new", "largest", "--course", tmp_path / "course")
+    write(tmp_path / "course", {"docs/exam.md": "# Exam", "docs/rules.md": "# Rules"})
+    replace_in(tmp_path / "course/course.toml", "include = []", 'include = ["docs/rules.md"]')
+    handout.write(use_course(tmp_path / "course"), tmp_path / "handout")
+    public = read_course(tmp_path / "handout")
+    book.write_sources(public, public.entries, {}, tmp_path / "book")
+    assert "docs/rules.md" in (tmp_path / "book/index.md").read_text("utf-8")
+    assert not (tmp_path / "book/docs/exam.md").exists()
+    page = (tmp_path / "book/exercises/01-largest/largest.md").read_text("utf-8")
+    assert "YOUR CODE HERE" in page and "BEGIN SOLUTION" not in page
+
+
+@pytest.mark.slow
+def test_a_unit_is_executed_again_only_when_its_code_has_changed(tmp_path: Path) -> None:
+    notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell("import labkit.units.one.helper")])
+    files = {"course.toml": 'units = [{number = 1, name = "one"}]', "notebooks/01-one.ipynb": nbformat.writes(notebook)}
+    course = read_course(write(tmp_path / "course", files | {"notebooks/support/01-one/helper.py": "print('hello')"}))
+    reports: list[str] = []
+    for _ in range(2):
+        (executed,) = execution.executed_units(course, course.entries, tmp_path / "cache", reports.append).values()
+    assert executed.cells[0].outputs[0].text == "hello\n" and len(reports) == 1
+    write(course.root, {"notebooks/support/01-one/helper.py": "1 / 0"})
+    with pytest.raises(CourseError, match=r"(?s)01-one\.ipynb does not run to its end.*ZeroDivisionError"):
+        execution.executed_units(course, course.entries, tmp_path / "cache", reports.append)
