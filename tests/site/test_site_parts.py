@@ -61,9 +61,9 @@ def test_the_index_puts_every_guide_into_one_of_four_parts_and_an_unlisted_page_
 
 
 def test_a_docstring_becomes_a_list_of_parameters_and_keeps_its_example() -> None:
-    text = "Run *it*.\n\na, b_c: `x`s in\n    seconds. Note: no. Raises KeyError. As in::\n\n    run(1)"
+    text = "Run *it*.\n\na, b_c: `x`s in\n    s. Note: no. Raises KeyError. As in::\n\n    run(1)"
     assert api.as_rst(text, {"a", "b_c"}).split("\n\n") == [
-        r"Run \*it\*.", r"- **a, b_c**: \ ``x``\ s in seconds. Note: no.", "Raises KeyError. As in:", "::", "    run(1)",
+        r"Run \*it\*.", r"- **a, b_c**: \ ``x``\ s in s. Note: no.", "Raises KeyError. As in:", "::", "    run(1)",
     ]  # fmt: skip
 
 

@@ -10,6 +10,6 @@
       next = Date.now() + 200;
       return signal;
     },
-    set 0(_) {},
+    set 0(_) {/* Pyodide clears the buffer after each signal */},
   };
 });
