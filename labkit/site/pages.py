@@ -89,6 +89,9 @@ class Page:
             return
         if not cell.metadata.get("jupyter", {}).get("source_hidden"):
             yield _fenced("ipython3", cell.source)
+        if len(cell.outputs) == 1 and (text := cell.outputs[0].get("data", {}).get("text/markdown")):
+            yield text  # as part of the page, its code is highlighted
+            return
         html = "".join(map(_html, cell.outputs))
         if isinstance(self.entry, Lab) and re.search(r"^system_model\(", cell.source, re.MULTILINE):
             html = system_model(self.entry.name).html

@@ -37,12 +37,13 @@ html_copy_source = html_show_copyright = False
 html_math_renderer = "mathml"
 
 _MATH = re.compile(r'<(span|div) class="math">(?:\\\(|\$\$)(.*?)(?:\\\)|\$\$)</\1>', re.DOTALL)
+_DOLLARS = re.compile(r"\$(?! )([^$<\n]+)(?<! )\$")
 
 
 def _mathml(tex: str, block: bool) -> str:
     """A formula as MathML, which needs no script. One that docutils cannot convert stays TeX."""
     try:
-        return str(tex2mathml(tex, as_block=block))
+        return str(tex2mathml(re.sub(r"\\dots\b", r"\\ldots", tex), as_block=block))
     except MathError:
         return f'<code class="tex">{escape(tex)}</code>'
 
@@ -61,6 +62,8 @@ def _adapt(app: Any, document: nodes.document) -> None:
         reference.attributes.pop("refspecific", None)  # or a type would link to any class of the same name
     for output in document.findall(nodes.raw):
         html = _MATH.sub(lambda found: _mathml(unescape(found[2]), found[1] == "div"), output.astext())
+        if "no-search" not in output["classes"]:  # HTML in a Markdown cell, which Jupyter typesets too
+            html = _DOLLARS.sub(lambda found: _mathml(unescape(found[1]), False), html)
         output[:] = [nodes.Text(html)]
 
 
