@@ -37,7 +37,7 @@ jobs:
       - run: pip install '.[site]'
       # The stock course's answers are public. For a graded course, remove --self-study, and consider --week.
       - run: labkit site build/site --self-study --pyodide "$RUNNER_TEMP/pyodide"
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v3 # v4 leaves out hidden folders, such as .solutions
         with:
           path: build/site
 

@@ -30,7 +30,7 @@ def new_course(folder: Path, source: Path | None = None) -> Course:
     _refuse_existing(folder / name for name in files)
     _create({folder / name: content for name, content in files.items()})
     if not (folder / ".gitignore").exists():  # so that no secret and no mark is committed by accident
-        _create({folder / ".gitignore": f"{handout.KEY}\ngrades/\nlabkit-work/\n".encode()})
+        _create({folder / ".gitignore": f"{handout.KEY}\nbuild/\ngrades/\nlabkit-work/\n".encode()})
     course = use_course(folder)
     release.release(course)
     return course

@@ -7,6 +7,7 @@ import re
 import shutil
 import sys
 from collections.abc import Mapping, Sequence
+from html import escape
 from pathlib import Path
 from typing import Any
 
@@ -104,6 +105,6 @@ def _front_pages(course: Course, pages: Sequence[Page], guides: dict[str, list[s
 def render(sources: Path, target: Path, title: str) -> None:
     """Render the book to HTML. Raises `CourseError` with Sphinx's warnings, if there are any."""
     options = ("-q", "-W", "--keep-going", "--no-color", "-c", HERE / "theme", "-d", sources.with_name("doctrees"))
-    titles = ("-D", f"project={title}", "-D", f"html_title={title}")
+    titles = ("-D", f"project={title}", "-D", f"html_title={escape(title)}")
     extra = ("-D", f"html_extra_path={sources / '_extra'}")
     tools.run("build the book", sys.executable, "-m", "sphinx", *options, *titles, *extra, ".", target, folder=sources)
