@@ -17,13 +17,14 @@ from typing import Any
 
 import networkx as nx
 
+from labkit.check.anomalies import Anomaly, Dependency
 from labkit.check.operation import show
-from labkit.check.versions import Anomaly, Dependency, Txn, VersionHistory
+from labkit.check.versions import Txn, VersionHistory
 
 KINDS = ("ww", "wr", "rw", "process", "realtime")
 
-MOST = 8  # cycles reported under one name
 LOOKED_AT = 300  # cycles among which the shortest are chosen
+TRIED = 1_000  # paths that are tried for them; one that gives no cycle of the kind sought counts as an empty cycle
 
 
 def dependencies(facts: VersionHistory) -> nx.DiGraph:
@@ -116,12 +117,12 @@ def _named(whole: nx.DiGraph, extra: tuple[str, ...]) -> Iterator[tuple[str, Cyc
 
 def _first_of(candidates: Iterable[Cycle]) -> list[Cycle]:
     """The shortest of the first cycles, no two of them among the same transactions."""
-    chosen: list[tuple[set[int], Cycle]] = []
-    for cycle in sorted(itertools.islice(candidates, LOOKED_AT), key=len):
-        members = {a for a, *_ in cycle}
-        if not any(other & members for other, _ in chosen):
-            chosen.append((members, cycle))
-    return [cycle for _, cycle in chosen[:MOST]]
+    chosen, taken = [], set[int]()
+    for cycle in sorted(itertools.islice(filter(None, itertools.islice(candidates, TRIED)), LOOKED_AT), key=len):
+        if taken.isdisjoint(members := {a for a, *_ in cycle}):
+            chosen.append(cycle)
+            taken |= members
+    return chosen
 
 
 def _without_anti(graph: nx.DiGraph, first: str) -> Iterator[Cycle]:
@@ -130,7 +131,7 @@ def _without_anti(graph: nx.DiGraph, first: str) -> Iterator[Cycle]:
         inside = graph.subgraph(group)
         for a, b, data in inside.edges(data=True) if len(group) > 1 else ():
             if first in data["why"]:
-                yield _walk(graph, [a, *nx.shortest_path(inside, b, a)], {0: first})
+                yield _walk(graph, [a, *nx.shortest_path(graph, b, a)], {0: first})
 
 
 def _walk(graph: nx.DiGraph, nodes: list[int], kinds: dict[int, str]) -> Cycle:
@@ -177,11 +178,10 @@ def _far_apart(graph: nx.DiGraph, reads: nx.DiGraph, anti: list[tuple[int, int]]
         for a, b, data in inside.edges(data=True) if len(group) > 1 else ():
             if len(data["by"]) == 3:
                 nodes = [a]
-                for x, y in itertools.pairwise([a, *nx.shortest_path(inside, b, a)]):
+                for x, y in itertools.pairwise([a, *nx.shortest_path(steps, b, a)]):
                     nodes += steps.edges[x, y]["by"][1:]
                 anti_at = {n: "rw" for n, (x, y) in enumerate(itertools.pairwise(nodes)) if not reads.has_edge(x, y)}
-                if len(anti_at) > 1:
-                    yield _walk(graph, nodes, anti_at)
+                yield _walk(graph, nodes, anti_at) if len(anti_at) > 1 else []
 
 
 def _adjacent(graph: nx.DiGraph, anti: list[tuple[int, int]]) -> Iterator[Cycle]:
@@ -192,8 +192,7 @@ def _adjacent(graph: nx.DiGraph, anti: list[tuple[int, int]]) -> Iterator[Cycle]
     for a, b in anti:
         for c in follows.get(b, ()):
             way = [a] if c == a else nx.shortest_path(graph, c, a)
-            if b not in way:
-                yield _walk(graph, [a, b, *way], {0: "rw", 1: "rw"})
+            yield _walk(graph, [a, b, *way], {0: "rw", 1: "rw"}) if b not in way else []
 
 
 def _explain(facts: VersionHistory, cycle: Cycle, name: str, suffix: str) -> Anomaly:
@@ -202,19 +201,32 @@ def _explain(facts: VersionHistory, cycle: Cycle, name: str, suffix: str) -> Ano
     cycle = cycle[start:] + cycle[:start]
     steps = tuple(_step(facts, *edge) for edge in cycle)
     names = tuple(step.source for step in steps)
-    keys = {why[0] for _, _, kind, why in cycle if kind in ("ww", "wr", "rw")}
-    alone = {kind for _, _, kind, _ in cycle} <= {"ww", "wr", "rw"}
-    alias = {"G0": "write cycle", "G1c": "circular information flow"}.get(name, "") if alone else ""
-    if name == "G-single" and alone:
-        kinds = sorted(kind for _, _, kind, _ in cycle)
-        alias = "lost update" if len(keys) == 1 and kinds == ["rw", "ww"] and _both_read(facts, cycle) else "read skew"
-    elif name == "G-nonadjacent" and alone:
-        two = sorted(kind for _, _, kind, _ in cycle) == ["rw", "rw", "wr", "wr"]
-        alias = "long fork" if two and len(keys) == 2 else ""
-    elif name == "G2-item" and alone and len(cycle) == 2:
-        alias = "write skew" if len(keys) == 2 else ""
+    alias = _common_name(facts, cycle, name)
     around = " before ".join([*names, names[0]])
+    name = "G2" if alias == "write skew on a predicate" else name
     return Anomaly(name + suffix, alias, names, f"{around}: no order can satisfy this cycle", steps)
+
+
+def _common_name(facts: VersionHistory, cycle: Cycle, name: str) -> str:
+    kinds = sorted(kind for _, _, kind, _ in cycle)
+    keys = {why[0] for _, _, kind, why in cycle if kind in ("ww", "wr", "rw")}
+    if not set(kinds) <= {"ww", "wr", "rw"}:
+        return "stale read" if name == "G-single" and not {"ww", "wr"} & set(kinds) else ""
+    if len(keys) == 1 and kinds in (["rw", "ww"], ["rw", "rw"]) and _both_read(facts, cycle):
+        return "lost update"
+    if name == "G-single":
+        if kinds == ["rw", "wr"] and len(keys) == 2:
+            (reader, _, _, (missed, *_)), (_, _, _, (seen, *_)) = sorted(cycle, key=lambda edge: edge[2])
+            order = [key for f, key, _ in facts.txns[reader - 1].steps if f == "r"]
+            return "observed transaction vanishes" if order.index(seen) < order.index(missed) else "read skew"
+        return "read skew" if len(keys) > 1 else "non-repeatable read" if kinds == ["rw", "wr"] else ""
+    if name == "G-nonadjacent":
+        return "long fork" if kinds == ["rw", "rw", "wr", "wr"] and len(keys) == 2 else ""
+    if name == "G2-item" and len(cycle) == 2 and len(keys) == 2:
+        # Where some rows exist from the start, to find that another does not is the simplest query by a predicate.
+        inserts = facts.initial and all(key not in facts.initial and old is None for *_, (key, old, _) in cycle)
+        return "write skew on a predicate" if inserts else "write skew"
+    return {"G0": "write cycle", "G1c": "circular information flow"}.get(name, "")
 
 
 def _both_read(facts: VersionHistory, cycle: Cycle) -> bool:

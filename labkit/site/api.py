@@ -16,7 +16,7 @@ INDEX = "api/index.rst"
 _MODULES = (
     "labkit", "labkit.course", "labkit.check", "labkit.explore", "labkit.shared_memory", "labkit.transport",
     "labkit.view", "labkit.view.director", "labkit.view.figures", "labkit.view.figures.style", "labkit.display",
-    "labkit.authoring", "labkit.authoring.key_value",
+    "labkit.authoring", "labkit.authoring.key_value", "labkit.testbed",
 )  # fmt: skip
 
 
