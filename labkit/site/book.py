@@ -33,7 +33,7 @@ def film() -> Cluster:
     """The run on the landing page: n3 is elected, x = 7 is committed, and n3 crashes."""
     cluster = Cluster(RaftLog, size=5, seed=6, title="Raft")
     cluster.run(0.35)
-    leader = next(id for id, node in cluster.nodes.items() if node.role == "leader")
+    leader = next(id for id, node in cluster.nodes.items() if vars(node)["role"] == "leader")
     cluster.client("c1").call(leader, Put(key="x", value=7, serial=1))
     cluster.run(0.08)
     cluster.crash(leader)
