@@ -36,13 +36,14 @@ def rush_hour(find: Callable[[str], Any]) -> tuple[str, Trace]:
     )
     recovered = rivals[-1].time < ended + 1.0 and past.state[rivals[-1].node]["role"] != "leader"
     assert recovered, (
-        "There were two leaders, but the shop has not recovered a second later. Restore the link, and do not leave "
-        "messages in flight for that long."
+        "There were two leaders, but the shop has not recovered a second later. Restore the link, and use a latency "
+        "of well under a second: messages that are already in flight stay slow."
     )
     first = rivals[0]
     cluster.trace.mark(first.seq, f"{first.node} and n5 are both leaders")
     return (
-        f"{first.node} became a leader while n5 was still one, although nothing crashed and no message was lost.",
+        f"{first.node} became a leader while n5 was still one, although nothing crashed and no message was lost. "
+        "The shop recovered because their messages to each other did arrive in the end.",
         cluster.trace,
     )
 
