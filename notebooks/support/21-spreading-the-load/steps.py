@@ -62,7 +62,7 @@ def two_looks(find: Callable[[str], Any]) -> str:
         return chosen
 
     mean, blind = (fmean(simulate(policy, SERVERS, LOAD, ORDERS).times) for policy in (counted, at_random))
-    said = f"An order takes {mean:.1f} s with your policy, and {blind:.1f} s with a random server."
+    said = f"In the first two minutes, an order takes {mean:.1f} s with your policy, and {blind:.1f} s at random."
     if mean > GOOD:
         used = len({chosen for _, chosen in looks})
         assert used > SERVERS / 2, f"{said} Only {used} of the {SERVERS} servers get any orders."
