@@ -79,6 +79,10 @@ def test_a_wrong_answer_is_told_why(step, answer, said):
         judge(step, answer)
 
 
+def test_the_reported_goodput_does_not_exceed_the_capacity():
+    assert "the goodput is 10.0 requests a second" in judge("shed load", lambda waiting, now: waiting.pop())
+
+
 def test_the_live_shop_follows_its_control():
     async def orders_in_a_minute(load):
         (unit,) = (unit for unit in COURSE.units if unit.name == "spreading-the-load")

@@ -68,8 +68,11 @@ class Request(NamedTuple):
     deadline: float
 
 
-def serve(next_request: Callable[[list[Request], float], Any], load: float) -> Counter[str]:
-    """Simulate a server that can do 10 requests a second. Counts the requests that finish "in time" and "late"."""
+def serve(next_request: Callable[[list[Request], float], Any], load: float) -> tuple[Counter[str], float]:
+    """Simulate a server that can do 10 requests a second.
+
+    Returns how many requests finish "in time" and "late", and the seconds that have passed.
+    """
     random, arrival, now, waiting, outcomes = Random(1), 0.0, 0.0, list[Request](), Counter[str]()
     for _ in range(REQUESTS):
         arrival += random.expovariate(10 * load)
@@ -78,24 +81,26 @@ def serve(next_request: Callable[[list[Request], float], Any], load: float) -> C
             if (chosen := next_request(waiting, now)) is None:
                 break
             assert chosen in offered, f"next_request returned {chosen!r:.60}. Return a waiting request, or None."
-            assert chosen not in waiting, "The request that you return is still in `waiting`. Remove it."
+            assert chosen not in waiting, (
+                "The request that you return is still in `waiting`. Remove it from that list itself, not from a copy."
+            )
             now += chosen.work
             outcomes["in time" if now <= chosen.deadline else "late"] += 1
         now = max(now, arrival)
         waiting.append(Request(0.1, arrival + PATIENCE))
-    return outcomes
+    return outcomes, now
 
 
 def shedding(find: Callable[[str], Any]) -> str:
-    calm, surge = (serve(find("next_request"), load) for load in (0.6, 2.0))
-    share, goodput = calm["in time"] / REQUESTS, surge["in time"] / (REQUESTS / 2)
+    (calm, _), (surge, seconds) = (serve(find("next_request"), load) for load in (0.6, 2.0))
+    share, goodput = calm["in time"] / REQUESTS, surge["in time"] / (10 * seconds)
     assert share >= 0.97, f"At 60% load there is time for everybody, but only {share:.0%} are served in time."
     said = f"At twice the server's capacity, the goodput is {goodput * 10:.1f} requests a second"
     assert goodput >= 0.9 or surge["late"] < surge.total() / 10, (
         f"{said}: {surge['late'] / surge.total():.0%} of those that you serve finish after their deadlines. Will the "
         "client still be waiting when the work is done?"
     )
-    assert goodput >= 0.9, f"{said}, and 9 are possible. Do you return None while a request could still finish?"
+    assert goodput >= 0.9, f"{said}, and the target is 9. Do you return None while a request could still finish?"
     return f"{said}. At 60% load, {share:.0%} of the requests are served in time."
 
 
