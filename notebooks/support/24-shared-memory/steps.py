@@ -20,7 +20,7 @@ def worst_luck(find: Callable[[str], Any]) -> str:
     assert is_schedule, f"`worst_luck` returns {schedule!r}. It must return a list of the numbers 0 and 1."
     for me in (0, 1):
         steps = schedule.count(me)
-        assert steps == 2 * COINS, f"p{me} takes {steps} steps in your schedule, but it needs exactly {2 * COINS}."
+        assert steps == 2 * COINS, f"p{me} needs exactly {2 * COINS} steps, but your schedule gives it {steps}."
     left, every = play(till, 2, schedule, rounds=COINS).memory["x"], search(till, 2, rounds=COINS)
     assert left == min(every.outcomes("x")), f"Your schedule leaves {left} of the {2 * COINS} coins. It can be worse."
     return f"Only {left} coins are left, and no schedule leaves fewer. The same trick works with a million coins each."
@@ -41,9 +41,12 @@ def after_you(find: Callable[[str], Any]) -> str:
             if not all(any(step.op == "write" for step in steps) for steps in found.run.steps):
                 why = " A process entered without writing its flag. Does every `write` have its `await`?"
         elif found.property == NO_DEADLOCK.name:
-            idle = REMAINDER in found.run.phases
-            why = " The other process does not even want the lock." if idle else " Exactly one of them must give way."
-        raise AssertionError(f"{found.message}.{why} To see the schedule, run `search(Yielding, 2)` in a new cell.")
+            why = " Exactly one of them must give way, and keep its flag down while the other's is up."
+            if REMAINDER in found.run.phases:
+                why = " The other process does not even want the lock."
+        # After a failed check, `Yielding` is the reference code until the learner's cell is run again.
+        how = "To see the schedule, add `search(Yielding, 2)` at the end of your cell, and run it."
+        raise AssertionError(f"{found.message}.{why} {how}")
     assert result.complete, f"Your lock has more than {LIMIT:,} states. Does a variable or a flag keep growing?"
     return f"Mutual exclusion and deadlock freedom hold in all {result.states} states, for any number of rounds."
 
