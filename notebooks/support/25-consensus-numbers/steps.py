@@ -22,7 +22,10 @@ def _searched(program: Any, n: int, **options: Any) -> SearchResult:
     if (found := result.finding) is not None:
         inputs = ", ".join(f"p{me} proposes {value!r}" for me, value in enumerate(found.run.inputs))
         order = ", ".join(f"p{me}" for me in found.run.schedule)
-        raise AssertionError(f"{found.message}. In this run {inputs}" + f", and the steps are by {order}" * bool(order))
+        said = found.message.replace("they disagree", "The processes disagree")
+        if "decides True" in said or "decides False" in said:
+            said += ". Return the number 0 or 1, not a bool"
+        raise AssertionError(f"{said}. In this run {inputs}" + f", and the steps are by {order}" * bool(order))
     assert result.complete, f"The search gave up after {LIMIT:,} states. Can a process loop without ever finishing?"
     return result
 
