@@ -95,7 +95,7 @@ def _once(past: Past, step: Step) -> Finding | None:
     if identity in seen:
         if accepted and past.boots(node, since=seen[identity]):
             return Finding(f"{node} executes {named}, again after a restart", [node], "What survives a restart?")
-        hint = "Does `is_fresh` remember the packets that it has accepted?"
+        hint = "Does `is_fresh` remember the packets that it has accepted? `self.disk` returns copies: assign them back"
         return Finding(f"{node} executes {named}, a second time", [node], hint) if accepted else None
     if accepted:
         seen[identity] = step.time
