@@ -47,7 +47,7 @@ def _numbers(returned: Any) -> set[int]:
 def finds_lost_writes(find: Callable[[str], Any]) -> str:
     """Check `lost` on a history with every outcome, and then on the two recordings of Valkey."""
     lost, example = find("lost"), _example()
-    found = _numbers(lost(example))
+    found = _numbers(lost(list(example)))
     missing = {op.value for op in lost_writes(example)}
     for number in sorted(found - missing):
         why = INNOCENT.get(ADDITIONS.get(number, ""), "nobody added it")
@@ -60,7 +60,7 @@ def finds_lost_writes(find: Callable[[str], Any]) -> str:
     counts = []
     for experiment in EXPERIMENTS[:2]:
         history = recorded(experiment).history
-        found, missing = _numbers(lost(history)), {op.value for op in lost_writes(history)}
+        found, missing = _numbers(lost(list(history))), {op.value for op in lost_writes(history)}
         if found != missing:
             raise AssertionError(f"In a recording of Valkey, you are wrong about the number {min(found ^ missing)}.")
         counts.append(len(found))
