@@ -96,7 +96,7 @@ def quorum_size(find: Find) -> str:
             assert not safe, f"{call} returns None, but there is a size that is safe and can be reached"
             continue
         assert size in range(1, 100), f"{call} returns {size!r}, which is not a positive whole number"
-        assert size <= n - f, f"{call} returns {size}, but if {f} of the {n} nodes stay silent, only {n - f} can vote"
+        assert size <= n - f, f"{call} returns {size}, but with {f} of the {n} nodes silent, only {n - f} can vote"
         assert size in safe, (
             f"{call} returns {size}. Two such quorums may overlap in just {max(0, 2 * size - n)} of the {n} nodes, "
             f"and {f} may lie, so they need not share a correct node"
