@@ -16,8 +16,8 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from labkit.check import History, Op, Undecided, timeline
 from labkit import LabkitError
+from labkit.check import History, Op, Undecided, timeline
 from labkit.testbed import Engine, EngineError, Etcd, Postgres, RealCluster, Valkey
 
 from .experiments import register_test, replica_test, set_test, transaction_test
