@@ -27,9 +27,10 @@ class ClientHost(Protocol):
 
 
 class Operation:
-    """One request of a client. `invoked` and `completed` are virtual seconds; `reply` is None until one arrives.
+    """The `number`th `request` of a `client`, sent to the node `to`. `reply` is None until one arrives.
 
-    `outcome` is "pending", "ok", or "info": the request timed out, and may or may not have taken effect.
+    `invoked` and `completed` are virtual seconds. `outcome` is "pending", "ok", or "info": the request timed out, and
+    may or may not have taken effect.
     """
 
     def __init__(self, client: str, number: int, to: str, request: Message, invoked: float):
@@ -60,9 +61,9 @@ class Client:
         self._pending: Operation | None = None
 
     def invoke(self, to: str, msg: Message, *, timeout: float | None = 1.0) -> Operation:
-        """Send a request and return its `Operation` at once. The operation completes as the cluster runs.
+        """Send the request `msg` to the node `to`, and return its `Operation`, which completes as the cluster runs.
 
-        timeout: in virtual seconds, or None to wait forever. Raises LabkitError if a request is still pending.
+        timeout: in virtual seconds, or None for no limit. Raises UnknownNode, or LabkitError if a request is pending.
         """
         if self._pending is not None:
             raise LabkitError(
@@ -97,10 +98,10 @@ class Client:
             self._pending = None
 
     def call(self, to: str, msg: Message, *, timeout: float = 1.0) -> Any:
-        """Send a request, run the cluster until the reply arrives, and return the reply.
+        """Send the request `msg` to the node `to`, run the cluster until the reply arrives, and return the reply.
 
         Raises TimeoutError after `timeout` virtual seconds: the outcome is then unknown. Raises RemoteError if the
-        reply is an `Error`.
+        reply is an `Error`, and otherwise what `invoke` raises.
         """
         operation = self.invoke(to, msg, timeout=timeout)
         self._cluster.run(until=lambda _: operation.outcome != "pending", limit=timeout * 2 + 1)

@@ -95,7 +95,7 @@ class Displayable:
 
 
 def bundle(thing: Any) -> dict[str, str]:
-    """Render a value as a MIME bundle. Never raises: if rendering fails, it falls back to text, then to `repr`."""
+    """Render `thing` as a MIME bundle. Never raises: if rendering fails, it falls back to text, then to `repr`."""
     made: dict[str, str] = {}
     for mime, form in (("text/plain", "text"), ("text/html", "html")):
         try:

@@ -19,8 +19,9 @@ def _all(node: str) -> bool:
 
 
 def shows_attributes(types: Mapping[str, type | tuple[type, ...]], of: Nodes = _all) -> Rule:
-    """The rule that nodes have these public attributes, with these types as plain data (a set or a tuple is a list).
-    Put it first, so that the other rules can rely on them. A missing attribute reads as None."""
+    """The rule that the nodes selected by `of(id)` have the public attributes in `types`, with those types as plain
+    data (a set or a tuple is a list). A missing attribute reads as None. Put it first: other rules can then rely on
+    them."""
     rule = Rule("Required attributes", f"A node has the attributes {', '.join(types)}, from the moment it boots.")
 
     @rule.on_boot
@@ -85,8 +86,8 @@ def requests_answered(
 
 
 def disk_limit(limit: int | Callable[[Past], int], of: Nodes = _all, *, statement: str = "", hint: str = "") -> Rule:
-    """The rule that a node's disk never holds more than `limit` bytes, or `limit(past)`, whatever its keys are called.
-    Memory needs no limit: what is not on a disk is lost when the scenario restarts the node."""
+    """The rule that a node's disk never holds more than `limit` bytes, or `limit(past)`. Memory needs no limit, because
+    a restart clears it. of: selects the nodes by id. statement, hint: the wording that learners see."""
     rule = Rule("Disk limit", statement or f"A node's disk holds at most {limit:,} bytes.", "cost")
 
     @rule.on_write
@@ -107,8 +108,8 @@ def disk_limit(limit: int | Callable[[Past], int], of: Nodes = _all, *, statemen
 def traffic_limit(
     limit: int | Callable[[Past], int], of: Nodes = _all, *, statement: str = "", hint: str = ""
 ) -> Rule:  # fmt: skip
-    """The rule that a node sends and receives at most `limit` bytes in a run, or `limit(past)`, in messages of any
-    class. Copies that the network makes do not count."""
+    """The rule that a node sends and receives at most `limit` bytes in a run, or `limit(past)`. Duplicates made by the
+    network do not count. of, statement, hint: as for `disk_limit`."""
     rule = Rule("Traffic limit", statement or f"A node sends and receives at most {limit:,} bytes.", "cost", Counter)
 
     @rule.on_send()

@@ -47,8 +47,9 @@ class Exercise:
     title: the heading of the result. nodes: the names that the learner defines: node classes, or plain data in lower
     case. parts: what is judged, in order; the last is an `Adversary` if the lab is judged by simulation. name: the
     lab's name, set by `load`. budget: the CPU seconds that grading one submission may take. Allow several times what
-    the reference answer needs on a slow machine, because a correct answer may send many more messages. Raises
-    `LabkitError` if `nodes` is not a tuple of names, there is no part, or two parts have the same name.
+    the reference answer needs on a slow machine, because a correct answer may send many more messages. model: the
+    system model; by default the adversary's. Raises `LabkitError` if `nodes` is not a tuple of names, there is no part,
+    or two parts have the same name.
     """
 
     title: str
@@ -84,7 +85,7 @@ class Exercise:
         )
 
     def only(self, *names: str) -> Exercise:
-        """This exercise with only the named parts. Raises `CourseError` for an unknown name."""
+        """This exercise with only the parts that have these `names`. Raises `CourseError` for an unknown name."""
         chosen = [self.part(name) for name in names]
         return replace(self, parts=tuple(part for part in self.parts if any(part is one for one in chosen)))
 
@@ -99,7 +100,7 @@ class Exercise:
         return replace(self, parts=parts)
 
     def judge(self, build: Build, **options: Any) -> Judge:
-        """The `Judge` of the program behind the cluster factory `build`, with further fields of it."""
+        """The `Judge` of the program behind the cluster factory `build`. options: further fields of `Judge`."""
         return Judge(build, self.nodes, self.model, self.name, **options)
 
     def evaluate(

@@ -23,10 +23,11 @@ def client(
     s: Scenario, name: str, to: Target, keys: Sequence[str] = ("x", "y"), *, mix: Sequence[str] = MIXED,
     requests: int | None = None, pause: float = 0.15, timeout: float = 60.0,
 ) -> Process:  # fmt: skip
-    """A client that makes one request after another, `requests` of them or endlessly, and pauses up to `pause` between.
+    """The process of the client `name`, which makes `requests` sequential requests on `keys` (None: without end).
 
-    to: a function that gives the node for the next request, or nodes to draw from, avoiding those that are down. It
-    draws each request from `mix`. Values are unique words such as "ann3 ", except that some puts write "".
+    to: a function that gives the node for the next request, or nodes to draw from, avoiding those that are down. mix:
+    the classes of request to draw from. pause: the longest wait before a request. timeout: of each request; both are in
+    virtual seconds. Values are unique words such as "ann3 ", except that some puts write "".
     """
     rng = s.rng(name)
     for number in count(1) if requests is None else range(1, requests + 1):
@@ -38,7 +39,8 @@ def client(
 
 
 def read_all(s: Scenario, name: str, to: str, keys: Iterable[str], timeout: float = 60.0) -> Process:
-    """A client that reads each key once. It ends a scenario, so that no lost write goes unnoticed."""
+    """The process of the client `name`, which reads each of `keys` from the node `to`, with a `timeout` in virtual
+    seconds. End a scenario with it, so that no lost write goes unnoticed."""
     for key in keys:
         yield s.invoke(name, to, "Get", timeout=timeout, key=key)
 
@@ -130,7 +132,7 @@ def linearizability(explain: Callable[[Past, Anomaly], tuple[str, str] | None] =
 
 
 def describe(call: Call) -> str:
-    """A request in words, as in "ann's Append(x, 'ann3 ')"."""
+    """The request of `call` in words, as in "ann's Append(x, 'ann3 ')"."""
     value = "" if call.request["value"] is None else f", {_shown(call.request['value'])}"
     return f"{call.client}'s {call.kind}({call.request['key']}{value})"
 
@@ -144,7 +146,7 @@ def _words(call: Call) -> list[str]:
 
 
 def classify(calls: Sequence[Call], call: Call) -> Anomaly | None:
-    """The anomaly that the reply to `call` shows by itself or with one earlier write, if any."""
+    """The anomaly that the reply to `call` shows by itself or with one earlier write among `calls`, if any."""
     assert call.reply is not None and call.end_seq is not None
     same = [one for one in calls if one.kind in REQUESTS and one.request["key"] == call.request["key"]]
     writes = [one for one in same if one.kind != "Get" and one.seq < call.end_seq]

@@ -58,11 +58,12 @@ class Load(Node):
         raise NotImplementedError
 
     async def ask(self, f: str, key: str, value: Any) -> Any:
-        """Send the operation `f` to the service and return its result. It is cancelled after `patience` seconds."""
+        """Ask the service to do `f` with `key` and `value`, and return the result. Cancelled after `patience` s."""
         raise NotImplementedError
 
     @on(StartLoad)
     async def begin(self, msg: StartLoad, sender: str) -> None:
+        """Issue requests at a fixed rate, without waiting for earlier ones to complete (an open loop)."""
         zero, number, waiting = self.now, 0, set[asyncio.Task[None]]()
         while number < msg.rate * msg.seconds:
             await self.sleep(zero + number / msg.rate - self.now)
@@ -72,7 +73,7 @@ class Load(Node):
         self.over = True
 
     async def serve(self, number: int, zero: float) -> None:
-        """Make one request and record it in the history. zero: the time at which the load began."""
+        """Make request `number` and record it in the history. zero: the time at which the load began, in seconds."""
         f, key, value = self.choose(number)
         said: Event = {"process": number, "f": f, "key": key}
         self.events.append(said | {"type": "invoke", "value": value, "time": self.now - zero})
@@ -89,4 +90,5 @@ class Load(Node):
 
     @on(GetEvents)
     def look(self, msg: GetEvents, sender: str) -> Events:
+        """Reply with the events of the history from `msg.since` on."""
         return Events(self.events[msg.since :], self.over)

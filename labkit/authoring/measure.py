@@ -40,7 +40,7 @@ class Measure:
         return fmean(values) / self.reference
 
     def sentence(self, values: Sequence[float]) -> str:
-        """The feedback: the mean, its ratio to the reference, and the thresholds if points were lost."""
+        """The feedback on these `values`: their mean, its ratio to the reference, and any thresholds missed."""
         mean, times = fmean(values), self.times(values)
         if math.isinf(mean):
             missing = sum(math.isinf(value) for value in values)

@@ -55,7 +55,8 @@ class ModelSetting:
 @dataclass(frozen=True)
 class SearchVerdict:
     """The verdict of a `ModelCheckedPart`: whether it `holds`, and the `message` for the learner. A failure may add the
-    name of the violated `property`, the counterexample `run`, Python source to reproduce it (`test`) and a `hint`."""
+    name of the violated `property`, the counterexample `run`, Python source to reproduce it (`test`), a `hint`, and a
+    `diagnosis` that identifies the cause (see `Finding`)."""
 
     holds: bool
     message: str
@@ -67,8 +68,9 @@ class SearchVerdict:
 
 
 def initial_state(build: Callable[..., Cluster], name: str) -> dict[str, Any]:
-    """The public attributes of the learner's node `name` after running alone for 0.1 virtual seconds. Plain data,
-    defined under a lower-case name, appears under "answer". Raises `WrongAnswer` if the node raises an exception."""
+    """The public attributes of the learner's node `name`, made by `build`, after running alone for 0.1 virtual seconds.
+    Plain data, defined under a lower-case name, appears under "answer". Raises `WrongAnswer` if the node raises an
+    exception."""
     cluster = build(nodes={"n1": name}, seed=0, faults=Faults())
     cluster.run(0.1)
     found: dict[str, Any] = {}

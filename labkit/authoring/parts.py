@@ -108,7 +108,7 @@ class Part:
         return make
 
     def run(self, build: Build, seed: int) -> Run:
-        """Make the run with this seed and check it. A run that exceeds its budget is reported as a violation."""
+        """Make and check the run with this `seed`, on a cluster from `build`. Exceeding the budget is a violation."""
         made: list[Cluster] = []
 
         def make(seed: int, faults: Faults) -> Cluster:
@@ -128,7 +128,7 @@ class Part:
         return Run(plan, cluster.trace, cluster.faults, cluster.now, violation, ENDLESS)
 
     def all_runs(self, build: Build, seeds: Iterable[int]) -> Iterator[Run]:
-        """Yield a run for each seed. The garbage collector is paused, because a run's objects live until it ends."""
+        """Yield `run(build, seed)` for each of `seeds`. The garbage collector is paused meanwhile, for speed."""
         with collector_paused():
             for number, seed in enumerate(seeds, 1):
                 yield self.run(build, seed)
@@ -136,7 +136,7 @@ class Part:
                     gc.collect(1 if number % COLLECT**2 else 2)  # only a full one frees runs that survived another
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
-        """Run every seed, or until enough runs fail, and shrink the shortest failure."""
+        """Run the `seeds` for `judge` until enough runs fail, and shrink the shortest failure."""
         failed, undecided, figures, tried = list[Run](), list[str](), list[float](), 0
         for tried, run in enumerate(self.all_runs(judge.build, seeds), 1):
             judge.progress(self, tried, len(seeds))
@@ -162,7 +162,7 @@ class Part:
         return self.points if self.measure is None else round(self.points * self.measure.share(figures), 2)
 
     def failed(self, judge: Judge, run: Run, tried: int) -> PartResult:
-        """The result of this part, given a failing run among `tried`."""
+        """The result of this part for `judge`, given a failing `run` among `tried` runs."""
         found, seed = run.violation, run.plan.seed
         assert found is not None
         if found.cause in judge.told:
@@ -177,7 +177,7 @@ class Part:
         return PartResult(self.name, self.title, 0, self.points, message, tried, failure, None, found.cause)
 
     def unscored(self, why: str, tried: int) -> PartResult:
-        """The result of this part if its runs could not be decided."""
+        """The result of this part if its `tried` runs could not be decided, for the reason `why`."""
         message = f"No score: {why}. This does not indicate a mistake in your program; please tell your instructor"
         return PartResult(self.name, self.title, 0, self.points, message, tried, status="undecided")
 
@@ -195,6 +195,7 @@ class Adversary(Part):
     recover. Each run has one of the model's clusters. properties: the rules that every correct design keeps.
     runs: the number of runs in a notebook; choose it so that the reference answer takes about 25 s.
     strict_runs: the number that the grader also makes with each node in its own process, at about ten times the cost.
+    Raises `LabkitError` if `LABKIT_ADVERSARY_RUNS`, which caps `runs`, is not an integer.
     """
 
     model: SystemModel
@@ -218,7 +219,7 @@ class Adversary(Part):
         return _members(random.Random(f"cluster/{seed}").choice(model.clusters), model.latency, model.bandwidth)
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
-        """Run the seeds until one fails. An undecided run is replaced by one with the next higher seed."""
+        """Run the `seeds` for `judge` until one fails. An undecided run is replaced by one with a new seed."""
         held, undecided = 0, list[str]()
         for run in self.all_runs(judge.build, chain(seeds, count(max(seeds) + 1))):
             if run.violation is not None:
@@ -251,7 +252,7 @@ class ModelCheckedPart:
     runs = 1
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
-        """Call `search`, discarding what it prints."""
+        """Call `search(judge.build, seeds)`, discarding what it prints."""
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
             judged = self.search(judge.build, seeds)
         if judged.holds:

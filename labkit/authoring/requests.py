@@ -24,8 +24,9 @@ class StandIn(Message):
 
 
 def request(cluster: Cluster, name: str, /, **fields: Any) -> Message:
-    """Create a message of the learner's class `name`, which a lab cannot import. If the nodes know no class with this
-    name and these fields, one is generated. Raises `RequestMismatch` if the class has more fields without defaults."""
+    """Create a message of the learner's class `name`, which a lab cannot import. If the nodes of `cluster` know no such
+    class with these `fields`, one is generated. Raises `RequestMismatch` if the class has more fields without
+    defaults."""
     known = (kind for program in dict.fromkeys(cluster.programs.values()) for kind in _known(program, name))
     fitting = [kind for kind in known if fields.keys() <= {*kind.__struct_fields__}]
     if fitting:

@@ -79,11 +79,11 @@ class Scenario:
 
     @property
     def now(self) -> float:
-        """The current time."""
+        """The current time, in virtual seconds, like all times and durations in a scenario."""
         return self.cluster.now
 
     def rng(self, name: str) -> random.Random:
-        """A random generator for one process, independent of all others."""
+        """A random generator for the process `name`, independent of all others."""
         return random.Random(f"{self.name}/{self.cluster.seed}/{name}")
 
     def nodes(self, *patterns: str) -> list[str]:
@@ -99,7 +99,7 @@ class Scenario:
         return [id for id in self.nodes(*patterns) if self.cluster.up(id) or not self.cluster.started]
 
     def others(self, *nodes: str | None, among: Iterable[str] | None = None) -> list[str]:
-        """All nodes except these, in random order."""
+        """The ids in `among` (by default all) except these `nodes`, in random order."""
         rest = [id for id in (self.cluster.ids if among is None else among) if id not in nodes]
         return self.random.sample(rest, len(rest))
 
@@ -115,7 +115,7 @@ class Scenario:
 
     def leader(self, *excluded: str | None, among: Iterable[str] | None = None) -> str | None:
         """The node with `role == "leader"` and the highest `term`, other than the excluded ones; None if there is none.
-        The attributes of a node's parts count too."""
+        The attributes of a node's parts count too. among: the ids to consider; by default all."""
         self._look()
         leaders = [
             (term if isinstance(term := state[name.removesuffix("role") + "term"], int) else 0, id)
@@ -127,8 +127,8 @@ class Scenario:
         return max(leaders)[1] if leaders else None
 
     def sends(self, kind: str | None = None, where: Callable[[Envelope], Any] = lambda message: True) -> Condition:
-        """A condition that gives the first message of this class (None: any) that is sent from now on and satisfies
-        `where`. The envelope has no `step`."""
+        """A condition that gives the first message of the class `kind` (None: any) that is sent from now on and
+        satisfies `where`. The envelope has no `step`."""
 
         def match(seq: int, row: list[Any]) -> Envelope | None:
             message = Envelope(kind_of(row[6]), row[2], row[3], row[0], seq, row[6])
@@ -137,7 +137,7 @@ class Scenario:
         return self._first(self._sends, match)
 
     def changes(self, *attributes: str, among: Collection[str] | None = None) -> Condition:
-        """A condition that gives the first node that sets one of these attributes from now on, by a boot included."""
+        """A condition that gives the first node (of `among`) to set one of these `attributes`, or boot with it."""
         names = frozenset(attributes)
         return self._first(
             self._changes, lambda id, changed: not names.isdisjoint(changed) and (among is None or id in among) and id
@@ -227,16 +227,17 @@ class Scenario:
     # --- clients
 
     def message(self, kind: str, /, **fields: Any) -> Message:
-        """A message of the learner's class with this name."""
+        """A message of the learner's class `kind` with these `fields`; see `request`."""
         return request(self.cluster, kind, **fields)
 
     def invoke(self, client: str, to: str, kind: str, /, *, timeout: float = 1.0, **fields: Any) -> Operation:
-        """Let a client send a request to a node, without waiting for the outcome. A client has one pending request at a
-        time: a process yields the result before it asks again."""
+        """Let `client` send the request `kind` with these `fields` to the node `to`, and return at once. timeout: in
+        virtual seconds. Raises `LabkitError` if the client has a pending request: a process must yield the result
+        first."""
         return self.cluster.client(client).invoke(to, self.message(kind, **fields), timeout=timeout)
 
     def call(self, client: str, to: str, kind: str, /, *, timeout: float = 1.0, **fields: Any) -> Operation:
-        """Like `invoke`, and run until the request is answered or has timed out."""
+        """Like `invoke(client, to, kind, timeout, **fields)`, but run until the request is answered or times out."""
         operation = self.invoke(client, to, kind, timeout=timeout, **fields)
         self.wait_until(*_as_until(operation))  # type: ignore[arg-type]
         return operation
@@ -261,8 +262,8 @@ class Scenario:
             self.cluster.restart(node)
 
     def crash_at(self, node: str, event: str, count: int = 1, within: float = 1.0) -> None:
-        """Crash a node at its `count`th "send", "write" (before it is durable), "disk" (after) or "deliver" from now,
-        in the middle of that step, if that occurs `within` so many seconds."""
+        """Crash `node` in mid-step at its `count`th `event` from now, if that occurs `within` so many seconds. The
+        event is "send", "write" (before it is durable), "disk" (after) or "deliver"."""
         if not self.cluster.scripted:
             self.cluster.start()
             self.cluster.inject([Fault(self.now + 1e-9, "crash", node, when=(event, node, count), within=within)])

@@ -21,8 +21,11 @@ Layout = int | Mapping[str, str]  # a number of nodes of the exercise's first cl
 
 @dataclass
 class Attack:
-    """What one nemesis works with in one run. nodes: its targets. end: when all its faults must be over. pace: the mean
-    time between its faults. aim: the probability that it picks a prominent node, or a moment of change."""
+    """The context of one nemesis in one run: the scenario `s`, the system `model`, and its own generator `rng`.
+
+    nodes: its targets. end: the virtual time by which its faults must be over. pace: the mean time between its faults,
+    in seconds. aim: the probability that it picks a prominent node, or a moment of change.
+    """
 
     s: Scenario
     model: SystemModel
@@ -54,7 +57,7 @@ class Attack:
         return node  # type: ignore[no-any-return]
 
     def victim(self, changed: str | None = None, among: list[str] | None = None) -> str:
-        """A target: often the node that has just changed, or else the model's `leader`; otherwise any."""
+        """A target `among` these nodes: often the one that has just `changed`, or the `leader`; otherwise any."""
         among = among or self.nodes
         chance, chosen = self.rng.random(), self.rng.choice(among)
         prominent = changed if changed and self.rng.random() < 0.6 else self.model.leader(self.s)
@@ -109,8 +112,9 @@ class SystemModel:
     assumptions: tuple[str, ...] = ()
 
     def nemeses(self, s: Scenario, end: float) -> Iterator[Process]:
-        """The processes of one attack. Each seed draws its own kinds of fault and their intensity (Groce, Zhang, Eide,
-        Chen and Regehr, "Swarm Testing", ISSTA 2012), because one kind of fault can mask what another would reveal."""
+        """The processes of one attack on the scenario `s`, until the virtual time `end`. Each seed draws its own kinds
+        of fault and their intensity, because one kind can mask what another would reveal (Groce, Zhang, Eide, Chen and
+        Regehr, "Swarm Testing", ISSTA 2012)."""
         rng = s.rng(f"attack/{s.now}")
         chosen = [one for one in self.faults if rng.random() < ENABLED] or list(self.faults)
         for nemesis in chosen:

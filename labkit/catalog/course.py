@@ -27,8 +27,8 @@ class CourseError(LabkitError):
 
 @dataclass(frozen=True)
 class Unit:
-    """A walk-through notebook. `root` is the course's folder, `week` is when the unit is handed out, and `question`
-    is what it answers, for the map of the course."""
+    """A walk-through notebook, with its `name` and `number`. root: the course's folder. week: when the unit is handed
+    out. question: what it answers, for the map of the course."""
 
     root: Path
     name: str
@@ -59,7 +59,7 @@ class Unit:
 
 @dataclass(frozen=True)
 class Lab:
-    """A graded lab.
+    """A graded lab, identified by its `name`.
 
     root: the course's folder. unit: the number of its unit. week: when it is handed out. points: its total, or None for
     the sum of its parts. builds_on: the earlier labs whose code it uses. released: whether its answer is handed out.
@@ -97,8 +97,8 @@ class Lab:
 
 @dataclass(frozen=True)
 class Course:
-    """The contents of a `course.toml`. `include` lists further files and folders that belong in a handout, and
-    `paths` names selections of units, by their numbers."""
+    """The contents of the `course.toml` in the folder `root`: its `title`, `units` and `labs`. include: further files
+    and folders that belong in a handout. paths: named selections of units, by their numbers."""
 
     root: Path
     title: str

@@ -79,7 +79,7 @@ def _parsed(root: Path, content: bytes) -> Course:
 
 
 def import_file(owner: Unit | Lab, name: str) -> ModuleType:
-    """Import the file `name`.py from the folder of a unit or a lab of the current course.
+    """Import the file `name`.py from the folder of `owner`, a unit or a lab of the current course.
 
     Raises `CourseError` with the file, the line and the exception if that fails.
     """

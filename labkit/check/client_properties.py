@@ -24,11 +24,11 @@ Property = Callable[[Trace], Violation | None]  # with `of_clients` if operation
 
 
 def session_history(trace: Trace, meaning: Meaning = by_name, until: int | None = None) -> History:
-    """The history of a run in which clients retry, with all attempts at one command merged into one operation.
+    """The history of a `trace` in which clients retry, with all attempts at one command merged into one operation.
 
     A request is a retry if it has the same `serial` as its client's previous one (Ongaro 2014, section 6.3). The
     operation lasts from the first attempt to the first answer, and fails only if every attempt was refused.
-    until: the number of the last event to consider.
+    meaning: as for `History.of`. until: the number of the last event to consider.
     """
     last_seq = len(trace) if until is None else until
     answers = {(e.node, e.id): e for e in trace.select("ok", "info") if e.seq <= last_seq}
@@ -77,7 +77,8 @@ def _lines(first: Event, outcomes: list[tuple[str, Event | None, dict[str, Any]]
 
 
 def answers_linearizable(model: Any = "kv", meaning: Meaning = by_name, max_steps: int = MAX_STEPS_PER_RUN) -> Property:
-    """Return the property that the clients' history is linearizable. It raises Undecided beyond `max_steps`."""
+    """Return the property that the clients' history is linearizable; it raises Undecided beyond `max_steps`. model: as
+    for `linearizable`. meaning: as for `History.of`."""
 
     def linearizable_answers(trace: Trace) -> Violation | None:
         found = judged(trace, None)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Violation:
-    """A violation of `property` at the event `seq` and the virtual `time`, with an explanation and the nodes involved.
+    """A violation of `property` by `nodes` at the event `seq` and the virtual `time`, explained by `message`.
 
     hint: advice that learners see on request. verdict: the evidence of a history checker, if one found the violation;
     it is neither compared nor pickled. diagnosis: identifies the cause, see `Finding`. kind, statement: see `Rule`.
@@ -45,7 +45,7 @@ class Violation:
 
 
 def no_errors(trace: Trace) -> Violation | None:
-    """The property that no node raised an exception."""
+    """The property that no node raised an exception in `trace`. Returns the first violation, or None."""
     for event in trace.select("error"):
         what = f"{event.node} raised {event.data['error']} ({event.data['where']})"
         nodes, place = (str(event.node),), event.data["where"]

@@ -40,14 +40,15 @@ class Specification:
     operations: tuple[str, ...] = ()
 
     def step(self, state: Any, op: str, value: Any, result: Any) -> Any:
+        """The state after `op` with the argument `value` returns `result` in `state`; None if that is impossible."""
         raise NotImplementedError
 
     def argument(self, op: Op) -> Any:
-        """The value that `step` gets for an operation."""
+        """The value that `step` gets for the operation `op`."""
         return op.value
 
     def never_changes(self, op: Op) -> bool:
-        """Whether an operation with this answer changes no state, whatever the state is."""
+        """Whether the operation `op`, given its result, leaves every state unchanged."""
         return op.f in self.reads
 
     def observable(self, operations: list[Op]) -> Callable[[Any], bool] | None:
@@ -64,7 +65,7 @@ class Specification:
 
 
 class RegisterModel(Specification):
-    """One value: read and write (Herlihy and Wing 1990, section 2). "get" and "put" are other names for the same."""
+    """A read-write register with an `initial` value (Herlihy and Wing 1990, section 2). It also takes get and put."""
 
     name = "register"
     reads = frozenset({"read", "get"})
@@ -79,13 +80,13 @@ class RegisterModel(Specification):
         return (value,)
 
     def puts(self, op: Op) -> tuple[Any] | None:
-        """The state that an operation leaves behind if it takes effect; None if that depends on the state before."""
+        """The state after the operation `op` takes effect; None if that depends on the previous state."""
         return (
             None if op.f == "append" else (None,) if op.f == "delete" else (op.value[1] if op.f == "cas" else op.value,)
         )
 
     def saw(self, op: Op) -> tuple[Any] | None:
-        """The state that an operation with this answer saw; None if the answer does not tell."""
+        """The state that the operation `op` observed; None if its result does not determine it."""
         if op.completed is None:
             return None
         return (

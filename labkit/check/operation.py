@@ -55,7 +55,7 @@ class Boolean:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Op:
-    """One operation of a history, from its invocation to its completion.
+    """One operation of a history, from its invocation to its completion: the client `process` applies `f` to `key`.
 
     `value` is the argument and `result` the response (`UNKNOWN` if there was none); both are frozen (`freeze`). `type`
     is "ok", "fail" or "info". `invoked` and `completed` are positions in the history. `completed` is None if the

@@ -53,7 +53,7 @@ class Past:
 
     @classmethod
     def of(cls, trace: Trace) -> Past:
-        """The past at the end of a run."""
+        """The past at the end of `trace`."""
         past = cls(trace)
         for item in read_steps(trace):
             past.take_step(item) if isinstance(item, Step) else past.take_event(item)
@@ -73,19 +73,19 @@ class Past:
     def sent(
         self, node: str | None = None, kind: str | None = None, to: str | None = None, since: float = 0.0
     ) -> list[Envelope]:
-        """The messages that a node has sent. None matches any node, class name or receiver."""
+        """The messages of the class `kind` that `node` has sent `to` a node `since` a time. None matches anything."""
         found = (message for step in self.steps(node, since) for message in step.sent)
         return [message for message in found if kind in (None, message.kind) and to in (None, message.receiver)]
 
     def received(
         self, node: str | None = None, kind: str | None = None, sender: str | None = None, since: float = 0.0
     ) -> list[Envelope]:
-        """The messages that have been delivered to a node. None matches any node, class name or sender."""
+        """The messages of the class `kind` that `node` has received from `sender` `since` a time. None: any."""
         found = (step.message for step in self.steps(node, since) if step.message is not None)
         return [message for message in found if kind in (None, message.kind) and sender in (None, message.sender)]
 
     def boots(self, node: str | None = None, since: float = 0.0) -> list[Step]:
-        """The steps in which a node, or any node, booted."""
+        """The steps in which `node` (None: any) booted, from the time `since` on."""
         return [step for step in self.steps(node, since) if step.cause == "boot"]
 
     def disk_size(self, node: str) -> int:

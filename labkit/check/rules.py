@@ -91,11 +91,11 @@ class Rule:
         return self._on("change", attributes)
 
     def on_receive(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, step)` for each step that handles a message of one of these classes (none: any)."""
+        """`handler(past, step)` for each step that handles a message of one of the classes `kinds` (none: any)."""
         return self._on("receive", kinds)
 
     def on_send(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, envelope)` for each message of one of these classes (none: any) that a node sends."""
+        """`handler(past, envelope)` for each message of one of the classes `kinds` (none: any) that a node sends."""
         return self._on("send", kinds)
 
     def on_write(self, handler: Handler) -> Handler:
@@ -103,11 +103,11 @@ class Rule:
         return self._on("write", ())(handler)
 
     def on_request(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, call)` when a client makes a request of one of these classes (none: any)."""
+        """`handler(past, call)` when a client makes a request of one of the classes `kinds` (none: any)."""
         return self._on("invoke", kinds)
 
     def on_reply(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, call)` when a client gets the reply to a request of one of these classes (none: any)."""
+        """`handler(past, call)` when a client gets the reply to a request of the classes `kinds` (none: any)."""
         return self._on("ok", kinds)
 
     def on_fault(self, *kinds: str) -> Callable[[Handler], Handler]:
@@ -136,8 +136,8 @@ class Rule:
 
 @collector_paused()
 def first_violation(trace: Trace, rules: Iterable[Rule], before: float = math.inf) -> Violation | None:
-    """The earliest violation of these rules, or None. Within a step the rules are checked in the given order, and the
-    pass stops at the first violation, so a rule may rely on those before it.
+    """The earliest violation of `rules` in `trace`, or None. Within a step the rules are checked in the given order,
+    and the pass stops at the first violation, so a rule may rely on those before it.
 
     before: read only the events with smaller numbers. Raises `Undecided` if a handler does and no rule is violated.
     """

@@ -38,8 +38,8 @@ _NO_RESULT = frozenset({"write", "put", "append", "add", "delete", "enqueue", "r
 
 
 def by_name(request: Any, reply: Any) -> dict[str, Any]:
-    """Infer an operation from class and field names: `Get(key)`, `Put(key, value)`, `Cas(key, old, new)`,
-    `Enqueue(value)`, `Acquire(owner)`, …, also spelled `GetRequest` or `CompareAndSet`.
+    """Infer an operation from the class and field names of `request`: `Get(key)`, `Put(key, value)`,
+    `Cas(key, old, new)`, `Enqueue(value)`, `Acquire(owner)`, …, also spelled `GetRequest` or `CompareAndSet`.
 
     The result is the reply's field `result`, `value` or `ok`, or its only field. The operation failed if the reply's
     class is `Fail…`, `Refused…` or `Rejected…`, if a write gets `ok=False`, or on an `Error`; the error codes 0 and 13
@@ -69,7 +69,7 @@ def by_name(request: Any, reply: Any) -> dict[str, Any]:
 
 
 def refused(reply: Any) -> bool:
-    """Whether a reply says that a node didn't do what it was asked: an Error, or something like Refused."""
+    """Whether `reply` says that the request was not carried out: an `Error`, or a class such as `Refused`."""
     return isinstance(reply, Error) or re.match("Fail|Refuse|Reject", type(reply).__name__) is not None
 
 

@@ -17,7 +17,7 @@ _CAUSES = {"start": "boot", "deliver": "message", "timer": "timer"}
 
 
 def encoded_size(value: Any) -> int:
-    """The size of plain data or of a message in bytes, in MessagePack."""
+    """The size in bytes of `value`, which is plain data or a message, when encoded as MessagePack."""
     return len(_encode(plain(value)))
 
 

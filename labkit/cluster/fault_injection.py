@@ -32,11 +32,11 @@ class FaultInjection:
         def do(self, fault: Fault) -> None: ...
 
     def crash(self, id: str) -> None:
-        """Crash a node. It loses its state and keeps what was synced to its disk. Does nothing if the node is down."""
+        """Crash the node `id`, unless it is down. It loses its state and keeps what was synced to its disk."""
         self.do(Fault(self._injection_time(), "crash", self.check_id(id)))
 
     def restart(self, id: str, *, wipe: bool = False) -> None:
-        """Boot a node that is down; a running one is crashed first. With `wipe`, it boots with an empty disk."""
+        """Boot the node `id`, crashing it first if it is running. With `wipe`, it boots with an empty disk."""
         self.do(Fault(self._injection_time(), "restart", self.check_id(id), **({"wipe": True} if wipe else {})))
 
     def add(self, id: str, *, like: str | None = None, peers: Iterable[str] = ()) -> None:
@@ -52,25 +52,25 @@ class FaultInjection:
         self.do(Fault(self._injection_time(), "add", id, **options))
 
     def remove(self, id: str) -> None:
-        """Remove a node and its disk permanently. The other nodes are not notified, and messages to it are lost."""
+        """Remove the node `id` and its disk permanently. No other node is notified, and messages to it are lost."""
         self.do(Fault(self._injection_time(), "remove", self.check_id(id)))
 
     def pause(self, id: str) -> None:
-        """Pause a node, like a long garbage collection. Its messages and timers wait, in order, until `resume`."""
+        """Pause the node `id`, like a long garbage collection. Its messages and timers wait until `resume`."""
         self.do(Fault(self._injection_time(), "pause", self.check_id(id)))
 
     def resume(self, id: str) -> None:
-        """End a node's pause."""
+        """Resume the paused node `id`. It handles the waiting messages and timers in order."""
         self.do(Fault(self._injection_time(), "resume", self.check_id(id)))
 
     def slow(self, id: str, seconds: Latency | None) -> None:
-        """Make a node spend `seconds` (a number, a pair of bounds or a distribution) on each message and timer. Events
-        queue while it is busy. 0 or None restores the normal speed."""
+        """Make the node `id` spend `seconds` (a number, a pair of bounds or a distribution) on each message and timer.
+        Events queue while it is busy. 0 or None restores the normal speed."""
         self.do(Fault(self._injection_time(), "slow", self.check_id(id), seconds=seconds))
 
     def partition(self, *groups: Any, one_way: bool = False) -> None:
-        """Split the network: `partition({"n1", "n2"}, {"n3"})`. Messages pass only within a group; nodes not named
-        form one more group. A node in several groups is a bridge between them. One way: messages also pass from a
+        """Split the network: `partition({"n1", "n2"}, {"n3"})`. Messages pass only within a group; nodes not named form
+        one more group. A node in several groups is a bridge between them. With `one_way`, messages also pass from a
         later group to an earlier one.
 
         Clients reach every group. A new partition replaces the old one.
@@ -102,7 +102,7 @@ class FaultInjection:
         self.do(Fault(self._injection_time(), "link", a, b, **settings, **({"one_way": True} if one_way else {})))
 
     def clock(self, id: str, **settings: Any) -> None:
-        """Set or skew a node's local clock.
+        """Set or skew the local clock of the node `id`, with these `settings`.
 
         offset (seconds, default 0) and rate (default 1) make it read `offset + rate * time`. Alternatively, jump=0.5
         moves it by 0.5 s and drift=0.01 makes it gain 1%. Timers, sleeps and timeouts use the node's monotonic clock: a
@@ -111,7 +111,7 @@ class FaultInjection:
         self.do(Fault(self._injection_time(), "clock", self.check_id(id), **settings))
 
     def disk(self, id: str, **settings: Any) -> None:
-        """Make a node's disk slow, full or faulty. Settings that are not given keep their values.
+        """Make the disk of the node `id` slow, full or faulty. Any `settings` that are not given keep their values.
 
         latency: seconds per sync, as for a link. The node blocks meanwhile, and its later sends wait.
         full: True makes writes raise OSError (ENOSPC).
@@ -132,19 +132,20 @@ class FaultInjection:
         self._do_to_message("drop", sender, receiver, kind, number)
 
     def deliver(self, sender: str, receiver: str, kind: str | None = None, number: int = 1) -> None:
-        """Deliver one message now. It is identified as for `drop`."""
+        """Deliver one message now. sender, receiver, kind, number: as for `drop`."""
         self._do_to_message("deliver", sender, receiver, kind, number)
 
     def delay(
         self, sender: str, receiver: str, kind: str | None = None, number: int = 1, *, seconds: float = 0.1
     ) -> None:
-        """Delay one message by `seconds`. It is identified as for `drop`."""
+        """Delay one message by `seconds`. sender, receiver, kind, number: as for `drop`."""
         self._do_to_message("delay", sender, receiver, kind, number, seconds=seconds)
 
     def duplicate(
         self, sender: str, receiver: str, kind: str | None = None, number: int = 1, *, seconds: float | None = None
     ) -> None:
-        """Duplicate one message, identified as for `drop`. The copy arrives right after it, or `seconds` from now."""
+        """Duplicate one message. The copy arrives right after it, or `seconds` from now. sender, receiver, kind,
+        number: as for `drop`."""
         self._do_to_message("duplicate", sender, receiver, kind, number, seconds=seconds)
 
     def _do_to_message(self, action: str, *args: Any, **options: Any) -> None:

@@ -49,9 +49,10 @@ class Cluster(FaultInjection, display.Displayable):
     such as `latency.Exponential(mean=0.02)`.
     bandwidth: bytes per second of a healthy link, in each direction; unlimited by default.
     faults: the faults to inject, such as another run's `cluster.faults` or the result of `nemesis`.
-    trace: False records nothing, for speed.
+    trace: False records nothing, for speed. title: the heading of its views; by default the first node's class name.
+    launch: for the grader; a function that starts a node's process.
 
-    Raises LabkitError if the arguments are invalid.
+    Raises LabkitError for invalid arguments, as its methods do; for an unknown node id, the subclass UnknownNode.
     """
 
     examiner: ClassVar[Examiner | None] = None  # is shown every new cluster, for `labkit doctor --determinism`
@@ -207,7 +208,7 @@ class Cluster(FaultInjection, display.Displayable):
             machine.gate.crash()
 
     def forget_errors(self) -> None:
-        """Don't print the errors of nodes since the last report."""
+        """Discard the nodes' exceptions that have not been printed yet."""
         self.unreported.clear()
 
     def _report(self) -> None:
@@ -287,7 +288,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.tell()
 
     def remember(self, do: str, *args: Any) -> None:
-        """Log an external input, so that a fork can replay it."""
+        """Internal: log the external input `do` with its `args`, so that a fork can replay it."""
         self.inputs.append(Input(self.started, self.now, self.loop.taken, len(self.trace), do, args))
 
     def _activate(self, fault: Fault) -> None:
@@ -346,8 +347,8 @@ class Cluster(FaultInjection, display.Displayable):
         """Return a new cluster that has replayed this run up to `at`, and can continue differently from there.
 
         at: an event number (int) or virtual seconds (float); by default now. faults: additional faults from then on.
-        Raises LabkitError if `at` is outside this run, or if the replay differs because the code is not deterministic
-        or a node was modified from outside.
+        title: that of the new cluster. Raises LabkitError if `at` is outside this run, or if the replay differs because
+        the code is not deterministic or a node was modified from outside.
         """
         other = type(self)(**(self.arguments if title is None else self.arguments | {"title": title}))
         replay(self, other, at, faults)
@@ -356,7 +357,7 @@ class Cluster(FaultInjection, display.Displayable):
     # --- clients and watchers
 
     def client(self, name: str) -> Client:
-        """Return the client with this name, such as "c1", creating it on first use. Its calls form the history."""
+        """Return the client `name`, such as "c1", creating it on first use. Raises LabkitError for a node's id."""
         if name in self.programs:
             raise LabkitError(f"{name} is a node of this cluster: give the client a different name, such as 'c1'")
         if name not in self._clients:
@@ -364,6 +365,7 @@ class Cluster(FaultInjection, display.Displayable):
         return self._clients[name]
 
     def client_process(self, id: str) -> Any:
+        """Internal: the process of the client `id`, which is booted on first use."""
         self.start()
         machine = self.network.machines.get(id)
         if machine is None:
@@ -383,7 +385,7 @@ class Cluster(FaultInjection, display.Displayable):
         )
 
     def up(self, id: str) -> bool:
-        """Whether a node is running."""
+        """Whether the node `id` is running, that is, has booted and not crashed since."""
         return self.network.machines[self.check_id(id)].process is not None
 
     def watch(self, callback: Callable[[], None]) -> Callable[[], None]:
@@ -407,6 +409,7 @@ class Cluster(FaultInjection, display.Displayable):
     # --- ids
 
     def check_id(self, id: Any, clients: bool = False) -> str:
+        """Return `id`. Raises UnknownNode unless it names a node or, if `clients` is true, a client."""
         if (id in self.programs and not self.network.machines[id].removed) or (clients and id in self._clients):
             return id  # type: ignore[no-any-return]
         why = f"{id} was removed from" if id in self.programs else f"there is no node {id!r} in"
@@ -414,7 +417,8 @@ class Cluster(FaultInjection, display.Displayable):
         raise UnknownNode(f"{why} this cluster; the nodes are {', '.join(self.ids)}{also}")
 
     def check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
-        """Raises LabkitError if no node of this id can be added. `expected`: ids that others will have by then."""
+        """Raises LabkitError if a node `id` cannot be added. expected: the ids of nodes that will be added before
+        it."""
         if self.trace.edges is not None:
             raise LabkitError(f"{id} cannot join: this cluster has a topology, whose nodes and links are fixed")
         if id in self.programs or id in self._clients or id in expected:

@@ -53,7 +53,7 @@ class DistributedSystem:
         return id
 
     def connect(self, a: str, b: str) -> None:
-        """Connect two nodes, both ways. Raises LabkitError if one is unknown, or the system has started."""
+        """Link the nodes `a` and `b`. Raises LabkitError if one is unknown, they are equal, or the system started."""
         self._check_not_started("connect nodes")
         for id in (a, b):
             if id not in self._programs:
@@ -82,14 +82,14 @@ class DistributedSystem:
         return self.cluster.nodes
 
     def start(self, id: str | None = None) -> None:
-        """Start one node, or all that are not running."""
+        """Start the node `id`, or all nodes that are not running. Raises UnknownNode."""
         self.cluster.run(0)
         for each in self.cluster.ids if id is None else [id]:
             if not self.cluster.up(each):
                 self.cluster.restart(each)
 
     def stop(self, id: str | None = None) -> None:
-        """Stop one node, or all."""
+        """Crash the node `id`, or all nodes. Raises UnknownNode."""
         for each in self.cluster.ids if id is None else [id]:
             self.cluster.crash(each)
 

@@ -55,7 +55,7 @@ def check(name: str, *, part: str | None = None, seeds: int | None = None, seed:
 
 
 def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
-    """Judge the saved notebook as the grader will, and say which file to hand in. Nothing is sent anywhere.
+    """Judge the saved notebook of the lab `name` as the grader will, and say which file to hand in. Nothing is sent.
 
     file: the notebook; by default the one that is open. The grader uses other seeds, and the course's answers to
     earlier labs; so does this, if the course includes them. Raises `LabkitError` if there is no such lab, or the file

@@ -8,7 +8,7 @@ from typing import Any
 
 
 def source(*things: Any) -> Any:
-    """Display the source of these functions or classes. Raises OSError or TypeError as `inspect.getsource` does."""
+    """Display the source of `things`, functions or classes. Raises OSError or TypeError like `inspect.getsource`."""
     from IPython.display import Markdown
 
     code = "\n".join(textwrap.dedent(inspect.getsource(thing)).rstrip() + "\n" for thing in things)

@@ -99,7 +99,7 @@ def _settings(data: Any) -> str:
 
 
 def brief(value: Any, length: int = 90) -> str:
-    """A value in one line of at most so many characters: messages as calls of their class, words without quotes."""
+    """Format `value` in one line of at most `length` characters: messages as constructor calls, strings unquoted."""
     text = " ".join((value if isinstance(value, str) else _python(value)).split())
     if len(text) <= length:
         return text

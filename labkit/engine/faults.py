@@ -24,7 +24,7 @@ ACTIONS = (*NODE_ACTIONS, *MESSAGE_ACTIONS, "link", "partition", "heal")
 
 
 class Fault(Displayable):
-    """A fault at a virtual `time`. `action` names a method of `Cluster`, and the other arguments are that method's.
+    """A fault at a virtual `time`, in seconds. `action` names a method of `Cluster`, which takes `args` and `options`.
 
     It takes effect after all other events at that time; at time 0, before the nodes boot.
 
@@ -61,7 +61,7 @@ class Fault(Displayable):
         return [self.args[0]] if self.action in NODE_ACTIONS else []
 
     def waits_for(self, seq: int, kind: str, node: str | None) -> bool:
-        """Whether it waits for this event."""
+        """Whether the event with the number `seq`, of this `kind` and at this `node`, matches its trigger."""
         if isinstance(self.when, tuple):
             return kind == self.when[0] and self.when[1] in (None, node)
         return self.when is not None and seq >= self.when
@@ -88,8 +88,8 @@ class Fault(Displayable):
 
 
 class Faults(Displayable, list[Fault]):
-    """A list of faults, sorted by time. `print(faults)` gives Python source and `to_json` gives JSON. `a + b` merges
-    two lists, `shift` moves them in time, `only` filters them, and `smaller` yields candidates for shrinking."""
+    """A list of `faults`, sorted by time. `print(faults)` gives Python source, and `a + b` merges two lists. Raises
+    LabkitError if an item is not a `Fault`."""
 
     def __init__(self, faults: Iterable[Fault] = ()):
         faults = list(faults)
@@ -120,11 +120,11 @@ class Faults(Displayable, list[Fault]):
         return Faults(super().__getitem__(index)) if isinstance(index, slice) else super().__getitem__(index)
 
     def shift(self, seconds: float) -> Faults:
-        """The same faults so many virtual seconds later, or earlier (but not before 0)."""
+        """The same faults `seconds` of virtual time later, or earlier if that is negative (but not before 0)."""
         return Faults(fault.at(max(0.0, fault.time + seconds)) for fault in self)
 
     def only(self, *actions: str, where: Callable[[Fault], bool] = lambda fault: True) -> Faults:
-        """The faults of these kinds (all kinds if none is named) for which `where(fault)` is true."""
+        """The faults with these `actions` (none: any) that satisfy `where`. Raises LabkitError for an unknown one."""
         for action in actions:
             if action not in ACTIONS:
                 raise LabkitError(f"unknown fault {action!r}; the faults are {', '.join(ACTIONS)}")
@@ -161,7 +161,7 @@ class Faults(Displayable, list[Fault]):
 
     @classmethod
     def from_json(cls, text: str) -> Faults:
-        """The faults that `to_json` wrote. Raises LabkitError if the text is something else."""
+        """Parse the `text` that `to_json` returned. Raises LabkitError if it is not a list of faults."""
         try:
             rows = json.loads(text, object_hook=latency.from_json)
             return cls(Fault(time, action, *args, **options) for time, action, args, options in rows)

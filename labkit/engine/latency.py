@@ -16,12 +16,14 @@ import msgspec
 
 from labkit.errors import LabkitError
 
+__all__ = ["Exponential", "LogNormal", "Measured", "Model", "Pareto"]
+
 
 class Model(msgspec.Struct, frozen=True, tag_field="$", tag=True, forbid_unknown_fields=True):
     """A distribution of latencies, in virtual seconds."""
 
     def quantile(self, u: float) -> float:
-        """The latency below which a fraction `u` of all messages stay, for 0 <= u < 1."""
+        """The `u`-quantile of the latency in seconds, for 0 <= u < 1."""
         raise NotImplementedError
 
     def sampler(self, draw: Callable[[], float]) -> Callable[[], float]:
@@ -130,7 +132,7 @@ def check(value: Any, name: str = "latency") -> None:
 
 
 def parts(value: Latency, stream: random.Random) -> tuple[float, float, Callable[[], float]]:
-    """The latency as `low + span * draw()`, which for numbers and pairs costs nothing but that."""
+    """Decompose a latency into (low, span, draw), such that `low + span * draw()` is a sample."""
     if isinstance(value, Model):
         return 0.0, 1.0, value.sampler(stream.random)
     low, high = value if isinstance(value, tuple | list) else (value, value)
@@ -138,7 +140,7 @@ def parts(value: Latency, stream: random.Random) -> tuple[float, float, Callable
 
 
 def sampler(value: Latency, stream: random.Random) -> Callable[[], float]:
-    """A function that gives one latency after the other."""
+    """Return a function that samples the latency `value`, in seconds, with random numbers from `stream`."""
     low, span, draw = parts(value, stream)
     return lambda: low + span * draw()
 

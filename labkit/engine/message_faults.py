@@ -38,7 +38,7 @@ class PendingDelivery(NamedTuple):
 
 
 def in_flight(network: Network) -> list[PendingDelivery]:
-    """The messages in flight, in sending order. Messages that are queued at a node's gate are not included."""
+    """The messages in flight in `network`, in sending order, except those that are queued at their receiver."""
     arrivals = (network.arrive, network.arrive_corrupted, network.arrive_past_clog)
     found: list[tuple[Envelope, Any, Link | None]] = [
         (Envelope._make(entry[3]), entry, None) for entry in network.loop.heap if entry[2] in arrivals

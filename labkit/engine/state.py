@@ -9,8 +9,8 @@ from labkit.display import Displayable, bundle
 
 
 class Event(NamedTuple):
-    """One event of a trace. `time` and `due` are virtual seconds; the table in `labkit.engine.trace` says what each
-    kind holds."""
+    """One event of a trace, at the position `seq`. `time` and `due` are virtual seconds. docs/trace.md lists what
+    `node`, `peer`, `id` and `data` hold for each `kind`."""
 
     seq: int
     time: float

@@ -13,7 +13,9 @@ if TYPE_CHECKING:
 
 
 class Timer:
-    """A timer, as returned by `Node.after` and `Node.every`. It calls a method after `delay` seconds of local time."""
+    """A timer that calls `method(*args)` on its `process` after `delay` seconds of local time, and then every
+    `interval` if given. Create one with `Node.after` or `Node.every`. Raises HandlerError if `method` is not
+    callable."""
 
     __slots__ = ("_process", "args", "cancelled", "delay", "due", "id", "interval", "method", "name")
 

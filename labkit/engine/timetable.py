@@ -32,6 +32,7 @@ class Delivery(NamedTuple):
 
     @property
     def message(self) -> tuple[str, str, str, int]:
+        """What identifies the message: (sender, receiver, kind, number)."""
         return self[:4]
 
     def __repr__(self) -> str:
@@ -69,19 +70,21 @@ class Timetable:
         return hash((self.deliveries, self.rest))
 
     def to_json(self) -> str:
+        """The timetable as JSON text."""
         return json.dumps({"deliveries": self.deliveries, "rest": self.rest})
 
     def scheduler(self, network: Network) -> TimetableScheduler:
+        """Internal: the scheduler that applies this timetable to `network`."""
         return TimetableScheduler(network, self)
 
 
 class Priorities:
-    """Priorities decide which message arrives next, as in probabilistic concurrency testing (Burckhardt, Kothari,
-    Musuvathi and Nagarakatte, "A Randomized Scheduler with Probabilistic Guarantees of Finding Bugs", ASPLOS 2010).
+    """A schedule in which priorities decide which message arrives next (Burckhardt, Kothari, Musuvathi and Nagarakatte,
+    "A Randomized Scheduler with Probabilistic Guarantees of Finding Bugs", ASPLOS 2010).
 
-    Each channel (a sender and a receiver) has a priority of its own, drawn from `seed`. Every `step` virtual seconds
-    the oldest message of the highest channel that has one arrives. At the deliveries whose numbers are in `changes`,
-    the channel whose turn it would be falls below all others. What is due within a channel stays in order.
+    Each channel (a sender and a receiver) is FIFO and has a priority drawn from `seed`. Every `step` virtual seconds,
+    the non-empty channel with the highest priority delivers a message. At the deliveries whose numbers are in
+    `changes`, that channel drops to the lowest priority. Raises LabkitError for invalid `changes` or `step`.
     """
 
     __slots__ = ("changes", "seed", "step")
@@ -103,9 +106,11 @@ class Priorities:
         return hash(repr(self))
 
     def to_json(self) -> str:
+        """The schedule as JSON text."""
         return json.dumps({"priorities": self.seed, "changes": self.changes, "step": self.step})
 
     def scheduler(self, network: Network) -> PriorityScheduler:
+        """Internal: the scheduler that applies these priorities to `network`."""
         return PriorityScheduler(network, self)
 
 

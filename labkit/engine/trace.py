@@ -78,11 +78,12 @@ class _Chunk:
 
 
 class Trace(Displayable):
-    """The events of one run. `len`, indexing, slicing and iteration give `Event`s; `select` picks some kinds or one
-    node.
+    """The events of one run. Indexing, slicing and iteration give `Event`s; `select` filters them.
 
-    The last 200,000 events or more are kept as they are; older ones are kept encoded, about 40 bytes each, and beyond
-    64 MB in a temporary file. Reading is the same for all.
+    title, seed: the cluster's. nodes: the ids. edges: the links of the topology, or None if all nodes are connected.
+
+    At least the last 200,000 events are kept as objects. Older ones are encoded, in about 40 bytes each, and move to a
+    temporary file beyond 64 MB. All are read in the same way.
     """
 
     def __init__(
@@ -107,13 +108,13 @@ class Trace(Displayable):
         self._checkpoints: list[ClusterState] = []
 
     def add_node(self, id: str, like: str) -> None:
-        """A node joins the cluster, with the program of another."""
+        """Internal: record that the node `id` has joined, running the same program as the node `like`."""
         self.nodes, self.joined = (*self.nodes, id), (*self.joined, id)
         if like in self.drawn:
             self.drawn[id] = self.drawn[like]
 
     def members(self, moment: ClusterState) -> tuple[str, ...]:
-        """The nodes that belong to the cluster in this state: not those that join later or have left."""
+        """The ids of the nodes that belong to the cluster in the state `moment`, such as `trace.at(1.5)`."""
         absent = moment.removed | (set(self.joined) - moment.added)
         return tuple(id for id in self.nodes if id not in absent)
 
@@ -221,8 +222,8 @@ class Trace(Displayable):
             number += 1
 
     def raw(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
-        """The values of the events, seven for each, part by part, each with the seq of its first event; from the part
-        that holds event `start`. Messages may be dicts. The quickest way through a long trace."""
+        """Yield (first seq, flat list of seven values per event) for each chunk, from the one that holds the event
+        `start`. Messages may be dicts. This is the fastest way to scan a long trace."""
         for number in range(min(start // EVENTS, len(self._chunks)), len(self._chunks) + 1):
             yield number * EVENTS, self._decoded(number)
 
@@ -235,7 +236,7 @@ class Trace(Displayable):
                     yield Event(first + start // WIDTH, *values[start : start + WIDTH])
 
     def backwards(self, *kinds: str, node: str | None = None) -> Iterator[Event]:
-        """The events of these kinds, at this node if one is given, the latest first."""
+        """Like `select(*kinds, node=node)`, but in reverse order."""
         for number in range(len(self._chunks), -1, -1):
             values = self._values(number)
             for start in range(len(values) - WIDTH, -1, -WIDTH):
@@ -243,7 +244,7 @@ class Trace(Displayable):
                     yield Event(number * EVENTS + start // WIDTH, *values[start : start + WIDTH])
 
     def message(self, event: Event) -> Any:
-        """The message that a send, duplicate, corrupt, wait, deliver or drop event is about."""
+        """The message of a send, duplicate, corrupt, wait, deliver or drop `event`. Raises LabkitError if none."""
         if event.kind in ("send", "duplicate", "corrupt"):
             return event.data
         for number in range(min(event.seq // EVENTS, len(self._chunks)), -1, -1):
@@ -255,7 +256,7 @@ class Trace(Displayable):
         raise LabkitError(f"event {event.seq} ({event.kind}) is not about a message")
 
     def count(self, time: float) -> int:
-        """How many events have happened by a time, in virtual seconds."""
+        """The number of events up to `time`, in virtual seconds."""
         starts = [chunk.time for chunk in self._chunks] + self._tail[:1]
         number = max(0, bisect_right(starts, time) - 1)
         values = self._decoded(number)
@@ -263,7 +264,7 @@ class Trace(Displayable):
         return number * EVENTS + bisect_right(events, time, key=lambda event: values[event * WIDTH])
 
     def begins_like(self, other: Trace, count: int) -> bool:
-        """Whether the first `count` events of both are the same."""
+        """Whether the first `count` events of this trace and of `other` are equal."""
         if min(len(self), len(other)) < count:
             return False
         for number in range(-(-count // EVENTS)):
@@ -285,7 +286,7 @@ class Trace(Displayable):
     def after(self, seq: int) -> ClusterState:
         """The state of the cluster just after the event `seq`, or the initial state for -1.
 
-        It is replayed from the nearest checkpoint; there is one every 2,000 events.
+        It is replayed from the nearest checkpoint; there is one every 2,000 events. Raises IndexError if out of range.
         """
         if not -1 <= seq < len(self):
             raise IndexError(f"event {seq} of a trace of {len(self)} events")
@@ -313,7 +314,7 @@ class Trace(Displayable):
         return moment
 
     def mark(self, seq: int, label: str, kind: str = "violation") -> None:
-        """Label an event. The animation shows the label on its timeline."""
+        """Put a `label` of this `kind` on the event `seq`, for the animation's timeline. Raises IndexError."""
         self.marks.append({"seq": seq, "time": self[seq].time, "label": label, "kind": kind})
 
     def digest(self) -> str:
@@ -342,7 +343,7 @@ class Trace(Displayable):
         return head
 
     def columns(self, start: int = 0, stop: int | None = None) -> dict[str, list[Any]]:
-        """Events start to stop as JSON data, a list for each of the seven values."""
+        """The events from `start` up to `stop` as JSON data, with one list for each of the seven values."""
         stop = len(self) if stop is None else min(stop, len(self))
         part: list[Any] = []
         for first, values in self._parts(start):
@@ -372,7 +373,7 @@ class Trace(Displayable):
 
     @classmethod
     def from_header(cls, head: Any) -> Trace:
-        """A trace without events, from what `header()` gave. Raises LabkitError if this labkit cannot read it."""
+        """An empty trace with this `header`. Raises LabkitError if its format or version is not supported."""
         if not isinstance(head, dict) or head.get("format") != FORMAT:
             raise LabkitError("this is not a labkit trace: its first object is missing {'format': 'labkit-trace'}")
         version = head.get("version")
@@ -391,11 +392,10 @@ class Trace(Displayable):
         return trace
 
     def save(self, path: str | Path, **page: Any) -> None:
-        """Write the trace as JSON lines: the header, then an array of seven values for each event (docs/trace.md).
+        """Write the trace to `path` as JSON lines: the header, then one array for each event (docs/trace.md).
 
-        A name that ends in .html becomes a page of its own that plays the run, with the options of
-        `labkit.view.Replay`: `trace.save("run.html", views=["cluster", "logs"])`. Raises LabkitError for
-        an option of a page with any other name.
+        If the name ends in .html, write a standalone page that plays the run. page: options of `labkit.view.Replay`, as
+        in `trace.save("run.html", views=["logs"])`. Raises LabkitError if they are given for another kind of file.
         """
         if Path(path).suffix == ".html":
             renderer("replay").Replay(self, **page).save(path)
@@ -410,8 +410,8 @@ class Trace(Displayable):
 
     @classmethod
     def open(cls, path: str | Path) -> Trace:
-        """Read a trace that `save` wrote as JSON lines. Raises LabkitError if there is no such file, if a newer labkit
-        wrote it, and for a line that is not part of a trace, by its number."""
+        """Read the JSON lines that `save` wrote to `path`. Raises LabkitError if the file is missing, was written by a
+        newer labkit, or has an invalid line, which the error names."""
         from labkit.engine import trace_file
 
         return trace_file.read(path)

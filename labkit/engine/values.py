@@ -249,9 +249,9 @@ def _is_sized(value: Any) -> bool:
 
 
 def plain(value: Any) -> Any:
-    """The value as JSON data. A message or a dataclass is an object with its class name under "$"; a set is a sorted
-    list; bytes are shown as Python writes them; what is not data is shown as its class name. Lists may share their
-    items: those are not to be changed."""
+    """Convert `value` to JSON data. A message or a dataclass becomes an object with its class name under "$", a set a
+    sorted list, bytes their `repr`, and anything that is not data its class name. The result may share parts with
+    `value`: do not modify it."""
     kind = type(value)
     if kind in _AS_IS:  # most values are; the order of the questions is for speed
         return value

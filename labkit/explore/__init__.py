@@ -73,7 +73,7 @@ def explore(
     `labkit.nemesis`), or a function from a seed to `Faults`.
     runs, seconds: the budget; 20 s of real time if neither is given. seed: of the first run; later runs count up.
     workers: the number of processes; by default one per CPU. scheduler: the address of a Dask scheduler to use instead.
-    shrink_seconds: the real time to spend on shrinking a counterexample.
+    shrink_seconds: the real time to spend on shrinking a counterexample. progress: whether to show a progress line.
 
     The same arguments find the same run first, whatever the number of workers, unless time runs out. An interrupted
     search returns its report so far. Raises LabkitError for invalid arguments, or if the scenario or a property raises.
@@ -135,7 +135,11 @@ def rerun(
     size: int | None = None,
     **options: Any,
 ) -> Run:
-    """Reproduce and check the run of a finding. The result has a `trace`, and a `violation` or None."""
+    """Reproduce and check the run of a finding. The result has a `trace`, and a `violation` or None.
+
+    make, scenario, properties, size, options: as for `explore`. seed, faults, schedule: those of the finding. scripted:
+    True ignores the faults that the scenario injects. Raises LabkitError as `explore` does.
+    """
     experiment = Experiment(_maker(make, size, options), scenario or _run_for_a_while, _listed(properties))
     return experiment.run(Plan(seed, Faults(faults), schedule, scripted))
 

@@ -37,10 +37,12 @@ LEFT_OVER = (
 
 @dataclass
 class Finding:
-    """A counterexample: a run that violates a property, after shrinking.
+    """A counterexample: a run of `experiment` with a `violation` of a property, after shrinking.
 
     `seed`, `faults`, `schedule` and `script` determine the shrunk run. `replay()` reproduces it, `view()` shows it, and
-    `as_test()` exports it. `original` is the plan of the run that the search found, and `number` its index.
+    `as_test()` exports it. `original` is the plan of the run that the search found, and `number` its index. before: its
+    steps before shrinking. shrunk: the result of shrinking. differs: how two runs of the same plan differed, if they
+    did. exact: whether an exhaustive search found it, so that it needed no shrinking.
     """
 
     experiment: Experiment = field(repr=False)
@@ -54,28 +56,32 @@ class Finding:
 
     @property
     def seed(self) -> int:
+        """The seed of the shrunk run."""
         return self.shrunk.plan.seed
 
     @property
     def faults(self) -> Faults:
+        """The faults of the shrunk run."""
         return self.shrunk.plan.faults
 
     @property
     def schedule(self) -> Timetable | Priorities | Schedule | None:
+        """The schedule of the shrunk run, or None if the seed decides when messages arrive."""
         return self.shrunk.plan.schedule  # type: ignore[no-any-return]
 
     @property
     def script(self) -> Script | None:
-        """What the clients ask in the small run, in place of the scenario; None if the scenario is needed itself."""
+        """The clients' requests in the shrunk run, which replace the scenario; None if the scenario is needed."""
         return self.shrunk.plan.script
 
     @property
     def run(self) -> Run:
+        """The shrunk run."""
         return self.shrunk.run
 
     @property
     def trace(self) -> Trace:
-        """The trace of the small run, with a mark at the violation."""
+        """The trace of the shrunk run, with a mark at the violation."""
         trace = self.run.trace
         if not trace.marks:
             trace.mark(self.violation.seq, self.violation.message)
@@ -84,7 +90,7 @@ class Finding:
 
     @cached_property
     def steps(self) -> list[Event]:
-        """What has to happen: the messages delivered, timers fired and faults that led to the violation."""
+        """The deliveries, timers and faults that lead to the violation."""
         return steps(self.run.trace, self.violation)
 
     @property
@@ -95,13 +101,13 @@ class Finding:
 
     @property
     def ending(self) -> str:
-        """What follows the steps where something never happens: more steps, which change nothing."""
+        """For a liveness violation, the sentence that says that all further steps change nothing."""
         more = len(loop(self.run.trace, self.violation))
         until = f"until {self.violation.time:.3f} s, nothing else changes"
         return f"Then, {until}, in {more} more step{'s' * (more != 1)}." if more else ""
 
     def replay(self) -> Run:
-        """Make the small run once more."""
+        """Execute the shrunk run again."""
         return self.experiment.run(self.shrunk.plan)
 
     def shrink(self, *, runs: int = 3000, seconds: float = 15.0) -> Finding:
@@ -111,13 +117,13 @@ class Finding:
         return shrunk_finding(self.experiment, self.number, self.original, self.before, self.run, runs, seconds)
 
     def view(self, **options: Any) -> Any:
-        """The replay, stopped at the violation. Options as for `labkit.view.Replay`."""
+        """The replay, stopped at the violation. options: as for `labkit.view.Replay`."""
         from labkit.view.replay import Replay
 
         return Replay(picture(self.run.trace, self.violation), **options)
 
     def as_test(self) -> str:
-        """The small run as a Python test, for pytest."""
+        """The shrunk run as the source of a pytest test."""
         from labkit.explore.pytest_export import as_test
 
         return as_test(self)
@@ -141,7 +147,7 @@ class Finding:
         return "\n".join(lines)
 
     def document(self) -> dict[str, Any]:
-        """The finding as JSON data, with the small run's trace up to the violation."""
+        """The finding as JSON data, with the shrunk run's trace up to the violation."""
         violation = {name: getattr(self.violation, name) for name in ("property", "message", "seq", "time", "nodes")}
         plan = self.shrunk.plan
         return {
@@ -153,11 +159,11 @@ class Finding:
         }  # fmt: skip
 
     def origin(self) -> str:
-        """Which run it was."""
+        """A phrase that identifies the run in which the violation was found."""
         return "Found by exhaustive search" if self.exact else f"Run {self.number:,} (seed {self.original.seed})"
 
     def lengths(self) -> str:
-        """How long it is, before and after shrinking."""
+        """A phrase with the number of steps before and after shrinking."""
         if self.differs:
             return f"{self.before} steps, not shrunk"
         if self.exact and self.before == len(self.steps):
@@ -179,7 +185,11 @@ class Report:
     """The verdict of a search. It is true if every property held in every run. That is a proof only for the
     "exhaustive" strategy, and only within its bounds.
 
-    `outcome` is "holds", "violated", or "unknown" (no run finished, or an exhaustive search was cut short).
+    `outcome` is "holds", "violated", or "unknown" (no run finished, or an exhaustive search was cut short). properties:
+    their names. strategy, why: the strategy and the reason for it. runs, unit: how many runs, states or schedules were
+    checked. seconds: real time. events, coverage: what the runs contained. ended: how many scenarios ended early, by
+    cause. interrupted, stopped: whether and why the search is incomplete. reached: (goal, steps) pairs. finding: the
+    counterexample, if any.
     """
 
     outcome: str
@@ -201,6 +211,7 @@ class Report:
         return self.outcome == HOLDS
 
     def headline(self) -> str:
+        """The verdict in one line."""
         names = ", ".join(self.properties)
         if self.finding is not None:
             return f"Violated: {self.finding.violation.property}"
@@ -229,7 +240,7 @@ class Report:
         return "; ".join(parts)
 
     def remarks(self) -> list[str]:
-        """What else there is to know."""
+        """Further sentences that qualify the verdict."""
         remarks = [f"Goal {number}, {name}: reached after {steps} steps." for number, (name, steps)
                    in enumerate(self.reached, 1)]  # fmt: skip
         if self.interrupted:

@@ -60,7 +60,7 @@ class Choice:
 
 
 class Schedule(list[Choice]):
-    """A list of choices in order. `print(schedule)` gives Python source and `to_json` gives JSON."""
+    """An ordered list of `choices`, which prints as Python source. Raises LabkitError for any other item."""
 
     def __init__(self, choices: Iterable[Choice] = ()):
         super().__init__(choices)
@@ -74,20 +74,19 @@ class Schedule(list[Choice]):
     __str__ = __repr__
 
     def to_json(self) -> str:
-        """As text: a list with an object for each choice."""
+        """The schedule as JSON text: a list with an object for each choice."""
         return json.dumps([{k: v for k, v in vars(choice).items() if v or k in ("do", "node")} for choice in self])
 
     def follow(self, cluster: Cluster, asked: Clients) -> Trace:
-        """Run the nodes of a cluster by this schedule, with clients that ask these requests. The cluster itself
-        does not run.
+        """Execute the nodes of `cluster` under this schedule and return the trace; the cluster itself does not run.
 
-        Raises LabkitError, with the number of the choice, if the program cannot make it: it has changed.
+        asked: each client's requests. Raises LabkitError, naming the choice, if the program can no longer make it.
         """
         arrivals = {event.id: event.time for event in self.trace(cluster, asked).select("deliver")}
         return _Run(cluster, asked, arrivals).follow(self)  # now it is known when each message is going to arrive
 
     def trace(self, cluster: Cluster, asked: Clients) -> Trace:
-        """Like `follow` but twice as fast, because send events do not record their arrival times."""
+        """Like `follow(cluster, asked)` but twice as fast, because send events do not record their arrival times."""
         return _Run(cluster, asked, {}).follow(self)
 
 

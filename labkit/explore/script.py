@@ -30,17 +30,16 @@ class Request(NamedTuple):
 
 
 class Script:
-    """A scenario as data. Each client sends its requests one after the other, as soon as it can::
+    """A scenario as data. Each of the `clients` sends its requests in order, each as soon as it can::
 
         Script(
             c1=[("n1", Write(key="x", value="1"))],
             c2=[("n1", Read(key="x")), ("n2", Read(key="x"))],
         )
 
-    Requests may also have times: `Script([(0.5, "c1", "n2", Read(key="x"), 1.0)])` is one at 0.5 s, whose client waits
-    1 s for the answer. A client that still waits then sends the next request as soon as it has the answer. `seconds`:
-    how long the run takes in all; if not given, it ends with the last answer. Raises LabkitError where the values make
-    no request.
+    Requests may also have times: `Script([(0.5, "c1", "n2", Read(key="x"), 1.0)])` is sent at 0.5 s with a timeout of 1
+    s, or later if its client is still waiting for a reply. seconds: the virtual duration of the run; by default it ends
+    with the last reply. Raises LabkitError for a malformed request.
     """
 
     def __init__(
@@ -79,7 +78,7 @@ class Script:
 
     @property
     def clients(self) -> dict[str, tuple[tuple[str, Message], ...]]:
-        """For each client its requests, without their times."""
+        """Each client's requests, without their times."""
         found: dict[str, tuple[tuple[str, Message], ...]] = {}
         for _, client, to, message, _ in self.requests:
             found[client] = (*found.get(client, ()), (to, message))
@@ -101,7 +100,7 @@ class Script:
         return cls(_timed(asked, ends, patience), seconds)
 
     def check(self, nodes: Sequence[str]) -> None:
-        """Raises LabkitError if a request is for a node that does not exist, or a client has the name of a node."""
+        """Raises LabkitError if a request's receiver is not among `nodes`, or a client's name is."""
         for _, client, to, message, _ in self.requests:
             if client in nodes:
                 raise LabkitError(f"{client} is a node: give the client a different name, such as 'c1'")

@@ -12,12 +12,13 @@ T = TypeVar("T")
 
 
 def wait(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Run a coroutine to its end and return its result: in a button's callback, in `%timeit`, in a test::
+    """Run `coroutine` to completion and return its result, where `await` is not allowed, as in a callback or
+    `%timeit`::
 
         %timeit wait(ask("tea"))
 
-    Whatever else the notebook has begun goes on meanwhile, such as a server in another cell. Where you can write
-    `await`, do: in a notebook this patches asyncio, which slows down simulated coroutines until the kernel restarts.
+    The notebook's other tasks, such as a server started in another cell, keep running. Prefer `await` where possible:
+    in a notebook this patches asyncio, which slows down simulated coroutines until the kernel restarts.
 
     Raises LabkitError in a simulated node, which has nothing real to wait for.
     """

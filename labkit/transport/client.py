@@ -18,7 +18,7 @@ from labkit.transport.tls import Tls
 
 
 def connect(address: str | Address, *, id: str | None = None, tls: str | Path | None = None) -> Remote:
-    """Connect to the node at "host:port".
+    """Connect to the node at `address`, given as "host:port" or (host, port).
 
     id: the client's id; random by default. tls: the directory with its certificates, if the node requires TLS. Raises
     LabkitError if the node is unreachable or refuses the connection.
@@ -27,7 +27,7 @@ def connect(address: str | Address, *, id: str | None = None, tls: str | Path | 
 
 
 class Remote:
-    """A node in another process, as a client sees it::
+    """A blocking client of the node at `address`. `id`, `tls` and the errors it raises are as for `connect`::
 
     with connect("127.0.0.1:7001") as node:
         node.call(Get(key="x"))
@@ -56,20 +56,20 @@ class Remote:
         self.node = self._connection.peer
 
     def call(self, msg: Message, *, timeout: float = 5.0) -> Any:
-        """Send a request and wait for the Message that the node answers with.
+        """Send the request `msg` and return the node's reply. Raises RemoteError if the reply is an `Error`.
 
-        Raises TimeoutError after so many seconds, and NodeDown if the connection breaks: in both cases the request may
-        have taken effect or not.
+        Raises TimeoutError after `timeout` seconds, and NodeDown if the connection breaks. In both cases the request
+        may or may not have taken effect.
         """
         return self._run(self._call(msg, timeout))
 
     def send(self, msg: Message) -> None:
-        """Send a message for which no answer is expected. Raises NodeDown if the connection is broken."""
+        """Send `msg` without waiting for a reply. Raises NodeDown if the connection is broken."""
         self._write(next(self._numbers), None, msg)
         self._run(asyncio.sleep(0))
 
     def close(self) -> None:
-        """End the connection."""
+        """Close the connection."""
         if not self._loop.is_closed():
             self._run(self._endpoint.close())
             self._loop.close()

@@ -28,7 +28,7 @@ log = logging.getLogger("labkit.transport")
 
 
 class TcpCluster(Cluster):
-    """A `Cluster` whose messages travel over TCP, in real time. It has the same arguments and methods::
+    """A `Cluster` whose messages travel over TCP, in real time. It has the same methods, `args` and `options`::
 
         with TcpCluster(Player, size=3) as cluster:
             cluster.run(5.0)                     # five real seconds
@@ -68,7 +68,7 @@ class TcpCluster(Cluster):
         self._close_at_exit = weakref.finalize(self, _close_quietly, self._real, network.endpoints)
 
     def check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
-        """Raises LabkitError: the nodes of a cluster over TCP are those that it began with."""
+        """Raises LabkitError for every `id` and `expected`: nodes cannot be added to a cluster over TCP."""
         raise LabkitError(
             f"{id} cannot join: over TCP, nodes cannot be added while a cluster runs; use a simulated Cluster"
         )
@@ -77,13 +77,13 @@ class TcpCluster(Cluster):
         return TcpNetwork(seed, latency, self.loop, trace)
 
     def fork(self, at: int | float | None = None, faults: Iterable[Fault] = (), *, title: str | None = None) -> Cluster:
-        """Raises LabkitError: a run in real time cannot be made again."""
+        """Raises LabkitError for every `at`, `faults` and `title`: a run in real time cannot be replayed."""
         raise LabkitError("runs over TCP are not deterministic, so they cannot be forked: use a simulated Cluster")
 
     # --- running
 
     def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
-        """Let time pass to a moment, in seconds since the start, or until `stop()` is true. Prints nothing."""
+        """Run until `to` seconds after the start, or until `stop()` is true. Raises LabkitError after `close`."""
         if self._closed:
             raise LabkitError("this cluster is closed: its trace can be read, but it cannot run; create a new one")
         self.start()
@@ -101,7 +101,7 @@ class TcpCluster(Cluster):
     async def run_async(
         self, seconds: float | None = None, *, until: Callable[[Cluster], bool] | None = None, limit: float = 60.0
     ) -> bool | None:
-        """As `run`, for a cell that awaits: the kernel's other tasks go on meanwhile, in turns of 10 ms."""
+        """Like `run(seconds, until=until, limit=limit)`, but lets the kernel's other tasks run every 10 ms."""
         end = self.now + (limit if seconds is None else seconds)
         if until is None:
             while self.now < end:
@@ -148,7 +148,7 @@ class TcpCluster(Cluster):
     # --- the end
 
     def close(self) -> None:
-        """Stop all nodes and close all sockets. The trace stays."""
+        """Stop all nodes and close all sockets. The trace remains readable."""
         if self._closed:
             return
         self._closed = True

@@ -67,7 +67,7 @@ class NodeProcesses:
         )  # fmt: skip
 
     def start(self, id: str) -> None:
-        """Start a node, or start it again: what it wrote to its disk is still there."""
+        """Start or restart the node `id`, which keeps its disk. Raises LabkitError if it is running or cannot start."""
         if self.runs(id):
             raise LabkitError(f"{id} is already running")
         peers = {other: place for other, place in self._places.items() if other != id and other not in self._clients}
@@ -84,7 +84,7 @@ class NodeProcesses:
             raise LabkitError(f"{id} cannot be started: the process that starts nodes has exited") from None
 
     def kill(self, id: str) -> None:
-        """Kill a node's process at once, as `kill -9` does: it can't finish anything."""
+        """Kill the process of the node `id` with SIGKILL (`kill -9`). Raises LabkitError if it is not running."""
         if not self.runs(id):
             raise LabkitError(f"{id} isn't running")
         os.kill(self._pids[id], signal.SIGKILL)
@@ -92,7 +92,7 @@ class NodeProcesses:
             time.sleep(0.001)
 
     def runs(self, id: str) -> bool:
-        """Whether a node's process is there. Somebody else may have killed it."""
+        """Whether the process of the node `id` exists. It may have been killed from outside."""
         try:
             os.kill(self._pids[id], 0)
         except (KeyError, ProcessLookupError):
@@ -100,25 +100,25 @@ class NodeProcesses:
         return True
 
     def pid(self, id: str) -> int:
-        """The number of a node's process, for `kill -9`."""
+        """The operating system's process id of the node `id`. Raises KeyError if it was never started."""
         return self._pids[id]
 
     def listens(self, id: str) -> bool:
-        """Whether a node has started and takes connections."""
+        """Whether the node `id` has started and accepts connections."""
         return self.runs(id) and f"{id} listens at" in self.said(id)
 
     def said(self, id: str) -> str:
-        """What a node has printed since it was started."""
+        """The output of the node `id` since it was last started."""
         return self._log(id).read_text("utf-8", "replace")
 
     def watched(self, id: str) -> str:
-        """The attribute `watch` of a node, as it was last; "" if the node doesn't run."""
+        """The latest value of the watched attribute of the node `id`, as text; "" if it is not running."""
         line = rf"^\S+ s  {re.escape(id)}: {re.escape(self._watch)} = (.*)$"
         found = re.findall(line, self.said(id), re.MULTILINE) if self._watch and self.runs(id) else []
         return str(found[-1]) if found else ""
 
     def connect(self, id: str) -> Remote:
-        """Return a client connection to a node, waiting until the node has started."""
+        """Wait for the node `id` to start, and return a connection to it. Raises LabkitError if it does not."""
         end = time.monotonic() + STARTING
         while self.runs(id) and time.monotonic() < end:
             if self.listens(id):
@@ -130,7 +130,7 @@ class NodeProcesses:
         raise LabkitError(f"{id} isn't running" + (f". Its last output:\n{said}" if said else ""))
 
     def close(self) -> None:
-        """End all of them, and delete their disks."""
+        """Kill all processes, and delete their disks."""
         for id in self._pids:
             if self.runs(id):
                 self.kill(id)

@@ -9,10 +9,7 @@ _usual = ""
 
 
 def language(name: str | None) -> None:
-    """Choose the language of the views made from now on: "en" or "zh"; None for that of the page they stand in.
-
-    Raises LabkitError for an unknown language.
-    """
+    """Set the language of new views to `name`: "en", "zh", or None for the page's. Raises LabkitError otherwise."""
     global _usual
     _usual = checked(name or "")
 

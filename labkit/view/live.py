@@ -301,19 +301,16 @@ def show(
     layout: str = "full",
     **focus: Any,
 ) -> None:
-    """Show a cluster live, with its controls.
+    """Show `cluster` live, with its controls. Outside a notebook, print its current state.
 
-    views: what is shown, in this order, by name: `show(cluster, "cluster", "logs")`; by default the cluster. The page
-    opens and closes views at any time.
-    speed: virtual seconds in one real second, always the same. By default time goes slower where something happens.
-    at: where the view opens, in virtual seconds; by default at `start`, or else at now.
-    language: "en" or "zh"; by default what `labkit.view.language` chose, else the page's.
-    layout: "full", "compact" or "minimal", as for `Replay`.
-    focus: title, watch, says, start, end and outcome, as `labkit.view.director.Focus` describes them. The animation
-    stops and states its outcome when nothing more can happen, and with `outcome` also where the run stands now.
+    views: the names of the views to open, in order, as in `show(cluster, "cluster", "logs")`; by default "cluster".
+    speed: a constant rate, in virtual seconds per real second. By default, playback slows down where something happens.
+    at: the virtual time at which the view opens; by default `start`, or else now. language: "en" or "zh"; by default
+    that set by `labkit.view.language`, or else the page's. layout: "full", "compact" or "minimal", as for `Replay`.
+    focus: title, watch, says, start, end and outcome; see `labkit.view.director.Focus`. The animation stops and states
+    its outcome when nothing more can happen; if `outcome` is given, also at the cluster's current time.
 
-    Outside a notebook it prints where the cluster stands. Raises LabkitError for a name that no view has, for an
-    unknown language, and for a time that the run has not reached.
+    Raises LabkitError for an unknown view or language, and for a time that the run has not reached.
     """
     shown, about = chosen(views), Focus(**focus)
     about.check(cluster.trace)

@@ -47,18 +47,17 @@ body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--t
 class Replay:
     """The animation of a recorded run. It is shown as the last expression of a cell; `save` writes a standalone page.
 
-    trace: a `Trace`, a cluster, or the document that `trace.document()` gives.
-    marks: what to point at, as `trace.marks`; by default the trace's own.
-    at: where it opens: an event's number (int) or a time in virtual seconds (float). By default at the first violation,
-        else at the start.
-    speed: virtual seconds in one real second, always the same. By default time goes slower where something happens.
-    views: what is shown, in this order, by name: `views=["cluster", "logs"]`; by default those that a document
-        names under "views", else the cluster. A name that no view has is a LabkitError that lists the names.
-    evidence: a checker's verdict on the history of this trace's clients, for the view "history": the instant at which
-        each operation takes effect, or the one that has no place. A verdict on another run is a LabkitError.
-    language: of the player: "en" or "zh"; by default what `labkit.view.language` chose, else the page's.
-    layout: "full"; "compact", a small picture of the cluster alone; or "minimal", with no controls but Play.
-    focus: title, watch, says, start, end and outcome, as `labkit.view.director.Focus` describes them.
+    trace: a `Trace`, a cluster, or the result of `trace.document()`. marks: the events to highlight; by default
+    `trace.marks`. at: where it opens: an event number (int) or virtual seconds (float); by default the first violation,
+    or else the start. speed: a constant rate, in virtual seconds per real second. By default, playback slows down where
+    something happens. views: the names of the views to open, in order, such as `["cluster", "logs"]`; by default those
+    that a document names under "views", or else "cluster". evidence: a checker's verdict on this trace's history, from
+    which the view "history" shows the linearization points or the operation that cannot be linearized. language: "en"
+    or "zh"; by default that set by `labkit.view.language`, or else the page's. layout: "full", "compact" (a small
+    picture of the cluster alone) or "minimal" (no controls but Play). focus: title, watch, says, start, end and
+    outcome; see `labkit.view.director.Focus`.
+
+    Raises LabkitError for an unknown view or language, or a verdict on another run.
     """
 
     def __init__(
@@ -108,7 +107,7 @@ class Replay:
         return poster_svg(self.document, self.moment)
 
     def fragment(self) -> str:
-        """HTML for a place in a page: the player in a frame of its own, over a still for where scripts do not run."""
+        """HTML to embed in a page: the player in an iframe, over a still picture for pages without scripts."""
         live = f' data-live="{self.live}"' if self.live else ""
         note = "<p>This is a still image of a recording. It plays here if scripts are allowed.</p>"
         if phrases := self._focus.outcome_of(None):
@@ -123,11 +122,11 @@ class Replay:
         )
 
     def html(self) -> str:
-        """A whole page, to be opened by itself."""
+        """The replay as a standalone HTML page."""
         return self._page(still=True)
 
     def save(self, path: str | Path) -> Path:
-        """Write the page to a file; returns its path."""
+        """Write the standalone page to the file `path`, and return the path."""
         path = Path(path)
         path.write_text(self.html(), encoding="utf-8")
         return path

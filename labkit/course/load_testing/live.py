@@ -29,7 +29,7 @@ def load_test(
     kill: Sequence[tuple[str, float]] | None = None,
     back: float = BACK,
 ) -> LiveLoadTest:
-    """Run a lab's service as real processes under load while its servers are killed. It returns at once::
+    """Run the service of the lab `name` as real processes under load while its servers are killed. It returns at once::
 
         load_test("my-lab", Server, Clerk).result()     # waits for the end
 

@@ -36,7 +36,7 @@ class Written(Message):
 
 
 class Query(Message):
-    """First phase: which tag and value do you have? `operation` numbers what this node does for clients."""
+    """First phase: a request for a replica's tag and value. `operation` numbers the sender's operations."""
 
     operation: int
     key: str
@@ -51,7 +51,7 @@ class Reported(Message):
 
 
 class Update(Message):
-    """Second phase: take over this value, unless you have a later one."""
+    """Second phase: a request to adopt this value, unless the replica has a newer one."""
 
     operation: int
     key: str
@@ -74,8 +74,8 @@ class Register(Node):
     RESEND = 0.1  # seconds without an answer, after which a server is asked again; None: never, as in the papers
 
     def start(self):
-        """On boot: the replica is what was on stable storage. Operations of an earlier boot are over, and answers to
-        them must not count for new ones: each boot numbers its own."""
+        """Load the replica from stable storage. Operation numbers are unique to each boot, so that replies to an
+        earlier boot's operations are not counted for new ones."""
         self.registers = dict(self.disk.get("registers", {}))  # key: (tag, value)
         self.disk["boots"] = self.disk.get("boots", 0) + 1
         self.operation = 1_000_000 * self.disk["boots"]
@@ -83,15 +83,15 @@ class Register(Node):
         self._waiting = {}
 
     def majority(self):
-        """Any two majorities have a server in common: what one wrote, the other reads."""
+        """The quorum size. Any two majorities intersect, so a read quorum sees every completed write."""
         return (len(self.peers) + 1) // 2 + 1
 
     def stored(self, key):
-        """The replica's own tag and value."""
+        """The replica's own tag and value for `key`."""
         return self.registers.get(key, ((0, ""), None))
 
     def store(self, key, tag, value):
-        """Take over a value if it is later than the own one. It is on stable storage before anybody is told."""
+        """Adopt `value` for `key` if its `tag` is newer. It is on stable storage before any reply is sent."""
         if tag > self.stored(key)[0]:
             self.registers = self.registers | {key: (tag, value)}
             self.disk["registers"] = self.registers
@@ -109,7 +109,7 @@ class Register(Node):
         return self.query(msg.key, "write", msg.value)
 
     def query(self, key, kind, value):
-        """First phase, for reads and writes alike: ask all, and wait for a majority (oneself counts)."""
+        """First phase of a read or write (`kind`) of `value` at `key`: query a majority, this server included."""
         self.operation += 1
         self._waiting[self.operation] = later = self.later()
         tag, own = self.stored(key)
@@ -125,7 +125,7 @@ class Register(Node):
         return later
 
     def ask(self, question, phase):
-        """Ask all who have not answered, again and again until the phase is over."""
+        """Send `question` to the servers that have not answered, repeatedly until the `phase` is over."""
         operation = self.pending.get(question.operation)
         if operation is not None and operation["phase"] == phase:
             for peer in self.peers:
@@ -136,6 +136,7 @@ class Register(Node):
 
     @on(Query)
     def report(self, msg, sender):
+        """Answer a query with this replica's tag and value."""
         tag, value = self.stored(msg.key)
         return Reported(operation=msg.operation, tag=tag, value=value)
 
@@ -148,7 +149,7 @@ class Register(Node):
             self.go_on(msg.operation)
 
     def update(self, number, tag, value):
-        """Second phase: let a majority store the value."""
+        """Second phase of operation `number`: store `tag` and `value` at a majority."""
         operation = self.pending[number]
         operation["phase"], operation["value"], operation["answers"] = "update", value, {self.id: (tag, value)}
         self.store(operation["key"], tag, value)
@@ -157,18 +158,20 @@ class Register(Node):
 
     @on(Update)
     def take_over(self, msg, sender):
+        """Store an update, and acknowledge it."""
         self.store(msg.key, msg.tag, msg.value)
         return Stored(operation=msg.operation)
 
     @on(Stored)
     def updated(self, msg, sender):
+        """Count an acknowledgement of the second phase."""
         operation = self.pending.get(msg.operation)
         if operation is not None and operation["phase"] == "update":
             operation["answers"][sender] = None
             self.go_on(msg.operation)
 
     def go_on(self, number):
-        """With the answers of a majority, the phase is over."""
+        """End the current phase of operation `number` once a majority has answered."""
         operation = self.pending[number]
         if len(operation["answers"]) < self.majority():
             return
@@ -183,22 +186,22 @@ class Register(Node):
             self.update(number, *self.latest(operation))
 
     def agree(self, operation):
-        """Whether a majority has the latest value already: then a read need not write it back."""
+        """Whether a majority already has the latest value, so that the read `operation` needs no write-back."""
         tags = [tag for tag, _ in operation["answers"].values()]
         return tags.count(max(tags)) >= self.majority()
 
     def latest(self, operation):
-        """The value with the highest tag that the majority reported."""
+        """The highest tag reported for `operation`, and its value."""
         return max(operation["answers"].values(), key=lambda answer: answer[0])
 
     def new_tag(self, operation):
-        """Above the highest that the majority reported, and above all that this server has given out: what it has given
-        out, it has stored."""
+        """A tag for `operation` above all that the majority reported, and all that this server has issued (and
+        stored)."""
         highest = max(self.latest(operation)[0], self.stored(operation["key"])[0])
         return (highest[0] + 1, self.id)
 
     def complete(self, number):
-        """Answer the client."""
+        """Answer the client of operation `number`."""
         operation = self.pending.pop(number)
         read = operation["kind"] == "read"
         self.answer(self._waiting.pop(number), Value(value=operation["value"]) if read else Written())

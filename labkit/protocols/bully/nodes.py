@@ -14,23 +14,23 @@ from labkit import Message, Node, on
 
 
 class Election(Message):
-    """To a node with a higher id: are you up? If you are, you stand for election, and not I."""
+    """Asks a node with a higher id to take over the election, if it is up."""
 
 
 class Answer(Message):
-    """I am up, and mine is the higher id: leave it to me."""
+    """The reply to `Election`: a node with a higher id is up, and takes over the election."""
 
 
 class Coordinator(Message):
-    """To all nodes with lower ids: I am the coordinator."""
+    """Announces the sender as the coordinator to all nodes with lower ids."""
 
 
 class AreYouUp(Message):
-    """To the coordinator, now and then."""
+    """A periodic probe of the coordinator."""
 
 
 class Up(Message):
-    """The answer to it."""
+    """The coordinator's reply to `AreYouUp`."""
 
 
 def rank(id):
@@ -47,7 +47,7 @@ class Bully(Node):
     WATCH = 0.100  # seconds between two looks at the coordinator
 
     def start(self):
-        """On boot, and so after a crash (the paper's RECOVERY): hold an election. Maybe mine is the highest id."""
+        """Hold an election at every boot (the paper's RECOVERY), because this node may have the highest id."""
         self.role = "follower"
         self.leader = None
         self.election_timer = self.after(self.T, self.win)
@@ -57,9 +57,11 @@ class Bully(Node):
         self.election()
 
     def higher(self):
+        """The peers with a higher rank."""
         return [peer for peer in self.peers if rank(peer) > rank(self.id)]
 
     def lower(self):
+        """The peers with a lower rank."""
         return [peer for peer in self.peers if rank(peer) < rank(self.id)]
 
     # --- the election
@@ -77,7 +79,7 @@ class Bully(Node):
 
     @on(Election)
     def asked(self, msg, sender):
-        """Somebody with a lower id stands: tell it that I am up, and stand in its place (unless I do, or lead)."""
+        """Answer a candidate with a lower id, and take over its election unless already running one or leading."""
         self.send(sender, Answer())
         if self.role == "leader":
             self.send(sender, Coordinator())
@@ -86,14 +88,14 @@ class Bully(Node):
 
     @on(Answer)
     def give_up(self, msg, sender):
-        """Somebody with a higher id is up, and will be the coordinator, or find one. It needs T to hear that nobody
-        above it is up, and then its news must come. If it does not, it has crashed meanwhile: begin anew."""
+        """A node with a higher id is up, so wait for a coordinator. That node needs T for its own election, plus the
+        time for its announcement to arrive. If none arrives, it has crashed meanwhile: start a new election."""
         if self.role == "candidate":
             self.election_timer.cancel()
             self.election_timer = self.after(2 * self.T, self.election)
 
     def win(self):
-        """Nobody above me is up: I am the coordinator, and say so to all below."""
+        """No node with a higher id is up: become the coordinator, and announce it to all lower ids."""
         self.role, self.leader = "leader", self.id
         self.election_timer.cancel()
         for peer in self.lower():
@@ -101,7 +103,7 @@ class Bully(Node):
 
     @on(Coordinator)
     def obey(self, msg, sender):
-        """Take the sender for the coordinator; or bully it, if mine is the higher id."""
+        """Accept the sender as the coordinator, or bully it if this node has the higher id."""
         if rank(sender) < rank(self.id):
             self.election()
             return
@@ -120,11 +122,12 @@ class Bully(Node):
 
     @on(AreYouUp)
     def asked_whether_up(self, msg, sender):
-        """Only who leads answers. The news of a node that led for a moment, until a higher one came up, may reach
-        somebody later than the higher one's; who follows it finds out here."""
+        """Only the coordinator answers a probe. The announcement of a node that led briefly may arrive after that of
+        the higher node that replaced it; its followers discover the mistake here."""
         return Up() if self.role == "leader" else None
 
     @on(Up)
     def is_up(self, msg, sender):
+        """The leader has answered the probe, so it is not suspected."""
         if sender == self.leader:
             self.silence_timer.cancel()

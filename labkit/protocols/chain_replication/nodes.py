@@ -34,7 +34,7 @@ class Alive(Message):
 
 
 class Predecessor(Message):
-    """The master tells a server who is before it in the chain; None: nobody, it is the head."""
+    """The master tells a server its predecessor in the chain; None if the server is the head."""
 
     server: str | None
 
@@ -46,14 +46,14 @@ class Received(Message):
 
 
 class Successor(Message):
-    """The master tells a server who is after it, and what that one has received; None: nobody, it is the tail."""
+    """The master tells a server its successor (None if it is the tail), and the last update that that one has."""
 
     server: str | None
     number: int | None = None
 
 
 class Copy(Message):
-    """Everything that a server has, after so many updates, for a successor that is new."""
+    """A server's whole state after `number` updates, sent to a new successor."""
 
     number: int
     store: dict[str, str | int | list[str | int | None] | None]
@@ -78,11 +78,12 @@ class Master(Node):
 
     @on(Alive)
     def alive(self, msg, sender):
+        """Record a server's heartbeat."""
         self._heard[sender] = self.now
 
     def reconfigure(self):
         """Remove the servers that have failed, and add new ones at the end ("Extending a Chain"). The last server is
-        never removed: nobody else has the data."""
+        never removed: it has the only copy of the data."""
         alive = [server for server, time in self._heard.items() if self.now - time < self.PATIENCE]
         left = [server for server in self.chain if server in alive]
         chain = left + [server for server in alive if server not in left]
@@ -91,8 +92,8 @@ class Master(Node):
             self.chain = chain
 
     def inform(self, old, new):
-        """Tell the servers whose neighbours have changed. Between two servers that live, the successor is told first,
-        since its predecessor has to know what it lacks (Figure 3, message 1)."""
+        """Notify the servers whose neighbours differ between the `old` and the `new` chain. Of two live servers, the
+        successor is told first, because its predecessor must learn which updates it lacks (Figure 3, message 1)."""
         if new[0] != old[0]:
             self.send(new[0], Predecessor(server=None))
         if new[-1] != old[-1]:
@@ -104,7 +105,7 @@ class Master(Node):
 
     @on(Received)
     def received(self, msg, sender):
-        """Message 2 has come, message 3 goes to the predecessor."""
+        """On message 2 of Figure 3, send message 3 to the predecessor."""
         place = self.chain.index(sender) if sender in self.chain else 0
         if place > 0:
             self.send(self.chain[place - 1], Successor(server=sender, number=msg.number))
@@ -142,14 +143,17 @@ class Server(Node):
         return sorted([self.id, *self.peers], key=lambda id: (len(id), id))
 
     def join(self):
+        """Start sending heartbeats to the master."""
         self._silent = False
         self.every(self.PING, self.ping)
         self.ping()
 
     def ping(self):
+        """Send a heartbeat to the master."""
         self.send(self.servers()[0], Alive())
 
     def take_role(self):
+        """Derive the role (head, middle or tail) from the neighbours."""
         ends = [name for name, other in (("head", self.predecessor), ("tail", self.successor)) if other is None]
         self.role = " and ".join(ends) or "middle"
 
@@ -181,6 +185,7 @@ class Server(Node):
         self.process()
 
     def process(self):
+        """Apply and forward the received updates in sequence, up to the first gap."""
         while self.role != "new" and self.number + 1 in self._early:
             self.number += 1
             update = self._early.pop(self.number)
@@ -188,6 +193,7 @@ class Server(Node):
             self.forward(update)
 
     def forward(self, update):
+        """Pass `update` to the successor and keep it until it is acknowledged. The tail acknowledges it."""
         if self.successor is None:
             self.acknowledge(update.number)
         else:
@@ -196,10 +202,11 @@ class Server(Node):
 
     @on(Ack)
     def acknowledged(self, msg, sender):
+        """Handle an acknowledgement from the successor."""
         self.acknowledge(msg.number)
 
     def acknowledge(self, number):
-        """The tail has processed all updates up to this one: nobody can lack them any more."""
+        """The tail has processed all updates up to `number`: discard them, and pass the acknowledgement back."""
         self.sent = {other: update for other, update in self.sent.items() if other > number}
         if self.predecessor is not None:
             self.send(self.predecessor, Ack(number=number))
@@ -239,11 +246,12 @@ class Server(Node):
                     self.send(self.successor, self.sent[number])
 
     def copy(self):
+        """Transfer the whole state to a new successor."""
         self.send(self.successor, Copy(number=self.number, store=self.store, sessions=self.sessions))
 
     @on(Copy)
     def take_copy(self, msg, sender):
-        """Now a new server has what its predecessor has, and takes its place in the chain."""
+        """A new server installs its predecessor's state, and takes its place in the chain."""
         if sender != self.predecessor or self.role != "new":
             return
         self.number, self.store, self.sessions = msg.number, msg.store, msg.sessions

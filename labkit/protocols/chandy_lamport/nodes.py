@@ -24,7 +24,7 @@ class Fifo(Node):
         return self._sent[to]
 
     def in_order(self, msg, sender):
-        """The messages whose turn it is, now that `msg` has come. A copy of one that was taken is dropped."""
+        """The messages that can be delivered in order now that `msg` has arrived. Duplicates are dropped."""
         early = self._early.setdefault(sender, {})
         if msg.number > self._taken.get(sender, 0):
             early[msg.number] = msg
@@ -36,21 +36,21 @@ class Fifo(Node):
 
 
 class Transfer(Message):
-    """Money under way."""
+    """Money in flight from one branch to another."""
 
     number: int  # of the channel
     amount: int
 
 
 class Marker(Message):
-    """What was sent before me is before the snapshot, and what comes after me is after it."""
+    """Separates the messages on a channel that were sent before the snapshot from those sent after it."""
 
     number: int
     snapshot: str
 
 
 class Report(Message):
-    """To who began the snapshot: what a branch recorded of itself, and of the channels to it."""
+    """A branch's recorded state and that of its incoming channels, sent to the snapshot's initiator."""
 
     number: int
     snapshot: str
@@ -83,17 +83,19 @@ class Branch(Fifo):
         self.after(self.random.uniform(*self.PAUSE), self.trade)
 
     def transfer(self, to, amount):
+        """Send `amount` of this branch's money to the branch `to`."""
         self.money -= amount
         self.send(to, Transfer(number=self.number(to), amount=amount))
 
     @on(Transfer, Marker, Report)
     def take(self, msg, sender):
+        """Handle each channel's messages in FIFO order, as the algorithm requires."""
         rules = {Transfer: self.receive_transfer, Marker: self.receive_marker, Report: self.collect}
         for message in self.in_order(msg, sender):
             rules[type(message)](message, sender)
 
     def receive_transfer(self, msg, sender):
-        """Money arrives. If the channel's marker is still to come, it was under way when the snapshot was taken."""
+        """Credit the money. If the channel's marker has not arrived yet, record the transfer as in flight."""
         self.money += msg.amount
         for snapshot, channels in self._open.items():
             if sender in channels:
@@ -104,13 +106,13 @@ class Branch(Fifo):
     # --- the snapshot (section 3)
 
     def begin(self, snapshot):
-        """Section 3.3: a process may record "its state spontaneously, without receiving markers from other processes".
-        The name says who."""
+        """Initiate `snapshot`, named after this node. Section 3.3: a process may record "its state spontaneously,
+        without receiving markers from other processes"."""
         self.record(f"{self.id} {snapshot}")
 
     def record(self, snapshot):
-        """Marker-Sending Rule: "p sends one marker along c after p records its state and before p sends further
-        messages along c", for each channel c directed away from p."""
+        """Marker-Sending Rule for `snapshot`: "p sends one marker along c after p records its state and before p sends
+        further messages along c", for each channel c directed away from p."""
         self.recorded = self.recorded | {snapshot: self.money}
         self.channels = self.channels | {snapshot: {peer: [] for peer in self.peers}}
         self._open[snapshot] = set(self.peers)
@@ -140,7 +142,7 @@ class Branch(Fifo):
             self.send(owner, report)
 
     def collect(self, report, sender):
-        """Who began puts the parts together."""
+        """The initiator assembles the snapshot from each branch's `report`."""
         reports = self._reports.setdefault(report.snapshot, {})
         reports[sender] = report
         if len(reports) == len(self.peers) + 1:

@@ -12,13 +12,13 @@ Explain = Callable[[Past, str, str], tuple[str, str]]  # a diagnosis and a hint 
 
 
 def suspects(state: Fields) -> list[str]:
-    """The ids in a node's attribute `suspects`; empty if it is not a collection."""
+    """The ids in the attribute `suspects` of a node's `state`; empty if it is not a collection."""
     return sorted(map(str, state["suspects"])) if isinstance(state["suspects"], list) else []
 
 
 @dataclass
 class Suspicion:
-    """The time for which `node` suspected `other`. It ends when the node changes its mind or crashes, or with the run.
+    """`node` suspected `other` from `since` `until` it changed its mind or crashed, or the run ended (virtual seconds).
     crashed: when the other had crashed, if it was down at `since`; None if the suspicion was a mistake."""
 
     node: str
@@ -29,7 +29,7 @@ class Suspicion:
 
 
 def suspicions(trace: Trace) -> list[Suspicion]:
-    """All suspicions of a run, in the order in which they began."""
+    """All suspicions in `trace`, in the order in which they began."""
     past, found = Past.of(trace), list[Suspicion]()
     current, down = dict[tuple[str, str], Suspicion](), dict[str, float]()
     steps = [step for step in past.steps() if step.cause == "boot" or "suspects" in step.changed]
@@ -73,13 +73,15 @@ def _eventually(rule: Rule, within: float, up: bool, explain: Explain | None) ->
 
 
 def completeness(within: float = 1.0, explain: Explain | None = None) -> Rule:
-    """Strong completeness: after `within` seconds of a stable period, every running node suspects all that are down."""
+    """Strong completeness: after `within` seconds of a stable period, every running node suspects all that are down.
+    explain: `explain(past, node, other)` gives a diagnosis and a hint."""
     statement = f"From {within:g} s after the last fault, every running node suspects every crashed node."
     return _eventually(Rule("Completeness", statement, "liveness"), within, False, explain)
 
 
 def eventual_accuracy(within: float = 1.0, explain: Explain | None = None) -> Rule:
-    """Eventual strong accuracy: after `within` seconds of a stable period, no node suspects one that it can reach."""
+    """Eventual strong accuracy: after `within` seconds of a stable period, no node suspects one that it can reach.
+    explain: as for `completeness`."""
     statement = f"From {within:g} s after the last fault, no running node is suspected."
     return _eventually(Rule("Eventual accuracy", statement, "liveness"), within, True, explain)
 

@@ -10,7 +10,7 @@ from labkit import Message, Node, on
 
 
 class Alive(Message):
-    """("q-is-alive")"""
+    """A heartbeat: the paper's "q-is-alive"."""
 
 
 class FixedTimeout(Node):

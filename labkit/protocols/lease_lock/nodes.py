@@ -35,7 +35,7 @@ class Added(Message):
 
 
 class Refused(Message):
-    """It was not done: the worker is busy, or did not get the lock in time."""
+    """The request had no effect: the worker is busy, or did not get the lock in time."""
 
 
 class Members(Message):
@@ -45,7 +45,7 @@ class Members(Message):
 
 
 class Acquire(Message):
-    """A worker wants the lock. `request` numbers its attempts; sent again, an attempt has the same number."""
+    """A worker requests the lock. `request` numbers its attempts; a retransmission has the same number."""
 
     request: int
 
@@ -64,13 +64,15 @@ class Release(Message):
 
 
 class Fetch(Message):
-    """Read the set, under a token; without one, just to look. `request` numbers what a worker asks."""
+    """Read the set, with a fencing token if a write will follow. `request` numbers the worker's requests."""
 
     request: int
     token: int | None = None
 
 
 class Fetched(Message):
+    """The stored value, in reply to `Fetch`."""
+
     request: int
     token: int | None
     value: list[str]
@@ -84,6 +86,8 @@ class Store(Message):
 
 
 class Stored(Message):
+    """The write with this fencing token was accepted."""
+
     token: int
 
 
@@ -91,8 +95,8 @@ class LockServer(Node):
     """Grants the lock to one worker at a time, until it is released or the lease is over."""
 
     def start(self):
-        """On boot: the token is what was on stable storage, so that no token is given twice. Whoever held the lock
-        before a crash may hold it still: wait until that lease is over (Gray and Cheriton, section 2)."""
+        """Load the last token from stable storage, so that none is issued twice. A lease granted before a crash may
+        still be valid, so wait until it has expired (Gray and Cheriton, section 2)."""
         self.token = self.disk.get("token", 0)
         self.holder = "unknown" if self.token else None
         self.requests = {}  # worker: its last request that was granted
@@ -118,6 +122,7 @@ class LockServer(Node):
             self.holder = None
 
     def expire(self):
+        """The lease has expired, so the lock is free."""
         self.holder = None
 
 
@@ -129,7 +134,7 @@ class Storage(Node):
         self.accepted = self.disk.get("accepted", 0)  # the greatest token that it has let in
 
     def let_in(self, token):
-        """Fencing: reads count too, since who reads is about to write."""
+        """Fencing: refuse a `token` below the highest seen. Reads count too, because a write follows them."""
         if token < self.accepted:
             return False
         self.accepted = self.disk["accepted"] = token
@@ -137,12 +142,14 @@ class Storage(Node):
 
     @on(Fetch)
     def fetch(self, msg, sender):
+        """Serve a read, unless its token is fenced off."""
         if msg.token is None or self.let_in(msg.token):
             return Fetched(request=msg.request, token=msg.token, value=self.value)
         return None
 
     @on(Store)
     def store(self, msg, sender):
+        """Apply a write, unless its token is fenced off."""
         if self.let_in(msg.token):
             self.value = self.disk["value"] = msg.value
             return Stored(token=msg.token)
@@ -173,13 +180,16 @@ class Worker(Node):
         self.every(self.RESEND, self.resend)
 
     def lock_server(self):
+        """The id of the lock server: the first node."""
         return sorted([self.id, *self.peers])[0]
 
     def storage(self):
+        """The id of the storage server: the second node."""
         return sorted([self.id, *self.peers])[1]
 
     @on(Add)
     def add(self, msg, sender):
+        """Begin a client's read-modify-write by requesting the lock. Refuse it if another is in progress."""
         if self.wish is not None:
             return Refused()
         self.wish, self._waiting = msg.value, self.later()
@@ -189,15 +199,15 @@ class Worker(Node):
 
     @on(Read)
     def read(self, msg, sender):
-        """To look needs no lock: the storage answers with the set as it is."""
+        """A read needs no lock: the storage server returns the current set."""
         self.request += 1
         self._readers[self.request] = later = self.later()
         self.send(self.storage(), Fetch(request=self.request))
         return later
 
     def acquire(self):
-        """Ask for the lock. The lease counts from here, not from the answer: the lock server can't have begun to count
-        earlier. It is measured by a timer, since the clock may be set to another time meanwhile."""
+        """Request the lock. The lease is counted from now, because the lock server cannot have started counting
+        earlier. A timer measures it, because the clock may jump meanwhile."""
         self.request += 1
         self.attempt = self.request
         self.lease_timer = self.after(LEASE, self.end_attempt)
@@ -205,7 +215,7 @@ class Worker(Node):
 
     @on(Granted)
     def granted(self, msg, sender):
-        """An answer to an earlier request comes too late: its lease has been counted from another moment."""
+        """Use a grant for the current request only: an earlier request's lease was counted from an earlier time."""
         if self.wish is None or msg.request != self.attempt or not self.lease_timer.pending:
             return
         self.holding, self.token = True, msg.token
@@ -213,6 +223,7 @@ class Worker(Node):
 
     @on(Fetched)
     def fetched(self, msg, sender):
+        """Answer a plain read, or write back the modified value while holding the lock."""
         if msg.token is None:
             if msg.request in self._readers:
                 self.answer(self._readers.pop(msg.request), Members(value=msg.value))
@@ -229,7 +240,7 @@ class Worker(Node):
             self.forget()
 
     def resend(self):
-        """Messages get lost: ask again for what has no answer yet."""
+        """Retransmit the request that has not been answered yet."""
         for request in self._readers:
             self.send(self.storage(), Fetch(request=request))
         if self.wish is None:
@@ -242,24 +253,26 @@ class Worker(Node):
             self.send(self.storage(), Store(token=self.token, value=self.writing))
 
     def end_attempt(self):
-        """The lease is over. If the lock was not granted in time, ask anew: a lease that begins now."""
+        """The lease period has ended. If the lock was not granted in time, request a new lease."""
         if self.holding:
             self.lease_over()
         if self.wish is not None and not self.holding:
             self.acquire()
 
     def lease_over(self):
-        """The lock may be another's now. Whether the write took effect, nobody knows: the client gets no answer."""
+        """Another worker may hold the lock now. The outcome of the write is unknown, so the client gets no answer."""
         if self.writing is not None:
             self.forget()
         self.holding, self.token = False, None
 
     def give_up(self):
+        """Refuse the client's request if the lock was not granted in time."""
         if self.wish is not None and not self.holding:
             self.answer(self._waiting, Refused())
             self.forget()
 
     def forget(self):
+        """Clear the state and the timers of the current request."""
         self.wish = self.writing = self.token = self._waiting = None
         self.holding = False
         for timer in (self.lease_timer, self.patience_timer):

@@ -13,14 +13,14 @@ from labkit.protocols.sessions import Append, Cas, Command, Get, Put, Refused, e
 
 
 class Entry(Message):
-    """A command for the state machine, and whose it is. Without one, it is a "no-op" that fills a gap."""
+    """A command for the state machine, and its client. An entry without a command is a no-op that fills a gap."""
 
     command: Command | None = None
     client: str = ""
 
 
 class Proposal(Message):
-    """Entry number `index` of the log is to be this one; `n` is the number of the proposal."""
+    """The proposal, numbered `n`, of an entry for the slot `index` of the log."""
 
     index: int
     n: int
@@ -70,13 +70,13 @@ class Heartbeat(Message):
 
 
 class Missing(Message):
-    """What was chosen, from `first` on?"""
+    """A request for the chosen entries from the index `first` on."""
 
     first: int
 
 
 class Chosen(Message):
-    """This was chosen, from `first` on."""
+    """The chosen entries from the index `first` on."""
 
     first: int
     entries: list[Entry]
@@ -107,6 +107,7 @@ class MultiPaxos(Node):
         self.every(self.HEARTBEAT, self.heartbeat)
 
     def is_majority(self, servers):
+        """Whether `servers` are more than half of the cluster."""
         return 2 * len(servers) > len(self.peers) + 1
 
     # --- phase 1, of all instances at once
@@ -117,8 +118,8 @@ class MultiPaxos(Node):
         return (self.promised // len(everyone) + 1) * len(everyone) + everyone.index(self.id)
 
     def prepare(self):
-        """No leader is heard of: become it. A server promises its own number to itself first, so that it is on stable
-        storage, and never used again."""
+        """Phase 1a, when no leader has been heard from. The server first promises its own number, which puts that
+        number on stable storage so that it is never reused."""
         self.follow(self.next_number(), None)
         self.role, self.n = "candidate", self.promised
         self.promises = {self.id: list(self.accepted.values())}
@@ -126,7 +127,7 @@ class MultiPaxos(Node):
         self.count_promises()
 
     def follow(self, n, leader):
-        """Promise a number, and leave it to its proposer to make proposals."""
+        """Promise the number `n`, and become a follower of `leader` (None if it is unknown)."""
         if n > self.promised:
             self.promised = self.disk["promised"] = n
         if self.role == "leader":
@@ -146,6 +147,7 @@ class MultiPaxos(Node):
 
     @on(Promise)
     def promise(self, msg, sender):
+        """Count a promise for the current ballot, and learn the chosen entries that it reports."""
         if self.role == "candidate" and msg.n == self.n:
             self.learn(msg.first, msg.chosen)
             self.promises = self.promises | {sender: msg.accepted}
@@ -153,6 +155,7 @@ class MultiPaxos(Node):
 
     @on(Outbid)
     def outbid(self, msg, sender):
+        """Step down on learning of a higher proposal number."""
         if msg.n > self.promised:
             self.follow(msg.n, None)
 
@@ -169,7 +172,7 @@ class MultiPaxos(Node):
         self.heartbeat()
 
     def entry_to_propose(self, accepted):
-        """Property P2c: that of the highest-numbered proposal; a no-op, if there is none."""
+        """Property P2c: the entry of the highest-numbered proposal in `accepted`, or a no-op if there is none."""
         return max(accepted, key=lambda proposal: proposal.n).entry if accepted else Entry()
 
     # --- phase 2, of one instance after the other
@@ -186,7 +189,7 @@ class MultiPaxos(Node):
         return later
 
     def propose(self, index, entry):
-        """Phase 2a. The leader is an acceptor, too."""
+        """Phase 2a: propose `entry` for the slot `index`. The leader is an acceptor, too."""
         proposal = Proposal(index=index, n=self.n, entry=entry)
         self.accept(proposal)
         self.proposals[index] = {self.id}
@@ -194,7 +197,7 @@ class MultiPaxos(Node):
         self.count_acceptors(index)
 
     def accept(self, proposal):
-        """An acceptance is on stable storage before anybody hears of it (section 2.5)."""
+        """Accept `proposal`. It is on stable storage before any reply is sent (section 2.5)."""
         if proposal.index > len(self.log):
             self.accepted = self.accepted | {proposal.index: proposal}
             self.disk["accepted"] = self.accepted
@@ -211,12 +214,13 @@ class MultiPaxos(Node):
 
     @on(Accepted)
     def accepted_request(self, msg, sender):
+        """Count an acceptance of the leader's current proposal."""
         if self.role == "leader" and msg.n == self.n and msg.index in self.proposals:
             self.proposals[msg.index] = self.proposals[msg.index] | {sender}
             self.count_acceptors(msg.index)
 
     def count_acceptors(self, index):
-        """The leader is the "distinguished learner" (section 2.3)."""
+        """The leader, as "distinguished learner" (section 2.3), learns slot `index` once a majority has accepted."""
         if self.is_majority(self.proposals[index]):
             del self.proposals[index]
             self.learn(index, [self.accepted[index].entry])
@@ -224,7 +228,7 @@ class MultiPaxos(Node):
     # --- learning what was chosen
 
     def learn(self, first, entries):
-        """Commands are executed in the order of the log, so whatever comes after a gap has to wait."""
+        """Learn the chosen `entries` from slot `first` on, and execute them in log order, up to the first gap."""
         self.ahead = self.ahead | {index: entry for index, entry in enumerate(entries, first) if index > len(self.log)}
         while len(self.log) + 1 in self.ahead:
             index = len(self.log) + 1
@@ -238,6 +242,7 @@ class MultiPaxos(Node):
         self.proposals = {index: who for index, who in self.proposals.items() if index > len(self.log)}
 
     def execute(self, entry):
+        """Apply the command of `entry` once, unless it is a no-op."""
         if entry.command is not None:
             return execute_once(self.store, self.sessions, entry.client, entry.command)
 
@@ -255,7 +260,7 @@ class MultiPaxos(Node):
 
     @on(Heartbeat)
     def heard(self, msg, sender):
-        """What was accepted from this leader, and is chosen, is what was chosen. Whoever lacks something asks."""
+        """On a heartbeat, learn the chosen entries that were accepted from this leader, and request any others."""
         if msg.n < self.promised:
             return Outbid(n=self.promised)
         self.follow(msg.n, sender)
@@ -270,6 +275,7 @@ class MultiPaxos(Node):
 
     @on(Missing)
     def tell(self, msg, sender):
+        """Send chosen entries to a server that lacks them."""
         return Chosen(first=msg.first, entries=self.log[msg.first - 1 :][: self.BATCH])
 
     @on(Chosen)

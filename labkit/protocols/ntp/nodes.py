@@ -30,9 +30,11 @@ class Server(Node):
 
     @on(Request)
     def request(self, msg, sender):
+        """Note the arrival time t2, and reply after `WORK` seconds."""
         self.after(self.WORK, self.reply, sender, msg.t1, self.now)
 
     def reply(self, sender, t1, t2):
+        """Reply with the timestamps `t1` and `t2`, and the departure time t3."""
         self.send(sender, Reply(t1=t1, t2=t2, t3=self.now))
 
 
@@ -50,19 +52,20 @@ class Client(Node):
         self.every(self.POLL, self.poll)
 
     def poll(self):
+        """Send a request, stamped with the local time t1."""
         self.send(self.SERVER, Request(t1=self.now))
 
     @on(Reply)
     def reply(self, msg, sender):
-        """Section 8: theta = ((T2 - T1) + (T3 - T4)) / 2 and delta = (T4 - T1) - (T3 - T2). What the server takes to
-        answer is in neither."""
+        """Section 8: theta = ((T2 - T1) + (T3 - T4)) / 2 and delta = (T4 - T1) - (T3 - T2). Neither includes the
+        server's processing time."""
         t4 = self.now
         offset = ((msg.t2 - msg.t1) + (msg.t3 - t4)) / 2
         delay = (t4 - msg.t1) - (msg.t3 - msg.t2)
         self.clock_filter(delay, offset)
 
     def clock_filter(self, delay, offset):
-        """Section 10: the sample with the least delay is the one that waited least in queues, on either way."""
+        """Section 10: add a sample (`delay`, `offset`, in seconds), and use the recent one with the least delay."""
         self.samples = [*self.samples, (delay, offset)][-self.STAGES :]
         self.delay, self.offset = min(self.samples)
 

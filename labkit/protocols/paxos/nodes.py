@@ -76,7 +76,7 @@ class Paxos(Node):
         return (len(self.peers) + 1) // 2 + 1
 
     def send_to_all(self, msg):
-        """To all acceptors, or all learners: this node is one of them."""
+        """Send `msg` to all acceptors or learners, this node included."""
         self.broadcast(msg)
         self.send(self.id, msg)
 
@@ -84,7 +84,7 @@ class Paxos(Node):
 
     @on(Propose)
     def client_proposes(self, msg, sender):
-        """Answer at once if this node has learned what was chosen; else make it so that something is."""
+        """Answer at once if this node has learned the chosen value; otherwise propose the client's value."""
         if self.chosen is not None:
             return Chosen(value=self.chosen)
         self._waiting = [*self._waiting, later := self.later()]
@@ -110,8 +110,8 @@ class Paxos(Node):
         self.retry_timer = self.after(self.tries * self.random.uniform(*self.PATIENCE), self.try_again)
 
     def try_again(self):
-        """Section 2.4: two proposers that keep outbidding each other get nothing chosen. So each waits for a random
-        time, and longer every time, until one has enough of it for both phases, however slow the network is."""
+        """Section 2.4: two proposers that keep outbidding each other get nothing chosen. So each backs off for a
+        random, growing time, until one has long enough to complete both phases, however slow the network is."""
         if self.chosen is None:
             self.prepare()
 

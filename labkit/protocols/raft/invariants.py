@@ -395,7 +395,7 @@ def _disrupts(past: Past, step: Step) -> Finding | None:
 
 
 def leader_of(cluster: Cluster) -> str | None:
-    """The id of the leader with the highest term, or None if no node is a leader."""
+    """The id of the leader with the highest term in `cluster`, or None if no node is a leader."""
     nodes: Any = cluster.nodes
     leaders = [(node.term, id) for id, node in nodes.items() if node.role == "leader"]
     return max(leaders)[1] if leaders else None

@@ -18,7 +18,7 @@ class Get(Message):
 
 
 class Put(Message):
-    """Write a key. `serial`: the client's own count of its commands; asked again, a command has the same number."""
+    """Write a key. `serial` numbers the client's commands; a retry has the same number."""
 
     key: str
     value: str | int | None
@@ -49,13 +49,13 @@ class Value(Message):
 
 
 class Done(Message):
-    """The answer to a command: `ok` is False if a comparison failed."""
+    """The answer to a command. `result` is False if a comparison failed."""
 
     result: bool = True
 
 
 class Refused(Message):
-    """The command was not taken; `leader`: whom to ask instead, if that is known."""
+    """The command was not accepted. `leader` is the server to ask instead, if it is known."""
 
     leader: str | None = None
 
@@ -65,7 +65,7 @@ Answer = Value | Done
 
 
 def execute(store: dict, command: Command) -> Answer:
-    """The state machine: apply one command to the store, and say what comes back."""
+    """The state machine: apply one `command` to `store`, and return the answer."""
     match command:
         case Get(key):
             return Value(value=store.get(key))
@@ -83,8 +83,8 @@ def execute(store: dict, command: Command) -> Answer:
 
 
 def execute_once(store: dict, sessions: dict, client: str, command: Command) -> Answer:
-    """Thesis, Figure 6.1: if the client's session has this serial number already, give the old answer and do
-    nothing."""
+    """Apply `command` to `store`, unless `sessions` shows that `client` has used its serial number: then return the
+    saved answer (thesis, Figure 6.1)."""
     serial = getattr(command, "serial", None)
     if serial is None:
         return execute(store, command)

@@ -18,7 +18,7 @@ SETTLED = 3.0  # seconds of a stable period in which every shard must reach an o
 
 
 def steps(request: Any, reply: Any) -> dict[str, Any] | None:
-    """A transaction as the appends and reads of a history. Its other commands are omitted."""
+    """A transaction's `request` and `reply` as the appends and reads of a history. Other commands are omitted."""
     if type(request).__name__ != "Transact":
         return None
     committed = getattr(reply, "committed", False)
@@ -71,7 +71,7 @@ strictly_serializable = strict_serializability(steps)
 
 
 def owned(past: Past) -> dict[str, list[Any]]:
-    """The shards of each group, according to its server that has applied the most log entries so far."""
+    """The shards of each group, according to its server that has applied the most log entries in `past`."""
     latest: dict[str, tuple[int, list[Any]]] = {}
     for step in past.steps():
         _note(latest, step)

@@ -19,7 +19,7 @@ class CanCommit(Message):
 
 
 class Yes(Message):
-    """The vote. (One that says no has aborted, and need not wait for anybody.)"""
+    """A vote to commit. A participant that votes no would abort at once."""
 
 
 class PreCommit(Message):
@@ -27,19 +27,19 @@ class PreCommit(Message):
 
 
 class Ready(Message):
-    """The answer to it."""
+    """A participant's acknowledgement of `PreCommit`."""
 
 
 class DoCommit(Message):
-    """Third phase: do it."""
+    """Third phase: the decision to commit."""
 
 
 class Abort(Message):
-    """Not all votes came."""
+    """The decision to abort, because a vote is missing."""
 
 
 class StateRequest(Message):
-    """A participant to the other: the coordinator is gone. How far have you come?"""
+    """Termination protocol: a participant asks for the other's state, because the coordinator is silent."""
 
 
 class State(Message):
@@ -61,7 +61,7 @@ class Coordinator(Node):
         self.broadcast(DoCommit())
 
     async def ask_all(self, question):
-        """Whether all have answered."""
+        """Send `question` to each participant in turn. Returns whether all have answered in time."""
         answered = 0
         for peer in self.peers:
             try:
@@ -82,6 +82,7 @@ class Participant(Node):
 
     @on(CanCommit)
     def can_commit(self, msg, sender):
+        """Phase 1: vote yes, become uncertain, and set the timer of the termination protocol."""
         self.state = "uncertain"
         self.coordinator = sender
         self.after(self.PATIENCE, self.terminate)
@@ -89,12 +90,14 @@ class Participant(Node):
 
     @on(PreCommit)
     def pre_commit(self, msg, sender):
+        """Phase 2: learn that all have voted yes, and acknowledge it."""
         if self.state == "uncertain":
             self.state = "ready"
         return Ready()
 
     @on(DoCommit, Abort)
     def decided(self, msg, sender):
+        """Phase 3: commit or abort, unless already decided."""
         if self.state in ("uncertain", "ready"):
             self.state = "committed" if isinstance(msg, DoCommit) else "aborted"
 
@@ -117,4 +120,5 @@ class Participant(Node):
 
     @on(StateRequest)
     def state_request(self, msg, sender):
+        """Termination protocol: report this participant's state."""
         return State(state=self.state)

@@ -34,7 +34,7 @@ class VoteRequest(Message):
 
 
 class Vote(Message):
-    """The participant's vote. Who has voted Yes is uncertain until it knows the decision."""
+    """A participant's vote. After voting Yes, it is uncertain until it learns the decision."""
 
     transaction: int
     yes: bool
@@ -66,8 +66,8 @@ class Coordinator(Node):
     RESEND = 0.1  # seconds between two attempts to tell a decision to commit
 
     def start(self):
-        """On boot, recovery: what the log calls committed was decided, and is told again to those who have not
-        acknowledged. Of a transaction of which the log says nothing, abort is presumed (R*, section 3.1)."""
+        """Recovery: resend each logged commit to the participants that have not acknowledged it. A transaction without
+        a log record is presumed aborted (R*, section 3.1)."""
         self.log = self.disk.get("log", {})  # transaction: "commit", or "end" once all have acknowledged it
         self.last = self.disk.get("last", 0)
         self.votes = {}  # transaction: who has voted Yes so far
@@ -109,15 +109,16 @@ class Coordinator(Node):
             self.decide(msg.transaction, "commit")
 
     def all_voted_yes(self, transaction):
+        """Whether every participant has voted yes on `transaction`."""
         return len(self.votes[transaction]) == len(self.peers)
 
     def give_up(self, transaction):
-        """Timeout action: not all votes came in time, so abort."""
+        """Timeout action: abort `transaction` if votes are still missing."""
         if transaction in self.votes:
             self.decide(transaction, "abort")
 
     def decide(self, transaction, decision):
-        """The decision to commit is on the log before anybody hears of it; one to abort need not be there at all."""
+        """Announce the `decision` on `transaction`. A commit is logged first; an abort need not be logged."""
         self.votes = {other: votes for other, votes in self.votes.items() if other != transaction}
         if decision == "commit":
             self.write_log(transaction, "commit")
@@ -129,7 +130,7 @@ class Coordinator(Node):
 
     @on(Acknowledged)
     def acknowledged(self, msg, sender):
-        """Once all have acknowledged, nobody will ask about this transaction any more."""
+        """Once all participants have acknowledged, none will ask about this transaction again."""
         if msg.transaction in self.unacknowledged:
             left = self.unacknowledged[msg.transaction] - {sender}
             self.unacknowledged = self.unacknowledged | {msg.transaction: left}
@@ -138,14 +139,14 @@ class Coordinator(Node):
                 self.write_log(msg.transaction, "end")
 
     def tell_again(self):
-        """Until it is acknowledged, a decision to commit is told again."""
+        """Retransmit each decision to commit until it is acknowledged."""
         for transaction, participants in self.unacknowledged.items():
             for participant in sorted(participants):
                 self.send(participant, Decision(transaction=transaction, decision="commit"))
 
     @on(DecisionRequest)
     def decision_request(self, msg, sender):
-        """Whoever asks hears the decision. Of a transaction that is neither on the log nor under way, it is abort."""
+        """Reply with the decision. A transaction that is neither logged nor in progress is presumed aborted."""
         if msg.transaction in self.votes:
             return None
         decision = "commit" if msg.transaction in self.log else "abort"
@@ -158,8 +159,8 @@ class Participant(Node):
     ASK = (0.1, 0.3)  # seconds that a participant stays uncertain before it asks, and asks again
 
     def start(self):
-        """On boot, recovery: of a transaction with a Yes on the log and no decision, this participant is uncertain:
-        it has to ask (BHG, section 7.4, recovery)."""
+        """Recovery: if the log has a Yes but no decision for a transaction, this participant is uncertain and must ask
+        for the decision (BHG, section 7.4, recovery)."""
         self.log = self.disk.get("log", {})  # transaction: "yes", "commit" or "abort"
         self.writes = self.disk.get("writes", {})  # transaction: the key and the value to write
         self.store = self.disk.get("store", {})
@@ -193,7 +194,7 @@ class Participant(Node):
         return Vote(transaction=msg.transaction, yes=record != "abort")
 
     def can_commit(self, msg):
-        """Whether nobody else holds the lock on the key."""
+        """Whether no other transaction holds the lock on the key."""
         return all(self.writes[other][0] != msg.key for other in self.uncertain())
 
     @on(Decision)
@@ -205,8 +206,8 @@ class Participant(Node):
             self.send(self.coordinator(), Acknowledged(transaction=msg.transaction))
 
     def decide(self, transaction, decision):
-        """Carry out a decision. The writes come before the record, so that recovery repeats them and never lacks
-        them."""
+        """Carry out the `decision` on `transaction`. The writes precede the log record, so that a crash between the two
+        makes recovery repeat them rather than lose them."""
         if decision == "commit":
             key, value = self.writes[transaction]
             self.store = self.disk["store"] = self.store | {key: value}
@@ -214,20 +215,20 @@ class Participant(Node):
         self.decision = self.decision | {transaction: decision}
 
     def coordinator(self):
-        """The node that runs the transactions: the first of all."""
+        """The id of the coordinator: the first node."""
         return min([self.id, *self.peers], key=lambda id: (len(id), id))
 
     def ask(self, transaction):
-        """Timeout action: an uncertain participant asks everybody, and goes on asking (the cooperative termination
-        protocol). If only uncertain ones answer, all of them are blocked."""
+        """Timeout action: while uncertain about `transaction`, keep asking all nodes (the cooperative termination
+        protocol). If only uncertain participants answer, all of them are blocked."""
         if self.log.get(transaction) == "yes":
             self.broadcast(DecisionRequest(transaction=transaction))
             self.after(self.random.uniform(*self.ASK), self.ask, transaction)
 
     @on(DecisionRequest)
     def decision_request(self, msg, sender):
-        """Cooperative termination: who knows the decision tells it; who has not voted yet decides to abort, on its own,
-        and tells that; who is uncertain too cannot help."""
+        """Cooperative termination: a participant that knows the decision reports it. One that has not voted yet aborts
+        unilaterally, and reports that. An uncertain one cannot help."""
         if msg.transaction not in self.log:
             self.decide(msg.transaction, "abort")
         if msg.transaction in self.decision:

@@ -14,11 +14,10 @@ ACTIONS = ("start", "send", "deliver", "timer", "note", "crash")  # what a node 
 
 
 def happened_before(trace: Trace) -> nx.DiGraph:
-    """The happened-before relation of a run (Lamport 1978), against which any logical clock can be checked.
+    """The happened-before relation of `trace` (Lamport 1978), against which any logical clock can be checked.
 
-    The events of a run as a graph, each by its `seq` and with its `event`: an edge leads to the next event of the
-    same node, and from the sending of a message to its receipt. One event happened before another if there is a path
-    from it to the other (`networkx.has_path`, `networkx.descendants`).
+    Each vertex is an event's `seq`, with the attribute `event`. Edges lead to the next event of the same node, and from
+    a send to its receipt. One event happened before another if there is a path between them (`networkx.has_path`).
 
     An event is the start of a node, a send, a receipt, a timer that fires, a note, or a crash. Clients count as nodes.
     """

@@ -15,22 +15,22 @@ class Stamped(Message):
 
 
 def at_most(one, other):
-    """Mattern: u <= v iff u[i] <= v[i] for all i. An entry that is missing is 0."""
+    """Whether `one` <= `other` in every component (Mattern). A missing component is 0."""
     return all(count <= other.get(process, 0) for process, count in one.items())
 
 
 def before(one, other):
-    """u < v iff u <= v and u != v: then, and only then, the event with u happened before the one with v."""
+    """Whether `one` <= `other` and they differ, which holds exactly if the first event happened before the second."""
     return at_most(one, other) and not at_most(other, one)
 
 
 def concurrent(one, other):
-    """u || v iff neither u < v nor v < u: neither event can have influenced the other."""
+    """Whether the vector times `one` and `other` are incomparable: neither event can have influenced the other."""
     return not at_most(one, other) and not at_most(other, one)
 
 
 def supremum(one, other):
-    """Mattern: sup(u, v)[i] = max(u[i], v[i])."""
+    """The componentwise maximum of the vector times `one` and `other` (Mattern)."""
     return {process: max(one.get(process, 0), other.get(process, 0)) for process in sorted({*one, *other})}
 
 
@@ -48,7 +48,7 @@ class Process(Node):
         self.vt = self.vt | {self.id: self.vt[self.id] + 1}
 
     def post(self, to, text):
-        """Each message carries the vector time of its sending."""
+        """Send `text` to the node `to`, stamped with the vector time of the send event."""
         self.tick()
         self.send(to, Stamped(vt=self.vt, text=text))
 

@@ -14,11 +14,13 @@ LABELS_ONLY, DETAIL, STEP, HEADLINE = 0, 1, 2, 3  # weights of captions, in orde
 
 @dataclass(slots=True)
 class Caption:
-    """One sentence of the animation, with an optional reason. Each `Phrase` is a template and its values (see `say`).
+    """One sentence of the animation (`words`), with an optional reason (`why`). Each is a `Phrase`; see `say`.
 
     nodes: the nodes that it is about, the main one first. labels: text for important messages, by message id. since:
     when it begins, if before its step, such as when the causing message was sent. chapter: the chapter that it belongs
     to, which it begins unless that is already open. title: a new name for that chapter, now that the outcome is known.
+    weight: its importance, such as `HEADLINE`. kind: its category, such as "step". many: the template for several nodes
+    that do the same at once, which takes a list of ids. key: captions with the same key are repetitions.
     """
 
     words: Phrase
@@ -35,8 +37,8 @@ class Caption:
 
 
 def labels_only(labels: dict[int, str], since: float | None = None, summary: Phrase = ()) -> list[Caption]:
-    """Label messages without showing a sentence. since: when the message that just arrived was sent, if its flight
-    should be visible. summary: the current situation, shown when many such steps are summarized."""
+    """Put `labels` on messages, by id, without a sentence. since: when the message that just arrived was sent, if its
+    flight should be visible. summary: the current situation, shown when many such steps are summarized."""
     return [Caption(summary or ("",), weight=LABELS_ONLY, labels=labels, since=since)]
 
 
@@ -87,7 +89,7 @@ class Step(NamedTuple):
 
 
 class RunState:
-    """The state of the cluster after the latest step."""
+    """The state of a cluster's `nodes` after the latest step. drawn: the `drawn` attribute of each node's class."""
 
     def __init__(self, nodes: Iterable[str], drawn: Mapping[str, Mapping[str, Any]]):
         self.nodes = tuple(nodes)
@@ -100,9 +102,10 @@ class RunState:
 class Narrator:
     """Writes the captions for one kind of protocol. Subclass it in the `captions.py` of a protocol, a unit or a lab.
 
-    It recognizes a node by its public attributes. `names` maps each item that it reads to the attribute names that
-    programs use for it, and `needs` lists the items that a node must have. A program can supply its own name with
-    `drawn = {"term": "era"}`. `types` and `fields` rule out programs that use the same names for something else.
+    It reads the state of the cluster from `run`, and recognizes a node by its public attributes. `names` maps each item
+    that it reads to the attribute names that programs use for it, and `needs` lists the items that a node must have. A
+    program can supply its own name with `drawn = {"term": "era"}`. `types` and `fields` rule out programs that use the
+    same names for something else.
     """
 
     names: ClassVar[dict[str, tuple[str, ...]]] = {}
@@ -134,6 +137,7 @@ class Narrator:
         return listed[-1] if isinstance(listed[-1], list) else listed
 
     def majority_for(self, node: str) -> int:
+        """The size of a majority of `members_for(node)`."""
         return len(self.members_for(node)) // 2 + 1
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
@@ -141,7 +145,7 @@ class Narrator:
         return all(self.name(node, what, attributes) is not None for what in self.needs)
 
     def name(self, node: str, what: str, attributes: Mapping[str, Any]) -> str | None:
-        """The name of the attribute that holds an item, or None if there is none."""
+        """The name under which `node` keeps the item `what` among its `attributes`, or None if there is none."""
         own = self.run.drawn.get(node)
         if own and what in own:
             return str(own[what]) if own[what] in attributes else None
@@ -151,7 +155,7 @@ class Narrator:
         return None
 
     def get(self, node: str, what: str, attributes: Mapping[str, Any] | None = None) -> Any:
-        """The value of an item, such as `self.get("n1", "term")`. None if the node lacks it, is down or is ignored."""
+        """The item `what` of `node` or in these `attributes`, as in `self.get("n1", "term")`; None if unavailable."""
         if node in self.ignored:
             return None
         if attributes is None:
@@ -160,7 +164,7 @@ class Narrator:
         return None if name is None else attributes[name]
 
     def change(self, step: Step, what: str) -> tuple[Any, Any] | None:
-        """The values of an item before and after a step, or None if the step did not change it."""
+        """The values of the item `what` before and after `step`, or None if the step did not change it."""
         name = self.name(step.node, what, step.changed)
         if name is None or step.node in self.ignored or step.before.get(name) == step.changed[name]:
             return None
@@ -186,7 +190,7 @@ class Narrator:
         return None
 
     def shows(self, node: str, kind: str, **what: str) -> dict[str, Any] | None:
-        """A result for `carried`, with the node's own attribute names. None if the node lacks the item `of`."""
+        """A result for `carried`: a `kind` of drawing of the items `what`. None if `node` lacks the item `of`."""
         state = self.run.state.get(node, {})
         names = {key: self.name(node, thing, state) for key, thing in what.items()}
         return {"kind": kind} | {key: name for key, name in names.items() if name} if names["of"] else None

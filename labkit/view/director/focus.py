@@ -44,7 +44,7 @@ class Focus:
     outcome: Outcome | Callable[[Any], Outcome] | None = None
 
     def check(self, trace: Trace) -> None:
-        """Raises LabkitError if the period is not within the run, or if no node has the watched attribute."""
+        """Raises LabkitError if the period is not within `trace`, or if no node has the watched attribute."""
         if not 0 <= self.start <= trace.now:
             raise LabkitError(f"start={self.start:g} is outside the run, which lasts from 0 to {trace.now:g} s")
         if self.end < self.start:
@@ -58,7 +58,7 @@ class Focus:
                 )
 
     def sentence(self, step: Step, state: Mapping[str, Any]) -> str | None:
-        """What `says` says of a step at a node with these attributes. "" suppresses the caption of a fault or loss."""
+        """The caption from `says` for `step`, at a node in this `state`. "" suppresses that of a fault or loss."""
         arrived = step.flight.name if step.flight else None
         for key, text in self.says.items():
             if key in (step.kind, arrived) or (key in step.changed and step.kind != "start"):
@@ -68,7 +68,7 @@ class Focus:
         return "" if step.kind in self.says else None
 
     def outcome_of(self, run: Any) -> list[list[str]] | None:
-        """The outcome as phrases, the headline first; None if there is none."""
+        """The outcome of `run` as phrases, the headline first; None if there is none."""
         outcome = self.outcome(run) if callable(self.outcome) else self.outcome
         lines = (outcome,) if isinstance(outcome, str) else outcome
         return [["{}", line] for line in lines] if lines else None

@@ -23,7 +23,7 @@ LABELLED = 4  # the messages that a step of `Focus.says` sends are labelled if t
 
 
 class Director:
-    """Produces the story of one run incrementally, as its trace grows."""
+    """Produces the story of a run incrementally, as its `trace` grows, with an optional `focus`."""
 
     def __init__(self, trace: Trace, focus: Focus | None = None):
         self._trace, self._focus = trace, focus or Focus()
@@ -181,8 +181,9 @@ def _weight(captions: list[Caption] | None) -> int:
 
 
 def story(trace: Trace | dict[str, Any], focus: Focus | None = None) -> dict[str, Any]:
-    """The whole story of a trace or of its document, as in `Director.since`. Unless the run ends in a violation or has
-    nothing to summarize, "outcome" holds the phrases of its last frame, and the time from which they are shown."""
+    """The whole story of a `trace` or its document, with an optional `focus`, as in `Director.since`. Unless the run
+    ends in a violation or has nothing to summarize, "outcome" holds the phrases of its last frame, and the time from
+    which they are shown."""
     run = trace if isinstance(trace, Trace) else Trace.from_document(trace)
     director = Director(run, focus)
     whole = director.since()
@@ -197,7 +198,7 @@ def story(trace: Trace | dict[str, Any], focus: Focus | None = None) -> dict[str
 
 
 def transcript(trace: Trace | dict[str, Any]) -> str:
-    """The story as text: a line for each caption, under the names of the chapters."""
+    """The story of `trace` as text: a line for each caption, under the names of the chapters."""
     lines: list[str] = []
     heading = 0
     for caption in story(trace)["captions"]:

@@ -14,7 +14,7 @@ NAMED = 5  # of a longer list, the first ones are named and the others counted
 
 
 def say(words: Sequence[Any]) -> str:
-    """A phrase in English: `say(("{} needs {} more vote(s).", "n1", 2))` is "n1 needs 2 more votes."
+    """Render the phrase `words`: `say(("{} needs {} more vote(s).", "n1", 2))` is "n1 needs 2 more votes."
 
     "{}" takes the next value, and "(s)" is an s unless the number before it is 1. Raises ValueError if there are too
     few values.
@@ -45,7 +45,7 @@ def join_names(names: Sequence[str]) -> str:
 
 
 def duration(seconds: float) -> str:
-    """A span of virtual time: "163 ms", "1.2 s", "58 min"."""
+    """Format a duration given in `seconds`: "163 ms", "1.2 s", "58 min"."""
     if seconds >= 999.5:
         return f"{seconds / 60:.0f} min"
     return f"{seconds * 1000:.0f} ms" if seconds < 0.9995 else f"{seconds:.3g} s"

@@ -36,12 +36,12 @@ def event_diagram(
     until: float | None = None,
     height: float = 3.4,
 ) -> Figure:
-    """Draw the messages of a run as a space-time diagram. Returns the figure.
+    """Draw the messages in `trace` as a space-time diagram. Returns the figure.
 
-    label: what to write at a send or a receipt (None: nothing). look: how to show it: "plain", "here", "past",
-    "future" or "neither". arrow: how to draw a message, given by its sending: "plain", "strong" or "dotted". cut: for
-    each node a time; the line through them is drawn. since, until: which part of the run, in virtual seconds. height:
-    of the figure, in inches.
+    label: what to write at a send or a receipt (None: nothing). look: how to show it: "plain", "here", "past", "future"
+    or "neither". arrow: how to draw a message, given its send event: "plain", "strong" or "dotted". cut: a time for
+    each node, through which a line is drawn. since, until: which part of the run, in virtual seconds. height: of the
+    figure, in inches.
     """
     import matplotlib.pyplot as plt
 

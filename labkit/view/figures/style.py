@@ -45,7 +45,7 @@ def use_style() -> None:
 
 
 def axes(ax: Axes | None, width: float, height: float) -> Axes:
-    """The axes to draw in: those given, or new ones of this size in inches."""
+    """Return `ax`, or if that is None, the axes of a new figure of this `width` and `height` in inches."""
     if ax is not None:
         return ax
     import matplotlib.pyplot as plt
@@ -55,7 +55,7 @@ def axes(ax: Axes | None, width: float, height: float) -> Axes:
 
 
 def trace_of(run: Any) -> Trace:
-    """The trace of a cluster, of a recorded document, or itself. Raises LabkitError for anything else."""
+    """The trace of `run`, which is a cluster, a trace or a trace's document. Raises LabkitError otherwise."""
     if isinstance(run, dict):
         return Trace.from_document(run)
     trace = getattr(run, "trace", run)
@@ -65,7 +65,7 @@ def trace_of(run: Any) -> Trace:
 
 
 def rows(ax: Axes, names: list[str]) -> dict[str, int]:
-    """Label the y axis with a row for each name, the first at the top. Returns the row of each name."""
+    """Label the y axis of `ax` with `names`, the first at the top. Returns the row of each name."""
     ax.set_yticks(range(len(names)), names)
     ax.set_ylim(len(names) - 0.4, -0.6)
     ax.tick_params(axis="y", length=0)

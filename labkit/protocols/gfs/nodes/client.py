@@ -59,19 +59,19 @@ class Application:
         self.id, self._numbers = id, count(1)
 
     def write(self, name: str, text: str) -> Program:
-        """Make a file with this text. As in a record append, no line is split between two chunks."""
+        """Create or replace the file `name` with `text`. As in a record append, no line spans two chunks."""
         yield from insist(MASTER, Delete(name), Done)
         yield from insist(MASTER, Create(name), Done)
         for index, piece in enumerate(pieces(text)):
             yield from self.mutate(name, index, piece, 0)
 
     def append(self, name: str, record: str) -> Program:
-        """Add a record to a file, at least once. Others may do so, too. Returns the chunk and the offset."""
+        """Append `record` to the file `name` at least once, even concurrently. Returns the chunk and the offset."""
         yield from insist(MASTER, Create(name), Done)
         return (yield from self.mutate(name, -1, record, None))
 
     def mutate(self, name: str, index: int, data: str, offset: int | None) -> Program:
-        """Steps 1 to 7 of Figure 2, again and again until they succeed."""
+        """Write `data` at `offset` (None: append) in chunk `index` of `name`: Figure 2, retried until it succeeds."""
         while True:
             chunk = yield from insist(MASTER, Locate(name, index, write=True), Chunk)
             primary, *others = chunk.servers
@@ -86,7 +86,7 @@ class Application:
             yield PAUSE
 
     def read(self, name: str) -> Program:
-        """The text of a file, with the padding that it may have."""
+        """The text of the file `name`, including any padding. Raises FileNotFoundError."""
         texts: list[str] = []
         while True:
             try:
@@ -117,7 +117,7 @@ def pieces(text: str) -> list[str]:
 
 
 class Files:
-    """The files of a cluster, as a cell uses them: `open`, `read` and `write` as with local ones."""
+    """The files of `cluster`, accessed by the client `id`. Each method runs the cluster until it is done."""
 
     def __init__(self, cluster: Cluster, id: str = "c1"):
         self.cluster, self.client, self.application = cluster, cluster.client(id), Application(id)
@@ -139,23 +139,26 @@ class Files:
             return end.value
 
     def write(self, name: str, text: str) -> None:
+        """Create or replace the file `name` with `text`."""
         self.run(self.application.write(name, text))
 
     def append(self, name: str, record: str) -> tuple[int, int]:
+        """Append `record` to the file `name`, at least once. Returns the chunk's index and the offset."""
         return self.run(self.application.append(name, record))  # type: ignore[no-any-return]
 
     def read(self, name: str) -> str:
+        """The text of the file `name`, without padding. Raises FileNotFoundError."""
         return self.run(self.application.read(name)).replace(PAD, "")  # type: ignore[no-any-return]
 
     def mapreduce(self, name: str, seconds: float = 30.0) -> dict[str, Any]:
-        """Let the servers do their job with this file (`mapreduce.Worker`); returns what they found, by key."""
+        """Run the workers' job on the file `name`. Returns the results by key. Raises TimeoutError after `seconds`."""
         answer = self.run(ask(COORDINATOR, Run(name), seconds))
         if not isinstance(answer, Result):
             raise TimeoutError(f"the servers have no result after {seconds:g} s")
         return answer.found
 
     def open(self, name: str, mode: str = "r") -> io.StringIO:
-        """As the built-in function: "r" reads, "w" writes. What is written is there once the file is closed."""
+        """Open the file `name` in `mode` "r" or "w"; a write takes effect on closing. Raises ValueError otherwise."""
         if mode == "r":
             return io.StringIO(self.read(name))
         if mode == "w":

@@ -120,7 +120,7 @@ class Clone(Message):
 
 class Machine(Node):
     async def ask(self, server, msg, timeout=0.2):
-        """The answer, or None if there is none, or an error."""
+        """Call `server` and return its reply; None after an error or `timeout` seconds."""
         try:
             return await self.call(server, msg, timeout=timeout)
         except (TimeoutError, RemoteError):

@@ -49,6 +49,8 @@ from labkit.protocols.gfs.nodes.messages import (
 
 
 class Master(Machine):
+    """Keeps the namespace and the chunk locations, grants leases, and restores lost replicas."""
+
     COPIES = 3
     LEASE = 0.6  # seconds; in the paper, 60
     SILENCE = 0.35  # seconds without a heartbeat, after which a server counts as lost
@@ -67,10 +69,11 @@ class Master(Machine):
             await self.scan()
 
     def save(self):
+        """Write the namespace and the chunk versions to the disk."""
         self.disk["namespace"] = self.files, self.versions
 
     def draw_number(self, key):
-        """A number that is higher than all before it, whatever has crashed since."""
+        """The next value of the durable counter `key`, which increases even across crashes."""
         self.disk[key] = number = self.disk.get(key, 0) + 1
         return number
 
@@ -78,6 +81,7 @@ class Master(Machine):
 
     @on(Create)
     def create(self, msg, sender):
+        """Create an empty file, unless it exists."""
         if msg.name not in self.files:
             self.files = self.files | {msg.name: []}
             self.save()
@@ -85,7 +89,7 @@ class Master(Machine):
 
     @on(Delete)
     def delete(self, msg, sender):
-        """The chunks are garbage now. Whoever has one will hear of it after its next heartbeat."""
+        """Delete a file. Each server learns that its chunks are garbage after its next heartbeat."""
         gone = self.files.get(msg.name, [])
         self.files = {name: chunks for name, chunks in self.files.items() if name != msg.name}
         self.versions = {handle: version for handle, version in self.versions.items() if handle not in gone}
@@ -95,6 +99,7 @@ class Master(Machine):
 
     @on(Locate)
     async def locate(self, msg, sender):
+        """Reply with a chunk's handle, version and servers. For a write, first ensure that it has a primary."""
         chunks = self.files.get(msg.name)
         if chunks is None:
             return Error(ABSENT, f"there is no file {msg.name}")
@@ -110,6 +115,7 @@ class Master(Machine):
         return Chunk(index, handle, self.versions.get(handle, 0), servers)
 
     def add_chunk(self, name):
+        """Add a chunk to the file `name`. Returns the file's handles."""
         handle = self.draw_number("handle")
         self.files = self.files | {name: [*self.files[name], handle]}
         self.versions = self.versions | {handle: 0}
@@ -119,14 +125,15 @@ class Master(Machine):
     # --- leases and versions
 
     def alive(self, server):
+        """Whether a heartbeat from `server` has arrived within `SILENCE`."""
         return self.now - self._heard.get(server, -1) < self.SILENCE
 
     def is_free(self, handle):
-        """Nobody changes this chunk, or its list of replicas."""
+        """Whether neither the chunk `handle` nor its list of replicas is being changed."""
         return handle not in self._busy and handle not in self._leases
 
     async def lease(self, handle):
-        """See to it that this chunk has a primary that lives. Returns whether it has."""
+        """Try to ensure that the chunk `handle` has a live primary. Returns whether it has one."""
         members = self._leases.get(handle)
         if handle in self._busy:
             return False
@@ -142,7 +149,7 @@ class Master(Machine):
         return granted
 
     async def grant(self, handle):
-        """Give the chunk a new version, then a primary."""
+        """Give the chunk `handle` a new version, then a primary. Returns whether that succeeded."""
         members = await self.advance(handle)
         if not members or not await self.ask(members[0], Lease(handle, self.versions[handle], members[1:], self.LEASE)):
             return False
@@ -150,15 +157,17 @@ class Master(Machine):
         return True
 
     def note_lease(self, handle, members):
+        """Record the lease on the chunk `handle`; the first of `members` is the primary."""
         self._leases[handle] = members
         self.after(self.LEASE, self.lease_ends, handle, members)
 
     def lease_ends(self, handle, members):
+        """Forget the expired lease of `members` on the chunk `handle`."""
         if self._leases.get(handle) is members:
             del self._leases[handle]
 
     async def advance(self, handle):
-        """Give up to three replicas a version that no other will ever have. Returns their servers."""
+        """Move up to `COPIES` replicas of the chunk `handle` to a new, unique version. Returns their servers."""
         old = self.versions.get(handle, 0)
         members = (self.replicas.get(handle, []) if old else self.emptiest())[: self.COPIES]
         while members and handle in self.versions:
@@ -176,7 +185,7 @@ class Master(Machine):
 
     @on(HeartBeat)
     def heard(self, msg, sender):
-        """The server tells what it has. Of chunks that are being changed, this may be old news."""
+        """Handle a server's report of its chunks. It may be stale for chunks that are being changed."""
         self._heard[sender] = self.now
         garbage = {}
         for handle, version in msg.chunks.items():
@@ -191,16 +200,18 @@ class Master(Machine):
             self.send(sender, Garbage(garbage))
 
     def remember(self, server, handle):
+        """Record that `server` has a replica of the chunk `handle`."""
         servers = self.replicas.get(handle, [])
         if server not in servers and handle in self.versions:
             self.replicas = self.replicas | {handle: [*servers, server]}
 
     def forget(self, server, handle):
+        """Record that `server` no longer has a replica of the chunk `handle`."""
         left = [other for other in self.replicas[handle] if other != server]
         self.replicas = self.replicas | {handle: left}
 
     def emptiest(self):
-        """The servers that live, those with the fewest chunks first."""
+        """The live servers, those with the fewest chunks first."""
         count = {server: 0 for server in self._heard if self.alive(server)}
         for servers in self.replicas.values():
             for server in servers:
@@ -208,7 +219,7 @@ class Master(Machine):
         return sorted((server for server in count if self.alive(server)), key=lambda server: (count[server], server))
 
     async def scan(self):
-        """Forget servers that are lost. Then mend one chunk with too few or too many replicas, the fewest first."""
+        """Forget servers that are lost. Then repair one chunk with too few or too many replicas, the fewest first."""
         for handle, servers in self.replicas.items():
             for server in servers:
                 if not self.alive(server):
@@ -225,7 +236,7 @@ class Master(Machine):
             self._busy.discard(handle)
 
     async def clone(self, handle):
-        """Give one more server a copy of a chunk, if it has too few."""
+        """Copy the chunk `handle` to one more server, if it has too few replicas."""
         have = self.replicas.get(handle, [])
         free = [server for server in self.emptiest() if server not in have]
         if have and free and len(have) < self.COPIES:
@@ -234,7 +245,7 @@ class Master(Machine):
                 self.remember(free[0], handle)
 
     async def seal(self, handle, server):
-        """Give one replica a version for which there is no lease, so that no more writes succeed. Returns it."""
+        """Move the replica of `handle` on `server` to a version without a lease, which stops writes. Returns it."""
         new = self.draw_number("version")
         return new if await self.ask(server, Advance(handle, self.versions[handle], new)) else None
 
@@ -245,6 +256,8 @@ def checksum(version, text):
 
 
 class ChunkServer(Machine):
+    """Stores chunk replicas, and orders the writes to those for which it holds a lease."""
+
     def start(self):
         self.chunks = {}  # handle: its text
         self.versions = {}
@@ -258,12 +271,13 @@ class ChunkServer(Machine):
         self.beat()
 
     def beat(self):
+        """Report the stored chunks and their versions to the master."""
         self.send(MASTER, HeartBeat(self.versions))
 
     # --- the disk
 
     def load(self, handle):
-        """Take a chunk from the disk, unless the disk has spoilt it (section 5.2)."""
+        """Load the chunk `handle` from the disk, unless its checksum shows corruption (section 5.2)."""
         try:
             version, text, stored = self.disk[handle]
         except OSError:
@@ -272,16 +286,18 @@ class ChunkServer(Machine):
             self.chunks[handle], self.versions[handle] = text, version
 
     def store(self, handle, version, text):
+        """Store this `version` and `text` of the chunk `handle` durably, with a checksum."""
         self.disk[handle] = version, text, checksum(version, text)
         self.chunks, self.versions = self.chunks | {handle: text}, self.versions | {handle: version}
 
     def put(self, handle, offset, data):
-        """Write at this offset. What is missing before it is padded."""
+        """Write `data` at `offset` in the chunk `handle`, padding any gap before it."""
         text = self.chunks[handle].ljust(offset, PAD)
         self.store(handle, self.versions[handle], text[:offset] + data + text[offset + len(data) :])
 
     @on(Garbage)
     def collect(self, msg, sender):
+        """Garbage collection: delete the replicas that the master reports as orphaned or stale."""
         for handle, version in msg.chunks.items():
             if self.versions.get(handle, version + 1) <= version:
                 del self.disk[handle]
@@ -292,13 +308,14 @@ class ChunkServer(Machine):
 
     @on(Read)
     def read(self, msg, sender):
+        """Serve a read, unless this replica is stale."""
         if self.versions.get(msg.handle, -1) < msg.version:
             return Error(RETRY, f"{self.id} has an older version of chunk {msg.handle}, or none")
         return Data(self.chunks[msg.handle])
 
     @on(Push)
     async def push(self, msg, sender):
-        """Keep the data, and pass it on. Each machine sends it once, so nobody has to send it three times."""
+        """Buffer the data, and forward it along the chain of replicas, so that each machine sends it only once."""
         self._pushed[msg.id] = msg.data
         if len(self._pushed) > 20:
             del self._pushed[next(iter(self._pushed))]
@@ -326,11 +343,12 @@ class ChunkServer(Machine):
             return Written(offset) if fits else Full()
 
     async def forward(self, order, secondaries):
-        """Returns whether all of them have carried out the order."""
+        """Send the write `order` to the `secondaries`. Returns whether all have applied it."""
         return all(await asyncio.gather(*(self.ask(server, order) for server in secondaries)))
 
     @on(Apply)
     def apply(self, msg, sender):
+        """Apply a write, unless its version is wrong, its data is missing, or a later write came first."""
         data = self._pushed.pop(msg.id, None) if msg.id else ""
         if self.versions.get(msg.handle) != msg.version or data is None:
             return Error(RETRY, f"{self.id} cannot apply this write")
@@ -344,6 +362,7 @@ class ChunkServer(Machine):
 
     @on(Advance)
     def advance(self, msg, sender):
+        """Move a replica to a new version, which voids any lease on the old one."""
         version = self.versions.get(msg.handle, 0)
         if version == msg.new:
             return Done()
@@ -356,6 +375,7 @@ class ChunkServer(Machine):
 
     @on(Lease)
     def become_primary(self, msg, sender):
+        """Accept a lease on the current version of a chunk."""
         if self.versions.get(msg.handle) != msg.version:
             return Error(RETRY, f"{self.id} has a different version")
         self._leases[msg.handle] = msg
@@ -363,11 +383,13 @@ class ChunkServer(Machine):
         return Done()
 
     def lease_ends(self, lease):
+        """Stop acting as primary when `lease` expires."""
         if self._leases.get(lease.handle) == lease:
             del self._leases[lease.handle]
 
     @on(Clone)
     async def clone(self, msg, sender):
+        """Re-replication: copy a chunk from another server."""
         answer = await self.ask(msg.source, Read(msg.handle, msg.version))
         if answer is None:
             return Error(RETRY, f"{msg.source} doesn't answer")

@@ -58,7 +58,7 @@ class RaftElection(Node):
     # --- rules for all servers
 
     def enter_term(self, term, voted_for=None):
-        """A new term, with a new vote to give. Figure 2: both are on stable storage before any answer leaves."""
+        """Set `term` and `voted_for`. Figure 2: both are on stable storage before any reply is sent."""
         self.term, self.voted_for = term, voted_for
         self.disk["term"], self.disk["voted_for"] = term, voted_for
 
@@ -120,7 +120,7 @@ class RaftElection(Node):
             self.become_leader()
 
     def is_majority(self, servers):
-        """More than half of the cluster, this server included."""
+        """Whether `servers` are more than half of the cluster."""
         return len(servers) > (len(self.peers) + 1) / 2
 
     # --- the leader

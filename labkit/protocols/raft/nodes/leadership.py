@@ -73,6 +73,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
             self.leader = None
 
     def has_leader(self):
+        """Whether this server is the leader, or has heard from one recently."""
         return self.role == "leader" or self.leader_timer.pending
 
     @on(RequestVote)
@@ -116,6 +117,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
 
     @on(PreVote)
     def pre_vote(self, msg, sender):
+        """Count a pre-vote for the next term. A refusal may reveal a newer term."""
         if not msg.granted:
             self.observe_term(msg.term)
         elif msg.term == self.term + 1 and self._pre_votes:
@@ -123,11 +125,12 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
             self.count_pre_votes()
 
     def count_pre_votes(self):
+        """Start the election once a majority has granted its pre-vote."""
         if self.is_majority(self._pre_votes):
             self.stand()
 
     def stand(self, permitted=False):
-        """The election itself, as in section 5.2 of the paper."""
+        """Start the election itself (section 5.2 of the paper). permitted: the leader has asked for it."""
         self._pre_votes, self._permitted = set(), permitted
         super().start_election()
 
@@ -182,12 +185,13 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
 
     @on(TimeoutNow)
     def timeout_now(self, msg, sender):
+        """Leadership transfer: start an election at once, at the leader's request."""
         if msg.term == self.term and self.role == "follower":
             self.stand(permitted=True)
 
     def end_transfer(self, done=False):
-        """The successor leads, or somebody else does; or this server goes on, because nothing has come of it "after
-        about an election timeout"."""
+        """End a leadership transfer, and tell the client whether it is `done`. It is aborted if it has not completed
+        "after about an election timeout"."""
         if self.successor is not None:
             self.handover_timer.cancel()
             self.answer(self._handover, Done(result=done))

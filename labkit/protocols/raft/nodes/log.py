@@ -14,7 +14,7 @@ from labkit.protocols.sessions import Append, Cas, Command, Done, Get, Put, Refu
 
 
 class Entry(Message):
-    """A log entry: a command for the state machine, whose it is, and the term when the leader received it (5.3)."""
+    """A log entry: a command for the state machine, its client, and the term in which the leader received it (5.3)."""
 
     term: int
     command: Command | str | list | None = None  # None begins a term (section 8); str, list: other state machines
@@ -55,8 +55,7 @@ class RaftLog(raft.RaftElection):
     BATCH = 100  # entries in one message, at most
 
     def start(self):
-        """On boot: the log is what was on stable storage; what is committed, the server learns anew (Figure 2,
-        State)."""
+        """Load the log from stable storage. The commit index is volatile, and is learned again (Figure 2, State)."""
         self.commit_index = 0
         self.last_applied = 0
         self.store = {}
@@ -67,20 +66,21 @@ class RaftLog(raft.RaftElection):
         super().start()
 
     def load(self):
-        """What was on stable storage."""
+        """Load the log from stable storage."""
         self.log = self.disk.get("log", [])
 
     # --- the log
 
     def last_log_index(self):
+        """The index of the last entry, counted from 1; 0 if the log is empty."""
         return len(self.log)
 
     def place(self, index):
-        """Where in `log` the entry of this index is."""
+        """The position in the list `log` of the entry with this `index`."""
         return index - 1
 
     def term_at(self, index):
-        """The term of an entry; 0 before the first one."""
+        """The term of the entry at `index`; 0 for index 0."""
         return self.log[self.place(index)].term if index else 0
 
     def save_log(self, log):
@@ -91,8 +91,8 @@ class RaftLog(raft.RaftElection):
     # --- elections: who may lead (section 5.4.1)
 
     def enter_term(self, term, voted_for=None):
-        """Thesis, section 6.2: who leads is forgotten "when the term changes", else servers might send a client from
-        one to the other for ever."""
+        """Set `term` and `voted_for`. Thesis, section 6.2: the leader is forgotten "when the term changes", or else
+        servers could redirect a client to each other forever."""
         if term != self.term:
             self.leader = None
         super().enter_term(term, voted_for)
@@ -133,7 +133,7 @@ class RaftLog(raft.RaftElection):
         return Entry(term=self.term)
 
     def become_follower(self):
-        """Whoever led cannot tell its clients any more what becomes of their commands."""
+        """A deposed leader can no longer report the outcome of pending commands to its clients."""
         self._waiting = {}
         super().become_follower()
 
@@ -148,7 +148,7 @@ class RaftLog(raft.RaftElection):
         return self.append_entry(Entry(term=self.term, command=msg, client=sender))
 
     def append_entry(self, entry, later=None):
-        """Append an entry, and send it to all. Returns the answer that its client will get once it is applied."""
+        """Append and replicate `entry`. Returns the deferred reply (`later`, or a new one), sent once it is applied."""
         self.save_log([*self.log, entry])
         self._waiting[self.last_log_index()] = later = later or self.later()
         for peer in self.peers:
@@ -163,14 +163,14 @@ class RaftLog(raft.RaftElection):
             self.send_heartbeat(peer)
 
     def send_heartbeat(self, peer):
-        """The entries that a follower lacks as far as the leader knows, or none."""
+        """Send `peer` the entries that it is known to lack, or an empty AppendEntries."""
         if not self.replicate(peer):
             self.send_entries(peer, [])
 
     def replicate(self, peer):
         """Figure 2, leaders: "If last log index >= nextIndex for a follower: send AppendEntries RPC with log entries
-        starting at nextIndex". A follower gets one such message at a time, and until it has answered only heartbeats:
-        so one that is down is not sent the log again and again. Returns whether anything was sent."""
+        starting at nextIndex". Until `peer` has answered, it gets only heartbeats, so that a follower that is down is
+        not sent the log repeatedly. Returns whether anything was sent."""
         first = self.place(self.next_index[peer])
         if peer in self._unanswered or first == len(self.log):
             return False
@@ -179,7 +179,7 @@ class RaftLog(raft.RaftElection):
         return True
 
     def send_entries(self, peer, entries):
-        """Figure 2, AppendEntries RPC, arguments."""
+        """Figure 2, AppendEntries RPC, arguments: send `entries` to `peer`."""
         self._number += 1
         prev = self.next_index[peer] - 1
         self.send(
@@ -196,7 +196,7 @@ class RaftLog(raft.RaftElection):
         )
 
     def follow(self, msg):
-        """Section 8: AppendEntries tells whom to send clients to."""
+        """Section 8: AppendEntries identifies the leader, to which clients are redirected."""
         followed = super().follow(msg)
         if followed:
             self.leader = msg.leader
@@ -222,12 +222,12 @@ class RaftLog(raft.RaftElection):
         return Appended(term=self.term, success=False, match_index=0, number=0)
 
     def matches(self, index, term):
-        """Rule 2: the log contains an entry at prevLogIndex whose term is prevLogTerm."""
+        """Rule 2: whether the log contains an entry at `index` (prevLogIndex) with this `term` (prevLogTerm)."""
         return self.last_log_index() >= index and self.term_at(index) == term
 
     def before_conflict(self, index):
-        """Section 5.3: to "bypass all of the conflicting entries in that term", the leader is told what comes before
-        them. What is committed does not conflict."""
+        """The last index before the conflicting term at `index`, so that the leader can "bypass all of the conflicting
+        entries in that term" (section 5.3). Committed entries never conflict."""
         if index > self.last_log_index():
             return self.last_log_index()
         term = self.term_at(index)
@@ -236,8 +236,8 @@ class RaftLog(raft.RaftElection):
         return index
 
     def store_entries(self, prev, entries):
-        """Rules 3 and 4: delete an entry that conflicts with a new one and all that follow it, and append what is
-        not in the log. An entry that is there already stays: a late message must not shorten the log."""
+        """Rules 3 and 4, for the `entries` after index `prev`: delete a conflicting entry and all that follow it, and
+        append the new ones. Matching entries stay, because a delayed message must not shorten the log."""
         for number, entry in enumerate(entries):
             index = prev + 1 + number
             if index > self.last_log_index() or self.term_at(index) != entry.term:
@@ -280,11 +280,11 @@ class RaftLog(raft.RaftElection):
         return self.term_at(n) == self.term and self.is_majority(self.holders(n))
 
     def holders(self, n):
-        """The servers that are known to have the log up to this index."""
+        """The servers that are known to have the log up to index `n`."""
         return {self.id} | {peer for peer, match in self.match_index.items() if match >= n}
 
     def commit(self, index):
-        """All entries up to this one are committed. Figure 2, all servers: "If commitIndex > lastApplied: increment
+        """Commit all entries up to `index`. Figure 2, all servers: "If commitIndex > lastApplied: increment
         lastApplied, apply log[lastApplied] to state machine"."""
         self.commit_index = max(self.commit_index, index)
         while self.last_applied < self.commit_index:
@@ -295,5 +295,5 @@ class RaftLog(raft.RaftElection):
                 self.answer(self._waiting.pop(self.last_applied), answer)
 
     def apply_entry(self, entry):
-        """One command, once (thesis, section 6.3)."""
+        """Apply the command of `entry` to the state machine, at most once (thesis, section 6.3)."""
         return execute_once(self.store, self.sessions, entry.client, entry.command)

@@ -16,20 +16,20 @@ from labkit.protocols.sessions import Done, Refused
 
 
 class AddServer(Message):
-    """From whoever runs the cluster (Figure 4.1). The answer is `Done`, with `result=False` if nothing came of it, or
-    `Refused` by a server that does not lead."""
+    """An administrator's request to add a server (Figure 4.1). The answer is `Done`, with `result=False` if the change
+    failed, or `Refused` from a server that is not the leader."""
 
     server: str
 
 
 class RemoveServer(Message):
-    """The same for a server that is to leave."""
+    """Like `AddServer`, but removes the server."""
 
     server: str
 
 
 class ChangeMembers(Message):
-    """The same for any change at once: who is to belong to the cluster (section 4.3)."""
+    """Like `AddServer`, but for an arbitrary change: it lists the new members (section 4.3)."""
 
     members: list[str]
 
@@ -50,11 +50,12 @@ class RaftWithMembership(leadership.RaftWithPreVote):
 
     @property
     def peers(self):
-        """The other members, and who is about to join; not the servers that this one was started with."""
+        """The other members and the servers that are catching up, rather than the initial peers."""
         servers = {server for group in self.members for server in group}.union(self.joining)
         return tuple(sorted(servers - {self.id}))
 
     def is_member(self, server):
+        """Whether `server` is in the current configuration, or in either half of a joint one."""
         return any(server in group for group in self.members)
 
     def broadcast(self, msg):
@@ -62,8 +63,8 @@ class RaftWithMembership(leadership.RaftWithPreVote):
             self.send(peer, msg)
 
     def is_majority(self, servers):
-        """Section 4.3: agreement "requires separate majorities from both the old and new configurations". A server that
-        is not a member does not count, not even for itself (4.2.2)."""
+        """Whether `servers` are a quorum. Section 4.3: agreement "requires separate majorities from both the old and
+        new configurations". A server that is not a member does not count, not even for itself (4.2.2)."""
         return all(2 * len(set(group) & set(servers)) > len(group) for group in self.members)
 
     def load(self):
@@ -77,8 +78,8 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         self.members_index, self.members = self.configuration(self.last_log_index())
 
     def configuration(self, until):
-        """The index and the members of the latest configuration up to an entry. Before there is any, a cluster is who
-        was started together."""
+        """The index and the members of the latest configuration up to index `until`. The initial configuration consists
+        of the servers that were started together."""
         for index in range(until, self.discarded, -1):
             if members := self.log[self.place(index)].members:
                 return index, members
@@ -89,7 +90,7 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         return replace(super().snapshot(), members=self.configuration(self.last_applied)[1])
 
     def first_entry(self):
-        """Section 4.4: the first entry of all is a configuration. Whoever joins learns from it who the members are."""
+        """Section 4.4: the very first entry is a configuration, from which a new server learns the members."""
         return Entry(term=self.term, members=None if self.last_log_index() else self.members)
 
     def is_up_to_date(self, msg):
@@ -108,7 +109,7 @@ class RaftWithMembership(leadership.RaftWithPreVote):
 
     @on(AddServer, RemoveServer, ChangeMembers)
     def change_members(self, msg, sender):
-        """One change at a time, and none that leaves nobody. A request that changes nothing is confirmed by a no-op
+        """One change at a time, and never to an empty cluster. A request that changes nothing is confirmed by a no-op
         entry: the latest configuration may be uncommitted (section 4.1), or this leader deposed without knowing it."""
         if self.role != "leader" or self.successor is not None:
             return Refused(leader=self.successor or self.leader)
@@ -127,7 +128,7 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         return self.begin_change(change)
 
     def begin_change(self, change):
-        """Section 4.2.1: a new server "joins the cluster as a non-voting member" until it has caught up."""
+        """Begin `change`. Section 4.2.1: a new server "joins the cluster as a non-voting member" to catch up."""
         self.joining = [server for server in change[-1] if server not in (*self.members[-1], self.id)]
         self._change, self._changed, self._rounds = change, self.later(), 0
         try:
@@ -158,6 +159,7 @@ class RaftWithMembership(leadership.RaftWithPreVote):
             self.answer(self._changed, Done(result=False))
 
     def end_catching_up(self):
+        """Stop replicating to non-voting servers."""
         self.joining, self._change = [], None
         if self.round_timer is not None:
             self.round_timer.cancel()
@@ -186,8 +188,8 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         return self.members_index <= self.commit_index and self.term_at(self.commit_index) == self.term
 
     def adopt(self, members):
-        """Section 4.1: the leader "appends the new configuration as an entry in its log and replicates that entry using
-        the normal Raft mechanism"."""
+        """Switch to `members`. Section 4.1: the leader "appends the new configuration as an entry in its log and
+        replicates that entry using the normal Raft mechanism"."""
         self.end_catching_up()
         self.append_entry(Entry(term=self.term, members=members), self._changed if len(members) == 1 else None)
 

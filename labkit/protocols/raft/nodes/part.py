@@ -17,4 +17,4 @@ class RaftPart(RaftLog):
         self.apply(self.last_applied, entry.command)
 
     def apply(self, index, command):
-        """Called on every server for every committed command, in log order; after a restart, from the first again."""
+        """Called on every server for each committed `command`, in `index` order; after a restart, from the start."""

@@ -46,8 +46,8 @@ class Raft(membership.RaftWithMembership):
         return super().command(msg, sender)
 
     def read(self, query):
-        """Steps 2 and 3: remember the *readIndex*, and exchange heartbeats with a majority. Reads that come meanwhile
-        wait for the next round."""
+        """Steps 2 and 3 for `query`: record the readIndex, and exchange heartbeats with a majority. Reads that arrive
+        meanwhile wait for the next round."""
         index, later = max(self.commit_index, self._own_index), self.later()
         self._reads.append(Read(self._number, index, query, later))
         if len(self._reads) == 1:
@@ -67,7 +67,7 @@ class Raft(membership.RaftWithMembership):
             self.send_heartbeats()
 
     def leads_since(self, number):
-        """Whether a majority has answered something that this leader sent after this message: it led then."""
+        """Whether a majority has answered a message sent after message `number`, which confirms the leadership."""
         return self.is_majority({self.id} | {peer for peer, latest in self._answered.items() if latest > number})
 
     def appended(self, msg, sender):

@@ -59,7 +59,7 @@ class RaftWithSnapshots(raft_log.RaftLog):
         self.disk["log"] = self.discarded, self.discarded_term, log
 
     def matches(self, index, term):
-        """What is discarded was committed, so every leader has it."""
+        """Rule 2 for `index` and `term`. Discarded entries always match, because they were committed."""
         return index < self.discarded or super().matches(index, term)
 
     def store_entries(self, prev, entries):
@@ -86,7 +86,7 @@ class RaftWithSnapshots(raft_log.RaftLog):
         )
 
     def save_snapshot(self, snapshot):
-        """It is on stable storage before anything that it covers is discarded."""
+        """Write `snapshot` to stable storage, which must happen before the entries that it covers are discarded."""
         self._snapshot = self.disk["snapshot"] = snapshot
         self.snapshot_index = snapshot.last_index
 
@@ -99,8 +99,8 @@ class RaftWithSnapshots(raft_log.RaftLog):
     # --- sending and receiving them (Figure 5.3)
 
     def replicate(self, peer):
-        """Section 5.1: "Leaders resort to sending a snapshot only when they have already discarded the next log entry
-        needed"."""
+        """Send `peer` entries or a snapshot. Section 5.1: "Leaders resort to sending a snapshot only when they have
+        already discarded the next log entry needed"."""
         if self.next_index[peer] > self.discarded:
             return super().replicate(peer)
         if peer in self._unanswered:
@@ -111,7 +111,7 @@ class RaftWithSnapshots(raft_log.RaftLog):
         return True
 
     def send_entries(self, peer, entries):
-        """A heartbeat can only name an entry that is still there. A follower that lacks it says so."""
+        """Send `entries` to `peer`, never referring to a discarded entry. A follower that is further behind refuses."""
         self.next_index[peer] = max(self.next_index[peer], self.discarded + 1)
         super().send_entries(peer, entries)
 

@@ -53,14 +53,16 @@ class Controller(Replica):
     COMMANDS = Join | Leave | Move
 
     def state(self):
+        """The state for a snapshot: all configurations."""
         return Configurations(all=self.configurations)
 
     def restore(self, state):
+        """Restore the configurations from the JSON `state` of a snapshot."""
         self.configurations = json.decode(state, type=Configurations).all or [Configuration()]
 
     @on(Join, Leave, Move)
     def change(self, msg, sender):
-        """The answer is the new configuration."""
+        """Replicate an administrator's request, and answer with the new configuration."""
         return self.propose(msg)
 
     @on(Query)
@@ -70,7 +72,7 @@ class Controller(Replica):
         return known[-1 if msg.number is None else min(msg.number, len(known) - 1)]
 
     def apply(self, command):
-        """Make the next configuration, if anything changes. Asked again, a command changes nothing."""
+        """Create the next configuration if `command` changes anything. Commands are idempotent."""
         now = self.configurations[-1]
         groups, owners = now.groups, now.owners
         match command:

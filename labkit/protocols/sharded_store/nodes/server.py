@@ -30,8 +30,8 @@ CONTROLLER = "ctl"  # the name of its group
 
 
 class Transact(Message):
-    """From a client: do all of this, or nothing. `serial`: its own count of its transactions; asked again, a
-    transaction has the same number."""
+    """A client's transaction: all of its commands take effect, or none. `serial` numbers the client's transactions; a
+    retry has the same number."""
 
     commands: list[Command]
     serial: int
@@ -55,7 +55,7 @@ class Server(Owner):
         self.every(0.25, self.work)
 
     async def ask(self, to, msg):
-        """Ask a group, or whichever group owns a shard, until its leader has done it."""
+        """Send `msg` to the group `to`, or to the owner of the shard `to`, and retry until its leader answers."""
         while True:
             group = self.config.owners.get(to, to)
             server = self._leaders.get(group) or self.random.choice(self._servers[group])
@@ -70,26 +70,27 @@ class Server(Owner):
 
     @on(Prepare, Decision, Install)
     def asked(self, msg, sender):
+        """Replicate another server's request in this group's log, and answer once it is applied."""
         return self.propose(msg)
 
     # --- transactions
 
     @on(Transact)
     async def transact(self, msg, client):
-        """Whoever is asked coordinates."""
+        """Coordinate the transaction of `client`. Any server can be the coordinator."""
         if not self.config.number:
             return Refused()
         return await self.coordinate(Transaction(client=client, serial=msg.serial, commands=msg.commands))
 
     async def coordinate(self, transaction):
-        """Give up after a second: `work` sees to what is left."""
+        """Try to commit `transaction` for one second. After that, `work` completes it."""
         with suppress(TimeoutError):
             async with timeout(1.0):
                 return await self.commit(transaction)
 
     async def commit(self, transaction):
-        """Two-phase commit. All lock their keys in the order of the shards, so there's no deadlock. A vote is in a
-        group's log and stays as it is, so any number of coordinators come to the same decision."""
+        """Two-phase commit of `transaction`. Keys are locked in shard order, which prevents deadlock. Votes are logged
+        and never change, so any number of coordinators reach the same decision."""
         shards, asked, answers = transaction.shards(), [], {}
         for shard in shards:
             asked.append(shard)
@@ -106,6 +107,7 @@ class Server(Owner):
     # --- what a leader does by itself
 
     async def work(self):
+        """The leader's background tasks: reconfigure, hand over shards, and complete abandoned transactions."""
         if self.raft.role == "leader":
             moves = [self.hand_over(shard, self.config) for shard in self.leaving()]
             await gather(self.reconfigure(), *moves, *map(self.coordinate, self.abandoned()))
@@ -119,7 +121,7 @@ class Server(Owner):
                 self.propose(config)
 
     async def hand_over(self, shard, config):
-        """Send a shard to its new owner until it has it, and only then let go of it."""
+        """Send `shard` to its owner in `config`, and delete it only after the owner has acknowledged it."""
         with suppress(TimeoutError):
             async with timeout(1.0):
                 content = self._shards[shard]

@@ -95,15 +95,17 @@ class Owner(Replica):
     COMMANDS = Configuration | Install | Remove | Prepare | Decision
 
     def state(self):
+        """The state for a snapshot: the configuration and the shards."""
         return State(config=self.config, shards=self._shards, taken=self._taken)
 
     def restore(self, state):
+        """Restore the configuration and the shards from the JSON `state` of a snapshot."""
         known = json.decode(state, type=State)
         self.config, self._shards, self._taken = known.config, dict(known.shards), dict(known.taken)
         self.owns = sorted(self._shards.keys() - self.leaving())
 
     def leaving(self):
-        """The shards that belong to others by now, and are still here."""
+        """The shards that now belong to other groups but are still stored here."""
         return [shard for shard in self._shards if self.config.owners[shard] != self._group]
 
     def apply(self, command):
@@ -129,7 +131,7 @@ class Owner(Replica):
     # --- shards
 
     def configure(self, config):
-        """Take up a newer configuration. The first of all makes the shards."""
+        """Adopt a newer configuration. The first one creates the shards."""
         self.config = config
         if config.number == 1:
             for shard, group in config.owners.items():
@@ -137,7 +139,7 @@ class Owner(Replica):
                     self.install(Install(number=1, shard=shard, content=Shard()))
 
     def install(self, command):
-        """Take a shard over, once."""
+        """Install the shard in `command`, unless it is a duplicate."""
         if command.number > self._taken.get(command.shard, 0):
             self._shards[command.shard] = command.content
             self._taken[command.shard] = command.number
@@ -145,7 +147,7 @@ class Owner(Replica):
     # --- transactions
 
     def prepare(self, number, transaction):
-        """Vote, once. Whoever says yes keeps the keys locked until the decision."""
+        """Vote once on `transaction` for shard `number`. A yes vote keeps its keys locked until the decision."""
         shard, client, serial = self._shards[number], transaction.client, transaction.serial
         vote = shard.votes.get(client)
         if vote is not None and serial <= vote.serial:
@@ -163,7 +165,7 @@ class Owner(Replica):
         return vote
 
     def decide(self, number, transaction, commit):
-        """Do what was promised, or don't, and unlock the keys."""
+        """Apply `transaction` to shard `number` if `commit` is true, and unlock its keys in either case."""
         shard = self._shards[number]
         if shard.prepared.get(transaction.client) == transaction:
             data = self.execute(number, transaction)[0] if commit else shard.data
@@ -172,7 +174,7 @@ class Owner(Replica):
         return Done()
 
     def execute(self, number, transaction):
-        """What a shard would hold after its part of a transaction, and the answers."""
+        """The data that shard `number` would hold after its part of `transaction`, and the answers."""
         data = dict(self._shards[number].data)
         parts = [(place, each) for place, each in enumerate(transaction.commands) if shard_of(each.key) == number]
         return data, {place: execute(data, command) for place, command in parts}
