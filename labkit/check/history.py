@@ -71,7 +71,7 @@ class History(Displayable):
 
     @classmethod
     def open(cls, path: str | Path, *, independent: bool | None = None, initial: Any = None) -> History:
-        """Read a file, or standard input for "-": JSON, EDN or Jepsen's text log, compressed with gzip or not.
+        """Read the file `path`, or standard input for "-": JSON, EDN or Jepsen's text log, compressed with gzip or not.
 
         independent, initial: as for `History`; `initial` replaces that of a saved history. Raises LabkitError, naming
         an invalid line.
@@ -116,7 +116,7 @@ class History(Displayable):
 
     @classmethod
     def of(cls, run: Cluster | Trace, meaning: Meaning = by_name, *, initial: Any = None) -> History:
-        """The history of the clients of a cluster or a trace, with its partitions, crashes, pauses and broken links.
+        """The history of the clients of `run`, a cluster or a trace, with its partitions, crashes, pauses and cuts.
 
         meaning: maps a request and its reply to an operation; the default uses their class and field names
         (`labkit.check.semantics.by_name`). initial: as for `History`. Raises LabkitError for a request that `meaning`
@@ -153,7 +153,7 @@ class History(Displayable):
         return text_of(self)
 
     def save(self, path: str | Path) -> None:
-        """Write the history as JSON lines, with its faults and initial values; with gzip if the name ends in .gz."""
+        """Write the history, its faults and initial values to `path` as JSON lines; gzipped if it ends in .gz."""
         header = [] if self.initial is None else [{"initial": self.initial}]
         data = "".join(json.dumps(plain(line)) + "\n" for line in [*header, *self.events]).encode()
         Path(path).write_bytes(gzip.compress(data, mtime=0) if str(path).endswith(".gz") else data)

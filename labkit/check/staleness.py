@@ -74,7 +74,7 @@ class Staleness:
 
 
 def lost_writes(history: History) -> list[Op]:
-    """The acknowledged writes that all final reads miss, in order of invocation (see `labkit.check.staleness`).
+    """The acknowledged writes in `history` that all final reads miss, in order of invocation.
 
     Only reads that begin after the last acknowledged write can show a loss, so end a workload with one for each key.
     """
@@ -82,7 +82,7 @@ def lost_writes(history: History) -> list[Op]:
 
 
 def stale_reads(history: History) -> list[Op]:
-    """The reads that miss a write which had taken effect before they began and is not lost, in order of invocation."""
+    """The reads in `history`, in order, that miss a write which had taken effect before they began and is not lost."""
     return list(Staleness(history).stale)
 
 

@@ -22,12 +22,13 @@ from labkit.errors import LabkitError
 
 @dataclass(repr=False)
 class Timeline(Displayable):
-    """What `timeline` found in a history.
+    """What `timeline` found in a `history`, under the heading `title`.
 
     sentence: what went wrong, and when. outcome: "holds", "violated" or "unknown". verdict: the checker's, or None if
     none was needed. lost, stale: the lost writes and the stale reads (`labkit.check.staleness`). acknowledged, reads:
     how many writes and reads succeeded. examples: one of each kind of anomaly, in words, by its name. statuses: for
-    each operation "ok", "failed", "unknown", "stale", "lost" or "anomaly".
+    each operation "ok", "failed", "unknown", "stale", "lost" or "anomaly". numbered: the operation that the picture
+    marks for each example.
     """
 
     history: History

@@ -40,6 +40,7 @@ class Memory(Node):
 
     @on(Access)
     def access(self, msg: Access, sender: str) -> None:
+        """Handle a process's next step: carry it out, or hold it until the schedule reaches it."""
         index = tupled(msg.index)
         self._waiting[sender] = MemoryStep(msg.op, (msg.name, index) if msg.name else None, tupled(msg.args))
         if self._schedule is not None:
@@ -125,8 +126,8 @@ def _things(program: type) -> dict[str, Any]:
 def run_together(
     program: type[Process], n: int = 2, *, seed: int = 0, buffered: bool = False, rounds: Any = ..., **options: Any
 ) -> Cluster:
-    """Return a cluster of `n` processes p0, p1, ... and their memory, to view, run and crash. Each process is labelled
-    with its next step. Other options are passed to `Cluster`."""
+    """Return a cluster of `n` processes p0, p1, ... of `program` and their memory, to view, run and crash. buffered,
+    rounds: as for `search`. seed, options: as for `Cluster`. Raises LabkitError for an invalid program."""
     check_program(program, n)
     members: dict[str, type[Node]] = {}
     process = program if rounds is ... else type(program.__name__, (program,), {"rounds": rounds})

@@ -35,7 +35,11 @@ class Row(NamedTuple):
 
 @dataclass
 class Execution:
-    """The result of running a schedule. `violation` is None, or (property, explanation, number of steps)."""
+    """The result of running `program` with `n` processes under a `schedule`, with these `options` and `inputs`.
+
+    first, memory: the initial and the final memory. rows: the table of steps. locals: the final local states.
+    violation: None, or (property, explanation, number of steps). loop: the step at which a cycle begins, if any.
+    """
 
     program: type[Process]
     n: int
@@ -52,7 +56,7 @@ class Execution:
 
     @property
     def results(self) -> dict[int, Any]:
-        """What each process that is done has returned."""
+        """The return values of the processes that have finished."""
         return {me: local.result for me, local in enumerate(self.locals) if local.phase == "done"}
 
     @property
@@ -61,13 +65,13 @@ class Execution:
         return [local.phase for local in self.locals]
 
     def cluster(self, **options: Any) -> Any:
-        """The same execution as a cluster that has already run. Show it with `view()`."""
+        """The same execution as a cluster that has already run, to `view()`. options: passed to `Cluster`."""
         from labkit.shared_memory.cluster import follow
 
         return follow(self, **options)
 
     def document(self) -> dict[str, Any]:
-        """The recording as data; if a property is broken, it stops there and says so."""
+        """The recording as JSON data. It ends at the violation, if there is one."""
         from labkit.check import Violation
         from labkit.explore.causes import picture
 
@@ -133,7 +137,8 @@ def play(
     buffered: bool = False,
     properties: Iterable[Property] | None = None,
 ) -> Execution:
-    """Run a program by a schedule. The options are those of `search`. Raises LabkitError if a step cannot be taken."""
+    """Run `program` with `n` processes under a `schedule`: the number of the process that takes each step. inputs,
+    rounds, buffered, properties: as for `search`. Raises LabkitError if a step cannot be taken."""
     check_program(program, n)
     rounds, properties = rounds_of(program, rounds), properties_of(program, properties)
     given = tuple(program.inputs[me % len(program.inputs)] for me in range(n))

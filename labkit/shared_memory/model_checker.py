@@ -23,19 +23,20 @@ NO_ERRORS = "No errors"
 
 @dataclass
 class Counterexample:
-    """A violated property, and the execution that violates it."""
+    """A violated `property`, with an explanation (`message`) and the execution that violates it (`run`)."""
 
     property: str
     message: str
     run: Execution
 
     def as_test(self) -> str:
-        """The finding as a test that fails until the program is mended."""
+        """The source of a test that fails until the program is fixed."""
         from labkit.shared_memory.display import as_test
 
         return as_test(self)
 
     def text(self) -> str:
+        """The execution as a table, for a terminal."""
         return self.run.text()
 
     def __repr__(self) -> str:
@@ -49,8 +50,12 @@ class Counterexample:
 
 @dataclass
 class SearchResult:
-    """The result of a search. `holds` maps each property to True, False, or None if the search stopped before deciding
-    it. `complete` says whether all reachable states were visited."""
+    """The result of searching `program` with `n` processes and these `options`.
+
+    holds: maps each property to True, False, or None if the search stopped before deciding it. findings: the
+    counterexamples, by property. graph: the state graph. complete, stopped: whether all reachable states were visited,
+    and if not, why. remarks: sentences that qualify the result.
+    """
 
     program: type[Process]
     n: int
@@ -64,12 +69,12 @@ class SearchResult:
 
     @property
     def states(self) -> int:
-        """How many different states were seen."""
+        """The number of distinct states visited."""
         return len(self.graph.states)
 
     @property
     def steps(self) -> int:
-        """How many steps from one to another."""
+        """The number of transitions between them."""
         return sum(len(edges) for edges in self.graph.edges) // 2
 
     @property
@@ -79,12 +84,12 @@ class SearchResult:
 
     @property
     def schedules(self) -> int:
-        """How many different schedules there are, from the beginning to the end. Raises LabkitError if there are
-        infinitely many."""
+        """The number of distinct complete schedules. Raises LabkitError if there are infinitely many."""
         return self.graph.schedules()
 
     def outcomes(self, what: str | None = None) -> list[Any]:
-        """The possible final values of the object named `what`; without a name, the tuples of process results."""
+        """The possible final values of the object named `what`; without a name, the tuples of process results. Raises
+        LabkitError for an unknown object."""
         found: dict[Any, Any] = {}
         for number in self.graph.finals():
             moment = self.graph.moment(number)
@@ -95,7 +100,7 @@ class SearchResult:
         return sorted(found.values(), key=lambda value: (str(type(value)), value) if what else repr(value))
 
     def schedule_to(self, wanted: Callable[[Any], Any]) -> Execution:
-        """The shortest schedule to a state like this: `wanted(moment)`. Raises LabkitError if there is none."""
+        """A shortest schedule to a state for which `wanted(state)` is true. Raises LabkitError if there is none."""
         for number in range(len(self.graph.states)):
             if wanted(self.graph.moment(number)):
                 return _run_to(self.graph, number, self.program, self.options)
@@ -105,6 +110,7 @@ class SearchResult:
         return all(self.holds.values())
 
     def text(self) -> str:
+        """The result for a terminal."""
         from labkit.shared_memory.display import searched_text
 
         return searched_text(self)

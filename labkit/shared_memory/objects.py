@@ -100,6 +100,7 @@ class Shared:
         raise LabkitError(f"self.{self.name} is shared: write `await self.{self.name}.write({value!r})`")
 
     def places(self, n: int) -> Iterator[tuple[Place, Shared]]:
+        """Yield the location of this object and the object itself, for any number `n` of processes."""
         yield (self.name, None), self
 
     def __repr__(self) -> str:
@@ -113,7 +114,8 @@ class Register(Shared):
 
 
 class Regular(Register):
-    """A regular register: a read that overlaps writes may return the previous value or any value being written."""
+    """A regular register that starts at `initial`: a read that overlaps writes may return the previous value or any
+    value being written. domain: its possible values, which only `Safe` needs."""
 
     kind = REGULAR
 
@@ -124,7 +126,7 @@ class Regular(Register):
 
 class Safe(Regular):
     """A safe register: a read that overlaps a write may return any value of its `domain` (both booleans if the initial
-    value is one). Values outside the domain can still be written."""
+    value is one). Values outside the domain can still be written. Raises LabkitError if a domain is needed."""
 
     kind = SAFE
 
@@ -139,7 +141,7 @@ class Safe(Regular):
 
 
 class TestAndSet(Shared):
-    """A bit. `test_and_set()` sets it and returns its old value; `reset()` clears it."""
+    """A bit that starts at `initial`. `test_and_set()` sets it and returns its old value; `reset()` clears it."""
 
     operations = ("test_and_set", "reset", "read")
     __test__ = False  # pytest: this is no test
@@ -149,7 +151,7 @@ class TestAndSet(Shared):
 
 
 class FetchAndAdd(Shared):
-    """A counter. `fetch_and_add(k)` adds k and returns the old value."""
+    """A counter that starts at `initial`. `fetch_and_add(k)` adds k and returns the old value."""
 
     operations = ("fetch_and_add", "read")
 
@@ -164,8 +166,8 @@ class CompareAndSwap(Shared):
 
 
 class Array:
-    """An array of objects: `Array(Register(0))` has one per process, `Array(Register(0), 4)` has four, and
-    `Array(Register(0), (2, 3))` has two rows of three."""
+    """An array of objects like `of`. size: None for one per process, a number, or a shape such as (2, 3) for two rows
+    of three. Raises LabkitError if `of` is not a shared object, such as `Register(0)`."""
 
     def __init__(self, of: Shared, size: int | tuple[int, ...] | None = None):
         if not isinstance(of, Shared):
@@ -182,6 +184,7 @@ class Array:
         raise LabkitError(f"self.{self.name} is shared: write `await self.{self.name}[index].write(...)`")
 
     def indices(self, n: int) -> list[Any]:
+        """All indices of the array, in a program with `n` processes."""
         sides = (n,) if self.size is None else self.size
         if isinstance(sides, int):
             sides = (sides,)
@@ -191,6 +194,7 @@ class Array:
         return [index[0] if len(sides) == 1 else index for index in found]
 
     def places(self, n: int) -> Iterator[tuple[Place, Shared]]:
+        """Yield the location and the object of each element, in a program with `n` processes."""
         for index in self.indices(n):
             yield (self.name, index), self.of
 

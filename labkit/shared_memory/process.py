@@ -142,7 +142,7 @@ class Process(Node):
 
     @property
     def input(self) -> Any:
-        """What this process was given to begin with."""
+        """This process's input."""
         return self._labkit_who[2]
 
     async def run(self) -> Any:
@@ -154,7 +154,7 @@ class Process(Node):
         return StepAwaitable(MemoryStep("step"))
 
     def fence(self) -> StepAwaitable:
-        """Wait until all that this process wrote has reached the memory. (Where writes are not buffered, no wait.)"""
+        """Wait until this process's store buffer has drained. Without store buffers, it does not wait."""
         return StepAwaitable(MemoryStep("fence"))
 
     # --- seen: as a node of a cluster, beside the memory
@@ -169,6 +169,7 @@ class Process(Node):
 
     @on(Response)
     def resulted(self, msg: Response, sender: str) -> None:
+        """Internal: resume the program with the result of its step."""
         self._seen(self._labkit_run.go_on(tupled(msg.value)))
 
     def _seen(self, local: LocalState) -> None:

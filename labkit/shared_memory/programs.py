@@ -28,11 +28,11 @@ class Lock(Process):
     rounds = None
 
     async def acquire(self) -> None:
-        """Wait until the critical section is free, and take it."""
+        """The entry protocol: return once this process may enter the critical section."""
         raise NotImplementedError(f"{type(self).__name__} has no acquire()")
 
     async def release(self) -> None:
-        """Give it back."""
+        """The exit protocol: leave the critical section."""
         raise NotImplementedError(f"{type(self).__name__} has no release()")
 
     async def run(self) -> None:
@@ -54,7 +54,7 @@ class Consensus(Process):
     properties = (AGREEMENT, VALIDITY, WAIT_FREEDOM)
 
     async def propose(self, value: Any) -> Any:
-        """Propose a value; returns the value that is decided."""
+        """Propose `value`, and return the value that is decided."""
         raise NotImplementedError(f"{type(self).__name__} has no propose()")
 
     async def run(self) -> Any:

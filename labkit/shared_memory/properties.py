@@ -54,8 +54,8 @@ class Property:
 
 
 def always(name: str, check: Callable[[GlobalState], str | None]) -> Property:
-    """Return an invariant. `check(state)` gets each `GlobalState` and returns None, or a string that says what is
-    wrong."""
+    """Return the invariant `name`. `check(state)` gets each `GlobalState`, and returns None or what is wrong, as
+    text."""
     return Property(name, check=check)
 
 

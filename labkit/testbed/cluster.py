@@ -81,7 +81,7 @@ class RealCluster:
         return True
 
     def partition(self, *groups: str | Iterable[str], label: str = "") -> None:
-        """Split the network: `partition({"n1"}, {"n2", "n3"})`. Nodes not named form one more group.
+        """Split the network into `groups`: `partition({"n1"}, {"n2", "n3"})`. Nodes not named form one more group.
 
         Clients reach every group, and a new partition replaces the old one. label: its name in a picture of the
         history. Raises EngineError if a connection bypasses the proxies; `heal` and `close` check that again.
@@ -103,7 +103,7 @@ class RealCluster:
             self._partitioned = False
 
     def crash(self, id: str) -> None:
-        """Kill a node's processes with SIGKILL. Its files stay, including what it has written but not yet synced."""
+        """Kill the processes of the node `id` with SIGKILL. Its files stay, including unsynced writes."""
         if self._check_id(id) not in self._down:
             self._machine.request("crash", id)
             self._record("crash", id)
@@ -111,21 +111,21 @@ class RealCluster:
             self._paused.discard(id)
 
     def restart(self, id: str) -> None:
-        """Start a node that is down, without waiting until it is ready. A running one is crashed first."""
+        """Start the node `id`, without waiting until it is ready. If it is running, it is crashed first."""
         self.crash(id)
         self._machine.request("restart", id)
         self._record("restart", id)
         self._down.remove(id)
 
     def pause(self, id: str) -> None:
-        """Stop a node's processes with SIGSTOP, like a long garbage collection."""
+        """Stop the processes of the node `id` with SIGSTOP, like a long garbage collection."""
         if self._check_id(id) not in self._down | self._paused:
             self._machine.request("pause", id)
             self._record("pause", id)
             self._paused.add(id)
 
     def resume(self, id: str) -> None:
-        """End a node's pause."""
+        """Resume the paused node `id`."""
         if self._check_id(id) in self._paused:
             self._record("resume", id)
             self._machine.request("resume", id)

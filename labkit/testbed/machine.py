@@ -62,15 +62,16 @@ class Machine:
         return int(self.request("proxy", id, port))
 
     def write(self, name: str, text: str) -> None:
-        """Write a file in the folder. Put passwords in files, because every user can read a command line."""
+        """Write `text` to the file `name`. Put passwords in files, because every user can read a command line."""
         self.request("write", name, text)
 
     def run(self, id: str, program: str, *arguments: object) -> None:
-        """Run a program on the node `id` to its end. Raises EngineError, with its output, if it fails."""
+        """Run `program` with `arguments` on the node `id` to its end. Raises EngineError, with its output, on
+        failure."""
         self.request("run", id, [program, *map(str, arguments)])
 
     def start(self, id: str, program: str, *arguments: object) -> None:
-        """Start a server of the node `id`, which must stay in the foreground. A restart runs the same command."""
+        """Start `program` with `arguments` as a foreground server of the node `id`. A restart runs it again."""
         self.request("start", id, [program, *map(str, arguments)])
 
     def wait(self, id: str, what: str, condition: Callable[..., Any], *arguments: Any) -> Any:
@@ -93,7 +94,7 @@ class Machine:
         )
 
     def request(self, method: str, *arguments: Any) -> Any:
-        """Call a method of the supervisor, and return its result. Raises EngineError for its errors."""
+        """Call the supervisor's `method` with `arguments`, and return its result. Raises EngineError if it fails."""
         assert self._process.stdin is not None and self._process.stdout is not None
         number = next(self._numbers)
         with self._lock, suppress(OSError, ValueError):  # the pipes are broken or closed

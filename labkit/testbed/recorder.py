@@ -42,7 +42,8 @@ class Recorder:
 
 
 class RealClient:
-    """A client of one node, with at most one pending operation. Partitions do not affect it.
+    """The client `name` of the node `at`, with at most one pending operation. Partitions do not affect it.
+    `RealCluster.client` creates it, and supplies the `engine` and the `recorder`.
 
     An operation that takes longer than `timeout` seconds has an unknown outcome. The client then continues on a new
     connection, so that a late reply is never taken for the next one.
@@ -60,7 +61,7 @@ class RealClient:
         self._connection = self._connection or self._engine.connect(self.at)
 
     def call(self, f: str, key: Any = None, value: Any = None) -> dict[str, Any]:
-        """Perform and record one operation, and return its completion event.
+        """Perform and record the operation `f` with this `key` and `value`, and return its completion event.
 
         The event's "type" is "ok", "fail" (it had no effect) or "info" (unknown), and its "value" is what was read.
         Raises LabkitError if the engine has no such operation, or this client is running in the background.

@@ -56,7 +56,7 @@ class Remote:
         self.node = self._connection.peer
 
     def call(self, msg: Message, *, timeout: float = 5.0) -> Any:
-        """Send the request `msg` and return the node's reply. Raises RemoteError if the reply is an `Error`.
+        """Send the request `msg` and return the node's reply, even if that is an `Error`.
 
         Raises TimeoutError after `timeout` seconds, and NodeDown if the connection breaks. In both cases the request
         may or may not have taken effect.

@@ -33,7 +33,7 @@ class PNCounter(Message):
         return PNCounter(self.up | {replica: self.up.get(replica, 0) + amount}, self.down)
 
     def merge(self, other: PNCounter) -> PNCounter:
-        """The larger total of each replica."""
+        """The join with `other`: the larger total of each replica."""
         return PNCounter(_maxima(self.up, other.up), _maxima(self.down, other.down))
 
 
@@ -47,8 +47,9 @@ class LWWMap(Message):
         return {key: value for key, (_, _, value) in sorted(self.entries.items())}
 
     def assign(self, replica: str, now: float, key: str, value: Any) -> LWWMap:
-        """The map after a write at the local time `now`, in seconds. Timestamps must be consistent with causality, so
-        the write supersedes the one that it has seen even if the local clock is behind."""
+        """The map after `replica` writes `value` to `key` at its local time `now`, in seconds. Timestamps must be
+        consistent with causality, so the write supersedes the one that it has seen even if the local clock is
+        behind."""
         if key in self.entries:
             now = max(now, math.nextafter(self.entries[key][0], math.inf))
         return LWWMap(self.entries | {key: (now, replica, value)})
@@ -80,7 +81,7 @@ class ORSet(Message):
         return ORSet(self.added, sorted({*self.removed, *observed}))
 
     def merge(self, other: ORSet) -> ORSet:
-        """The union of the adds, and of the tombstones."""
+        """The union of this set's adds and tombstones with those of `other`."""
         return ORSet(self.added | other.added, sorted({*self.removed, *other.removed}))
 
 
@@ -152,16 +153,19 @@ class Replica(Node):
         return Value(self.value)
 
     def gossip(self) -> None:
+        """Anti-entropy: send the payload to a random peer, and ask for its payload in return."""
         self.send(self.random.choice(self.peers), State(self.payload, pull=True))
 
     @on(State)
     def merge(self, msg: State, sender: str) -> None:
+        """Merge a peer's payload, and send back the result if the peer asked for it and lacks something."""
         self.keep(self.payload.merge(msg.payload))
         if msg.pull and self.payload != msg.payload:
             self.send(sender, State(self.payload))
 
     @on(Read)
     def read(self, msg: Read, sender: str) -> Value:
+        """Answer from the local replica, without coordination."""
         return Value(self.value)
 
 
@@ -170,6 +174,7 @@ class CounterReplica(Replica):
 
     @on(Increment)
     def increment(self, msg: Increment, sender: str) -> Value:
+        """Add to this replica's share of the counter."""
         return self.keep(self.payload.increment(self.id, msg.amount))
 
 
@@ -180,6 +185,7 @@ class MapReplica(Replica):
 
     @on(Assign)
     def assign(self, msg: Assign, sender: str) -> Value:
+        """Write a key, timestamped by the local clock."""
         return self.keep(self.payload.assign(self.id, self.now, msg.key, msg.value))
 
 
@@ -190,8 +196,10 @@ class SetReplica(Replica):
 
     @on(Add)
     def add(self, msg: Add, sender: str) -> Value:
+        """Add an element under a new, unique tag."""
         return self.keep(self.payload.add(self.id, msg.element))
 
     @on(Remove)
     def remove(self, msg: Remove, sender: str) -> Value:
+        """Remove the adds of an element that this replica has observed."""
         return self.keep(self.payload.remove(msg.element))

@@ -33,16 +33,18 @@ class Gossip(Node):
         self.every(self.ROUND, self.tell)
 
     def hear(self, rumour):
-        """Something new comes from outside."""
+        """Introduce a new `rumour` at this node."""
         self.rumours = self.rumours | {rumour}
 
     def tell(self):
+        """Push: send all known rumours to `FANOUT` random peers."""
         if self.rumours:
             for peer in self.random.sample(self.peers, min(self.FANOUT, len(self.peers))):
                 self.send(peer, Rumours(all=sorted(self.rumours)))
 
     @on(Rumours)
     def learn(self, msg, sender):
+        """Merge the received rumours into those already known."""
         self.rumours = self.rumours | set(msg.all)
 
 
@@ -50,14 +52,17 @@ class Pull(Gossip):
     """Pull: a node that asks others what they know."""
 
     def tell(self):
+        """Pull: contact `FANOUT` random peers."""
         for peer in self.random.sample(self.peers, min(self.FANOUT, len(self.peers))):
             self.contact(peer)
 
     def contact(self, peer):
+        """Ask `peer` for its rumours."""
         self.send(peer, Ask())
 
     @on(Ask)
     def reply(self, msg, sender):
+        """Send all known rumours to the peer that asked."""
         if self.rumours:
             self.send(sender, Rumours(all=sorted(self.rumours)))
 
@@ -66,5 +71,6 @@ class PushPull(Pull):
     """Push-pull: a node that both tells and asks each peer that it contacts."""
 
     def contact(self, peer):
+        """Ask `peer` for its rumours, and send it those known here."""
         super().contact(peer)
         self.reply(Ask(), peer)

@@ -50,7 +50,7 @@ class Bakery(Lock):
         await self.choosing[self.me].write(False)
 
     async def is_before(self, other, mine):
-        """Whether another one's turn comes first: a smaller number, or the same and a smaller name."""
+        """Whether the process `other` goes first: its number is below `mine`, or equal and its id is smaller."""
         its = await self.number[other].read()
         return its != 0 and (its, other) < (mine, self.me)
 

@@ -179,7 +179,7 @@ class Logs:
         self._numbers: dict[tuple[int, str], int] = {}
 
     def update(self, step: Step) -> int:
-        """Take over a server's log after a step. Returns how many entries at its beginning are unchanged."""
+        """Record a server's log after a step. Returns how many entries at its beginning are unchanged."""
         node, old, same = step.node, self.logs[step.node], len(self.logs[step.node])
         if "log" in step.changed or "discarded" in step.changed:
             log, discarded = step.after["log"] or [], step.after["discarded"] or 0

@@ -51,8 +51,8 @@ class Engine(ABC):
 
     @abstractmethod
     def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
-        """What an exception from a connection means: "fail" if the operation certainly had no effect, "info" if it
-        may have had one or still may, and None for a bug, which is raised again."""
+        """What a connection's `error` means: "fail" if the operation certainly had no effect, "info" if it may have had
+        one or still may, and None for a bug, which is raised again."""
 
     @abstractmethod
     def leader(self) -> str | None:

@@ -70,6 +70,7 @@ class Etcd(Engine):
             return connection.client.post(connection.client.get_url(path), json=fields)
 
     def connect(self, id: str, timeout: float = PATIENCE) -> _Connection:
+        """A new connection to the member `id`, whose requests fail after `timeout` seconds and are never retried."""
         from etcd3gw import Etcd3Client
 
         client = Etcd3Client(LOOPBACK, self._ports[id], timeout=timeout, api_path="/v3/")  # it never retries

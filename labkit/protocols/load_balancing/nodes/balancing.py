@@ -55,30 +55,36 @@ class Crowd(Node):
         return self.random.expovariate(self.RATE)
 
     def work(self):
+        """A request's service time in seconds, exponentially distributed with the mean `WORK`."""
         return self.random.expovariate(1 / self.WORK)
 
     def arrive(self):
+        """Issue a request, and schedule the next arrival whether or not it is answered (an open loop)."""
         self.asked += 1
         self._since[self.asked] = self.now
         self.ask(Request(number=self.asked, work=self.work()))
         self.after(self.between(), self.arrive)
 
     def ask(self, request):
+        """Send `request` to the balancer."""
         self.send(self.BALANCER, request)
 
     @on(Response)
     def response(self, msg, sender):
+        """Count a served request, and record its latency."""
         if msg.number in self._since:
             self.served += 1
             self._took.append(self.now - self._since.pop(msg.number))
 
     @on(Busy)
     def busy(self, msg, sender):
+        """Count a refused request."""
         if self._since.pop(msg.number, None) is not None:
             self.refused += 1
 
     @on(Failed)
     def fail(self, msg, sender):
+        """Count a failed request."""
         if self._since.pop(msg.number, None) is not None:
             self.failed += 1
 
@@ -102,6 +108,7 @@ class Server(Node):
 
     @on(Request)
     def request(self, msg, sender):
+        """Queue a request, or refuse it if the queue is full."""
         if self.ROOM is not None and self.queue >= self.ROOM:
             return Busy(number=msg.number)
         self._line.append((msg, sender))
@@ -117,6 +124,7 @@ class Server(Node):
         self.queue = len(self._line)
 
     def finish(self, number, sender):
+        """Answer request `number`, and start on the next one in the queue."""
         self.active = 0
         self.done += 1
         self.send(sender, Response(number=number))

@@ -70,7 +70,7 @@ class RaftElection(Node):
             self.become_follower()
 
     def become_follower(self):
-        """Give up: someone else leads, or may."""
+        """Step down, because another server is or may be the leader."""
         self.role = "follower"
         self.votes = set()
         if self.heartbeat_timer is not None:
@@ -92,7 +92,7 @@ class RaftElection(Node):
         self.count_votes()
 
     def vote_request(self):
-        """What a candidate says of itself."""
+        """The arguments of this candidate's RequestVote RPC."""
         return RequestVote(term=self.term, candidate=self.id)
 
     @on(RequestVote)
@@ -126,7 +126,7 @@ class RaftElection(Node):
     # --- the leader
 
     def become_leader(self):
-        """Section 5.2: tell the others at once, and again and again, so that no new election starts."""
+        """Section 5.2: send heartbeats at once and then periodically, to prevent new elections."""
         self.role = "leader"
         self.election_timer.cancel()
         self.send_heartbeats()
@@ -143,8 +143,7 @@ class RaftElection(Node):
         return Appended(term=self.term, success=followed)
 
     def follow(self, msg):
-        """Rule 1, for whatever a leader says: one of an older term is refused; the current one keeps elections
-        away."""
+        """Rule 1, for any request of a leader: refuse an older term; otherwise reset the election timer."""
         self.observe_term(msg.term)
         if msg.term < self.term:
             return False
@@ -154,5 +153,5 @@ class RaftElection(Node):
 
     @on(Appended)
     def appended(self, msg, sender):
-        """The answer to a heartbeat tells a leader that its term is over."""
+        """The answer to a heartbeat may tell a leader that its term is over."""
         self.observe_term(msg.term)

@@ -12,11 +12,11 @@ from labkit.protocols.sessions import Done, Refused
 
 
 class RequestPreVote(raft_log.RequestVote):
-    """Would you vote for me in this term? It has not begun yet (section 9.6)."""
+    """Asks whether a server would grant its vote in a term that has not begun yet (section 9.6)."""
 
 
 class PreVote(Message):
-    """The answer: in which term, and whether it would."""
+    """The answer to `RequestPreVote`: whether the server would grant its vote, and in which term."""
 
     term: int
     granted: bool
@@ -29,8 +29,7 @@ class RequestVote(raft_log.RequestVote):
 
 
 class TransferLeadership(Message):
-    """From whoever runs the cluster: let this server lead. The answer is `Done`, or `Refused` by one that does not
-    lead."""
+    """An administrator's request to make `to` the leader. The answer is `Done`, or `Refused` from a non-leader."""
 
     to: str
 
@@ -45,8 +44,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
     """A server that asks before it begins a new term, and believes in a leader that it has just heard from."""
 
     def start(self):
-        """On boot, a server may have heard from a leader just before it crashed: it keeps away from elections as if it
-        had."""
+        """A server may have heard from a leader just before it crashed, so it boots as if it had."""
         self.successor = None  # whom this leader hands over to
         self._pre_votes = set()
         self._permitted = False  # to disrupt the leader, by itself
@@ -59,7 +57,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
     # --- a leader that works is left in peace (section 4.2.3)
 
     def follow(self, msg):
-        """A current leader speaks: for the minimum election timeout, there is no need for another."""
+        """After hearing from a current leader, refuse votes for the minimum election timeout."""
         followed = super().follow(msg)
         if followed:
             self._pre_votes = set()
