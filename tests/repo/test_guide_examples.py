@@ -50,7 +50,7 @@ def test_the_players_rally_over_tcp() -> None:
     ("number", "command", "asked", "answer"),
     [
         (0, ["node.py"], {"type": "read"}, {"type": "read_ok", "value": 0}),
-        (1, ["-m", "labkit", "maelstrom", "serve", "node.py:EchoNode"], {"type": "echo", "echo": 7}, {"echo": 7}),
+        (1, ["-m", "labkit.cli", "maelstrom", "serve", "node.py:EchoNode"], {"type": "echo", "echo": 7}, {"echo": 7}),
     ],
 )
 def test_the_maelstrom_nodes_answer(number: int, command: list[str], asked: dict, answer: dict, tmp_path: Path) -> None:
