@@ -121,9 +121,9 @@ class Replay:
             f' srcdoc="{escape(self._page(still=False))}"></iframe></div></div>'
         )
 
-    def html(self) -> str:
-        """The replay as a standalone HTML page."""
-        return self._page(still=True)
+    def html(self, *, still: bool = True) -> str:
+        """The replay as a standalone HTML page. With `still=False` it is for an iframe: no heading, no still image."""
+        return self._page(still=still)
 
     def save(self, path: str | Path) -> Path:
         """Write the standalone page to the file `path`, and return the path."""
