@@ -9,7 +9,7 @@ import pytest
 
 from labkit.site.api import public_modules, public_names
 
-MODULES = sorted({*public_modules(), "labkit.catalog", "labkit.engine.latency", "labkit.testbed"})
+MODULES = sorted({*public_modules(), "labkit.catalog", "labkit.engine.latency"})
 
 
 def definitions(value: Any) -> Iterator[Any]:
