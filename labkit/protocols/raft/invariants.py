@@ -179,7 +179,7 @@ class Logs:
         self._numbers: dict[tuple[int, str], int] = {}
 
     def update(self, step: Step) -> int:
-        """Take over a server's log after a step. Returns how many entries at its beginning are unchanged."""
+        """Record a server's log after a step. Returns how many entries at its beginning are unchanged."""
         node, old, same = step.node, self.logs[step.node], len(self.logs[step.node])
         if "log" in step.changed or "discarded" in step.changed:
             log, discarded = step.after["log"] or [], step.after["discarded"] or 0
@@ -395,7 +395,7 @@ def _disrupts(past: Past, step: Step) -> Finding | None:
 
 
 def leader_of(cluster: Cluster) -> str | None:
-    """The id of the leader with the highest term, or None if no node is a leader."""
+    """The id of the leader with the highest term in `cluster`, or None if no node is a leader."""
     nodes: Any = cluster.nodes
     leaders = [(node.term, id) for id, node in nodes.items() if node.role == "leader"]
     return max(leaders)[1] if leaders else None

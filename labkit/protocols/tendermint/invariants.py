@@ -33,7 +33,8 @@ Signers = dict[Statement, set[str]]
 
 
 class MessageLogs:
-    """What each node knows. genuine, forged: by node and statement, the signers with valid and with invalid signatures.
+    """What each node in `past` knows. genuine, forged: by node and statement, the signers with valid and with invalid
+    signatures.
     signed: by node, its own statements. new: those of the current step. unsigned: one that it did not sign properly."""
 
     def __init__(self, past: Past):
@@ -48,7 +49,7 @@ class MessageLogs:
         self._parsed: dict[Any, list[tuple[Statement, str, bool]]] = {}
 
     def read(self, past: Past, step: Step) -> None:
-        """Take a step into account, unless that has been done."""
+        """Update the logs with the current `step` of `past`, unless that has been done."""
         if step is self._step:
             return
         self._step, self.new, self.unsigned, node = step, [], None, step.node
@@ -74,6 +75,7 @@ class MessageLogs:
             return list(_statements(past, envelope))
 
     def has_quorum(self, node: str, said: Statement) -> bool:
+        """Whether `node` holds a quorum of valid signatures on the statement `said`."""
         return len(self.genuine[node].get(said, ())) >= self.quorum
 
 
@@ -96,7 +98,7 @@ def _inputs(past: Past, node: str) -> list[Any]:
 
 
 def is_correct(past: Past, node: str) -> bool:
-    """Whether a node is a validator that must follow the protocol."""
+    """Whether `node` is a validator in `past` that must follow the protocol."""
     return node not in past.byzantine and ("decision" in past.state[node] or bool(_inputs(past, node)))
 
 

@@ -64,10 +64,12 @@ class Tendermint(Node):
         return True
 
     def proposer(self, round):
+        """The proposer of `round`, by round robin."""
         return self._members[round % len(self._members)]
 
     @on(Start)
     def begin(self, msg, sender):
+        """Start round 0 with this node's input value."""
         if self.step is None:
             self._own = msg.value
             self.start_round(0)
@@ -77,6 +79,7 @@ class Tendermint(Node):
 
     @on(Proposal, Prevote, Precommit)
     def receive_signed(self, msg, sender):
+        """Log and relay a new message with a valid signature, and evaluate the rules."""
         if msg not in self._log.get(msg.round, ()) and self.verify(msg):
             self.gossip(msg)
             self.apply_rules()
@@ -87,6 +90,7 @@ class Tendermint(Node):
         self.broadcast(msg)
 
     def proposals(self, round):
+        """The logged proposals for `round` that its proposer has signed."""
         logged = self._log.get(round, ())
         return [msg for msg in logged if isinstance(msg, Proposal) and msg.signer == self.proposer(round)]
 
@@ -98,6 +102,7 @@ class Tendermint(Node):
     # --- actions
 
     def start_round(self, round):
+        """StartRound: the proposer of `round` proposes its valid value or its input; the others set a timeout."""
         self.round, self.step = round, "propose"
         if self.proposer(round) == self.id:
             value = self._own if self.valid_value is None else self.valid_value
@@ -106,10 +111,12 @@ class Tendermint(Node):
             self.schedule("propose")
 
     def prevote(self, value):
+        """Sign and gossip a prevote for `value` (None: nil)."""
         self.step, self.prevoted = "prevote", value
         self.gossip(self.sign(Prevote(self.round, value)))
 
     def precommit(self, value):
+        """Sign and gossip a precommit for `value` (None: nil)."""
         self.step = "precommit"
         self.gossip(self.sign(Precommit(self.round, value)))
 
@@ -120,6 +127,7 @@ class Tendermint(Node):
             self.after(self.TIMEOUT + self.round * self.INCREASE, self.timeout, self.round, step)
 
     def timeout(self, round, step):
+        """When `step` of the current `round` times out, vote nil; after the precommit step, start the next round."""
         if round != self.round or self.decision is not None:
             return
         if step == "precommit":
@@ -133,6 +141,7 @@ class Tendermint(Node):
     # --- the upon rules, in an order in which none enables an earlier one
 
     def apply_rules(self):
+        """Evaluate each "upon" rule against the message log, until this node has decided."""
         if self.step is not None and self.decision is None:
             self.upon_later_round()
             self.upon_proposal()
@@ -157,6 +166,7 @@ class Tendermint(Node):
                 self.prevote(msg.value if allowed and self.valid(msg.value) else None)
 
     def upon_prevotes_for_value(self):
+        """Upon a quorum of prevotes for a proposal, note it as valid; in the prevote step, lock and precommit it."""
         for msg in self.proposals(self.round):
             if self.step != "propose" and self.valid(msg.value) and self.has_quorum(Prevote, self.round, msg.value):
                 if self.step == "prevote":
@@ -172,6 +182,7 @@ class Tendermint(Node):
             self.schedule("prevote")
 
     def upon_any_precommits(self):
+        """Upon a quorum of precommits for any values, schedule the precommit timeout."""
         if self.has_quorum(Precommit, self.round):
             self.schedule("precommit")
 

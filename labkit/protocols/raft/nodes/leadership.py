@@ -12,11 +12,11 @@ from labkit.protocols.sessions import Done, Refused
 
 
 class RequestPreVote(raft_log.RequestVote):
-    """Would you vote for me in this term? It has not begun yet (section 9.6)."""
+    """Asks whether a server would grant its vote in a term that has not begun yet (section 9.6)."""
 
 
 class PreVote(Message):
-    """The answer: in which term, and whether it would."""
+    """The answer to `RequestPreVote`: whether the server would grant its vote, and in which term."""
 
     term: int
     granted: bool
@@ -29,8 +29,7 @@ class RequestVote(raft_log.RequestVote):
 
 
 class TransferLeadership(Message):
-    """From whoever runs the cluster: let this server lead. The answer is `Done`, or `Refused` by one that does not
-    lead."""
+    """An administrator's request to make `to` the leader. The answer is `Done`, or `Refused` from a non-leader."""
 
     to: str
 
@@ -45,8 +44,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
     """A server that asks before it begins a new term, and believes in a leader that it has just heard from."""
 
     def start(self):
-        """On boot, a server may have heard from a leader just before it crashed: it keeps away from elections as if it
-        had."""
+        """A server may have heard from a leader just before it crashed, so it boots as if it had."""
         self.successor = None  # whom this leader hands over to
         self._pre_votes = set()
         self._permitted = False  # to disrupt the leader, by itself
@@ -59,7 +57,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
     # --- a leader that works is left in peace (section 4.2.3)
 
     def follow(self, msg):
-        """A current leader speaks: for the minimum election timeout, there is no need for another."""
+        """After hearing from a current leader, refuse votes for the minimum election timeout."""
         followed = super().follow(msg)
         if followed:
             self._pre_votes = set()
@@ -73,6 +71,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
             self.leader = None
 
     def has_leader(self):
+        """Whether this server is the leader, or has heard from one recently."""
         return self.role == "leader" or self.leader_timer.pending
 
     @on(RequestVote)
@@ -116,6 +115,7 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
 
     @on(PreVote)
     def pre_vote(self, msg, sender):
+        """Count a pre-vote for the next term. A refusal may reveal a newer term."""
         if not msg.granted:
             self.observe_term(msg.term)
         elif msg.term == self.term + 1 and self._pre_votes:
@@ -123,11 +123,12 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
             self.count_pre_votes()
 
     def count_pre_votes(self):
+        """Start the election once a majority has granted its pre-vote."""
         if self.is_majority(self._pre_votes):
             self.stand()
 
     def stand(self, permitted=False):
-        """The election itself, as in section 5.2 of the paper."""
+        """Start the election itself (section 5.2 of the paper). permitted: the leader has asked for it."""
         self._pre_votes, self._permitted = set(), permitted
         super().start_election()
 
@@ -182,12 +183,13 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
 
     @on(TimeoutNow)
     def timeout_now(self, msg, sender):
+        """Leadership transfer: start an election at once, at the leader's request."""
         if msg.term == self.term and self.role == "follower":
             self.stand(permitted=True)
 
     def end_transfer(self, done=False):
-        """The successor leads, or somebody else does; or this server goes on, because nothing has come of it "after
-        about an election timeout"."""
+        """End a leadership transfer, and tell the client whether it is `done`. It is aborted if it has not completed
+        "after about an election timeout"."""
         if self.successor is not None:
             self.handover_timer.cancel()
             self.answer(self._handover, Done(result=done))
