@@ -3,6 +3,7 @@ broadcast within the targets of Gossip Glomers' challenges 3d and 3e."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 from itertools import count, cycle
 from typing import Any
@@ -213,7 +214,7 @@ def load(s: Scenario, target: Cost) -> bool:
     probes = s.spawn(_requests(s, PROBE, target.median / PROBES / LARGE, ((id, "Read", {}) for id in cycle(nodes))))
     while s.now < start + LOAD + 1.2 * target.maximum:
         s.wait(0.2)
-        if s.now < start + LOAD and _messages(s, start) > 2 * target.messages * operations:
+        if s.now < start + LOAD and _messages(s, start).total() > 2 * target.messages * operations:
             return False
         if s.now > start + LOAD and _agree(read(s)):
             break
@@ -221,9 +222,10 @@ def load(s: Scenario, target: Cost) -> bool:
     return True
 
 
-def _messages(s: Scenario, since: float) -> int:
-    nodes = set(s.nodes())
-    return sum(one.time >= since and one.node in nodes and one.peer in nodes for one in s.cluster.trace.select("send"))
+def _messages(s: Scenario, since: float) -> Counter[str | None]:
+    """How many messages each replica has sent to the others."""
+    nodes, sends = set(s.nodes()), s.cluster.trace.select("send")
+    return Counter(one.node for one in sends if one.time >= since and one.node in nodes and one.peer in nodes)
 
 
 def _agree(values: list[Any]) -> bool:
@@ -231,18 +233,24 @@ def _agree(values: list[Any]) -> bool:
 
 
 def under_load(target: Cost) -> Callable[[Cluster], None]:
-    """The scenario that measures a broadcast. A fault follows, so that the measured program is the reliable one."""
+    """The scenario that measures a broadcast. Faults follow, so that the measured program is the reliable one: the
+    busiest replica crashes for good, and all others add while they are cut off, so that luck does not decide."""
 
     @scenario
     def broadcast(s: Scenario) -> None:
         if not load(s, target):
             return
-        alone, other, *_ = s.others()
+        busiest = max(s.nodes(), key=_messages(s, 0.0).__getitem__)
+        alone, other, *_ = rest = s.others(busiest)
         s.isolate(alone)
-        for node, element in ((alone, 1), (alone, 2), (other, 2), (other, 3)):
+        add(s, busiest, 1)
+        s.wait(0.4)
+        s.crash(busiest)
+        s.cluster.partition(*({id} for id in rest))
+        for element, node in ((2, alone), (2, other), *enumerate(rest, 3)):
             add(s, node, element)
         remove(s, alone, 2)
-        s.restart(alone)
+        s.restart(*rest)
         read(s, alone)
         s.wait(0.2)
         s.cluster.heal()

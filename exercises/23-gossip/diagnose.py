@@ -168,5 +168,5 @@ def why_behind(past: Past, read: Call, update: Update) -> tuple[str, str]:
     if not past.connected(origin, node):
         return "not-relayed", f"{node} cannot reach {origin}. Does a replica pass on what it has learned from others?"
     if any(message.dropped for message in past.sent(to=node, since=update.call.time)):
-        return "not-repaired", f"Messages to {node} were lost. Who sends the update again, and for how long?"
+        return "not-repaired", f"Messages to {node} were lost. Who sends the update again, how soon, and how often?"
     return "not-spread", f"Which message should bring the update to {node}, and what does {node} do with it?"

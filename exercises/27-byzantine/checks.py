@@ -243,8 +243,10 @@ def agree(s: Scenario) -> None:
 
 @scenario
 def silent(s: Scenario) -> None:
-    """The first two proposers of seven say nothing, except that with odd seeds one proposes to a single node."""
-    begin(s, [lie(s, "Proposal", 0, values(s)[-1], -1, to=s.others("n1", "n2")[:1])] * (s.cluster.seed % 2))
+    """The first two proposers of seven say nothing. With odd seeds, one proposes to a single node, and both pretend to
+    be in a later round."""
+    proposal, ahead = lie(s, "Proposal", 0, values(s)[-1], -1, to=s.others("n1", "n2")[:1]), votes(s, 7, None, None)
+    begin(s, *([proposal, *ahead], ahead) if s.cluster.seed % 2 else ())
     finish(s)
 
 
@@ -290,12 +292,11 @@ def blindfold(round: int) -> tuple[Pattern, ...]:
     return pattern("Proposal", round), pattern("Prevote", round, "n3")
 
 
-def locked(s: Scenario) -> None:
+def locked(s: Scenario, claim: int) -> None:
     """n1 and n4 lock in round 0. Then n2 proposes its own value, and the puppet another with a false valid_round."""
     a, x = values(s)[0], values(s)[-1]
-    claims = [lie(s, "Proposal", 2, x, s.cluster.seed // 6 % 2 * 2 - 1)]
     withhold(s, "n2", *blindfold(0))
-    begin(s, [*votes(s, 0, a, None), *votes(s, 1, None, None), *claims, *votes(s, 2, x, None)])
+    begin(s, [*votes(s, 0, a, None), *votes(s, 1, None, None), lie(s, "Proposal", 2, x, claim), *votes(s, 2, x, None)])
     until_round(s, 2)
 
 
@@ -362,10 +363,28 @@ def last_moment(s: Scenario) -> None:
     s.wait(1.5 * TIMEOUT)
 
 
+def far_behind(s: Scenario) -> None:
+    """n4 hears nothing while the others go through many rounds. Then the puppet falls silent, so they need n4. If the
+    timeouts grow, as in the paper, the delays end before a round gets too long for the deadline."""
+    rounds = int(PATIENCE / TIMEOUT) + 5
+    withhold(s, "n4", *({"$": kind} for kind in invariants.KINDS))
+    for node in ("n1", "n2"):
+        withhold(s, node, {"$": "Proposal"})
+    begin(s, [one for round in range(rounds) for one in votes(s, round, None, None)])
+    for round in range(rounds + 1):
+        if not s.wait_until(precommit_in(s, round), 5 * TIMEOUT):
+            break
+
+
 @scenario
 def locks(s: Scenario) -> None:
-    """The puppet n3 and the delays make nodes lock in different rounds."""
-    (one_decides, locked, two_locks, locked_again, overtaken, last_moment)[s.cluster.seed % 6](s)
+    """The puppet n3 and the delays make nodes lock in different rounds. In one run they do nothing, to expose a program
+    that avoids these rounds."""
+    cases: tuple[Callable[[Scenario], None], ...] = (
+        one_decides, partial(locked, claim=-1), two_locks, locked_again, overtaken, last_moment, begin,
+        partial(locked, claim=1), partial(locked, claim=0), far_behind,
+    )  # fmt: skip
+    cases[s.cluster.seed % len(cases)](s)
     finish(s)
 
 
@@ -397,6 +416,7 @@ def adversary(s: Scenario) -> None:
 RULES = (
     shows_attributes({"decision": (str, type(None))}), invariants.agreement, invariants.no_equivocation,
     invariants.validity(valid), invariants.justified, invariants.lock_rule, invariants.termination(PATIENCE),
+    invariants.progress,
 )  # fmt: skip
 part = partial(Part, properties=RULES, latency=LATENCY)
 
@@ -417,8 +437,8 @@ exercise = Exercise(
         part("twins", "A proposer with a twin does not split the others", 1.5, twins, roles=cluster_of(4), runs=6),
         part("lies", "Forged, misplaced and selective messages do no harm", 2, lies,
              roles=cluster_of(4, "n1"), runs=8),
-        part("locks", "What may have been decided stays locked", 3, locks,
-             roles=cluster_of(4, "n3"), latency=0.015, runs=12),
+        part("locks", "Nodes keep their locks, and catch up with later rounds", 3, locks,
+             roles=cluster_of(4, "n3"), latency=0.015, runs=10),
         Adversary(4, MODEL, adversary, RULES, runs=400, strict_runs=20),
     ),
 )  # fmt: skip

@@ -15,6 +15,7 @@ from labkit.check import Envelope, Finding, Past, Rule, Step
 from labkit.engine.values import messages_in
 
 KINDS = ("Proposal", "Prevote", "Precommit")
+SENDING = 0.1  # seconds for which a node may count a vote of its own that it has yet to send
 
 
 class Statement(NamedTuple):
@@ -49,12 +50,14 @@ class MessageLogs:
         self._parsed: dict[Any, list[tuple[Statement, str, bool]]] = {}
 
     def read(self, past: Past, step: Step) -> None:
-        """Update the logs with the current `step` of `past`, unless that has been done."""
+        """Update the logs with the current `step` of `past`, unless that has been done. What a node sends to itself is
+        no evidence: otherwise it could unpack votes that reached it in a disguise, which no pattern withholds."""
         if step is self._step:
             return
         self._step, self.new, self.unsigned, node = step, [], None, step.node
-        for said, signer, genuine in self._parse(past, step.message) if step.message else ():
-            (self.genuine if genuine else self.forged)[node][said].add(signer)
+        if step.message is not None and step.message.sender != node:
+            for said, signer, genuine in self._parse(past, step.message):
+                (self.genuine if genuine else self.forged)[node][said].add(signer)
         for envelope in step.sent:
             for said, signer, genuine in self._parse(past, envelope):
                 if not genuine and signer not in self.forged[node][said]:
@@ -77,6 +80,11 @@ class MessageLogs:
     def has_quorum(self, node: str, said: Statement) -> bool:
         """Whether `node` holds a quorum of valid signatures on the statement `said`."""
         return len(self.genuine[node].get(said, ())) >= self.quorum
+
+    def lacks_only_own(self, node: str, said: Statement) -> bool:
+        """Whether a vote of `node` would complete the quorum for `said`, and it has sent none for that step."""
+        voted = any(own[:2] == said[:2] for own in self.signed[node])
+        return not voted and len(self.genuine[node].get(said, ())) == self.quorum - 1
 
 
 def _statements(past: Past, envelope: Envelope) -> Iterator[tuple[Statement, str, bool]]:
@@ -186,15 +194,25 @@ def _unjustified(past: Past, step: Step) -> Finding | None:
             return found
         needed = said._replace(kind="Prevote")
         if said.kind == "Precommit" and said.value is not None and not logs.has_quorum(node, needed):
-            return _no_quorum(logs, node, f"signed {said}", needed)
+            return _unless_sent_soon(past, node, needed, _no_quorum(logs, node, f"signed {said}", needed))
     if (value := step.changed.get("decision")) is None or node in past.byzantine:
         return None
     known = [said for said in (*logs.genuine[node], *logs.forged[node]) if said.kind == "Precommit"]
     candidates = [said for said in known if said.value == value] or [Statement("Precommit", 0, str(value))]
     if any(logs.has_quorum(node, said) for said in candidates):
         return None
-    best = max(candidates, key=lambda said: len(logs.genuine[node][said] | logs.forged[node][said]))
-    return _no_quorum(logs, node, f"decided {value!r}", best)
+    claimed = {said: len(logs.genuine[node][said] | logs.forged[node][said]) for said in candidates}
+    best = max(candidates, key=lambda said: (logs.lacks_only_own(node, said), claimed[said]))
+    return _unless_sent_soon(past, node, best, _no_quorum(logs, node, f"decided {value!r}", best))
+
+
+def _unless_sent_soon(past: Past, node: str, vote: Statement, finding: Finding) -> Finding | None:
+    """A node that sends in batches may complete a quorum with its own vote before the checks have seen that vote."""
+    logs = _logs(past)
+    if not logs.lacks_only_own(node, vote):
+        return finding
+    past.after(SENDING, lambda: None if vote in logs.signed[node] else finding)
+    return None
 
 
 def _not_proposed(logs: MessageLogs, node: str, vote: Statement) -> Finding | None:
@@ -278,9 +296,43 @@ def termination(within: float) -> Rule:
         if node is None or past.period.since is None or past.now - since < within:
             return None
         text = f"{node} has not decided after {within:g} s of a timely network"
-        return Finding(text, [node], *_why_undecided(_logs(past), node, correct))
+        return _left_behind(past, correct) or Finding(text, [node], *_why_undecided(_logs(past), node, correct))
 
     return rule
+
+
+def _left_behind(past: Past, correct: list[str]) -> Finding | None:
+    logs = _logs(past)
+    faulty = len(logs.members) - logs.quorum
+    for node in (node for node in correct if past.state[node]["decision"] is None and logs.signed[node]):
+        own = max(said.round for said in logs.signed[node])
+        rounds = [said.round for said, signers in logs.genuine[node].items() if len(signers) > faulty]
+        if (ahead := max(rounds, default=0)) > own + 2:
+            text = f"{node} has not decided in time. It last voted in round {own}, but others have reached {ahead}"
+            return Finding(text, [node], "It has their votes. Which rule lets it skip the rounds in between?", "behind")
+    return None
+
+
+progress = Rule(
+    "Progress", "If no message is delayed and no node is locked, the first round with a correct proposer decides.",
+    "liveness",
+)  # fmt: skip
+
+
+@progress.on_end
+def _wasted_round(past: Past) -> Finding | None:
+    """Without this rule, a program could sit out the rounds in which a test attacks it, and would need no lock."""
+    logs, correct = _logs(past), [node for node in past.nodes if is_correct(past, node)]
+    if any(event.kind != "add" for event in past.faults) or all(past.state[id]["decision"] is None for id in correct):
+        return None
+    first, proposer = next((round, node) for round, node in enumerate(logs.members) if node in correct)
+    for node in correct:
+        for said in (said for said in logs.signed[node] if said.kind == "Precommit" and said.value is not None):
+            if said.round < first or (said.round == first and any(logs.has_quorum(id, said) for id in correct)):
+                return None
+    text = f"round {first} decides nothing, although its proposer {proposer} is correct and no message is delayed"
+    hint = "Does a node skip that round, or vote nil in it? Is a timeout too short, or set too early?"
+    return Finding(text, [proposer], hint, "wasted-round")
 
 
 def _why_undecided(logs: MessageLogs, node: str, correct: list[str]) -> tuple[str, str]:

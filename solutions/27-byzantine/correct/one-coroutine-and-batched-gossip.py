@@ -1,4 +1,4 @@
-# One coroutine goes through the steps of each round. Timeouts grow, and messages are forwarded in batches.
+# One coroutine goes through the steps of each round. Timeouts grow, and all messages are sent in batches.
 import asyncio
 from collections import defaultdict
 from contextlib import suppress
@@ -57,9 +57,7 @@ class Validator(Node):
         self._outbox = []
 
     def say(self, msg):
-        msg = self.sign(msg)
-        self.broadcast(msg)
-        self.record(msg)
+        self.hear(self.sign(msg), self.id)  # so a vote counts before it is sent
 
     def record(self, msg):
         self._seen.add(msg)
