@@ -16,8 +16,9 @@ from labkit import LabkitError
 from labkit.authoring.audit import audit
 from labkit.authoring.exercise import builder
 from labkit.authoring.mutation import MutationSuite
+from labkit.catalog import import_file
 from labkit.course.steps import check_step, find_step
-from tests.harness.suites import lab_suite
+from tests.harness.suites import COURSE, lab_suite
 
 BRIEFS = {brief.name: brief for brief in checks.BRIEFS}
 THREE = ("virginia", "ohio", "oregon")
@@ -50,7 +51,8 @@ def test_the_two_written_solutions_differ_in_every_brief():
 
 
 def test_the_audit_names_a_brief_that_has_no_solution(monkeypatch):
-    monkeypatch.setattr(checks, "BRIEFS", (replace(BRIEFS["cart"], servers=2),))
+    checks = import_file(COURSE.lab("choose"), "checks")  # a test of another course may have unloaded it
+    monkeypatch.setattr(checks, "BRIEFS", [replace(one, servers=2) for one in checks.BRIEFS if one.name == "cart"])
     search = {"search": lab_suite("choose").correct["correct/by-search"]}
     suite = MutationSuite(checks.exercise.only("cart"), solution="choices = {}", correct=search, stub="choices = {}")
     assert any("the brief cart has no solution" in problem for problem in audit(suite, range(1)).problems)
