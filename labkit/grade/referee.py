@@ -141,9 +141,7 @@ class Referee:
             raise child.error or error  # noqa: B904  # whatever else was raised is its consequence
         finally:
             self.printed, self.events = self.printed + child.printed, self.events + child.events
-            if (
-                child.events > MANY_EVENTS
-            ):  # or the garbage of these runs would count towards the memory of the next part
+            if child.events > MANY_EVENTS:  # or this garbage would count towards the next part's memory
                 gc.collect()
             child.printed, child.events = [], 0
             if child.error is not None:  # the next part gets new processes
