@@ -77,14 +77,16 @@ def test_wrong_programs_are_found_out(tmp_path: Path) -> None:
         return with_program(workload, program, tmp_path, bug, time_limit=0.8 * more, key_count=2, **network)
 
     def found(case: tuple[str, str, str, str], result: Any) -> bool:
-        return isinstance(result, Result) and case[-1] in result.verdicts["workload"].summary
+        """The summary gives an anomaly of transactions its common name, and the details give Adya's."""
+        verdict = result.verdicts["workload"] if isinstance(result, Result) else None
+        return verdict is not None and case[-1] in f"{verdict.summary} {verdict.details.get('anomalies')}"
 
     for case, result in zip(WRONG, patiently(WRONG, make, found), strict=True):
         assert isinstance(result, Result), (case, result)
         assert result.valid is False, (case, result.verdicts)
         verdict = result.verdicts["workload"]
         assert verdict.valid is False and verdict.findings, case
-        assert case[-1] in verdict.summary, (case, verdict.summary)
+        assert found(case, result), (case, verdict.summary)
 
 
 @pytest.mark.slow

@@ -61,7 +61,7 @@ def main() -> None:
     imitate(sys.argv[1])
     folder, package = Path(sys.argv[2]), importlib.import_module("labkit")
     for module in pkgutil.walk_packages(package.__path__, "labkit."):
-        if not module.name.endswith("__main__") and ".samples." not in module.name:
+        if not module.name.endswith("__main__") and not {"samples", "browser"} & {*module.name.split(".")}:
             importlib.import_module(module.name)
     for command in importlib.import_module("labkit.cli").COMMANDS:
         labkit(command, "--help")
