@@ -66,3 +66,8 @@ def test_in_the_sandbox_a_node_finds_neither_its_twin_nor_a_way_to_sign_for_anot
     state = trace.after(len(trace) - 1).state
     for node in ("n1", "n1'"):
         assert state[node]["sees"] == ["n1", ["n1", "n2", "n3", "n4"], 0] and state[node]["forges"] is False
+
+
+def test_a_decision_may_rest_on_an_unsent_vote_of_any_round():
+    """In this run, n4's own precommit would complete a quorum in two rounds, and it sends that of the later one."""
+    assert LAB.run(LAB.correct["correct/one-coroutine-and-batched-gossip"], "adversary", 255).violation is None

@@ -194,7 +194,7 @@ def _unjustified(past: Past, step: Step) -> Finding | None:
             return found
         needed = said._replace(kind="Prevote")
         if said.kind == "Precommit" and said.value is not None and not logs.has_quorum(node, needed):
-            return _unless_sent_soon(past, node, needed, _no_quorum(logs, node, f"signed {said}", needed))
+            return _unless_sent_soon(past, node, [needed], _no_quorum(logs, node, f"signed {said}", needed))
     if (value := step.changed.get("decision")) is None or node in past.byzantine:
         return None
     known = [said for said in (*logs.genuine[node], *logs.forged[node]) if said.kind == "Precommit"]
@@ -203,15 +203,17 @@ def _unjustified(past: Past, step: Step) -> Finding | None:
         return None
     claimed = {said: len(logs.genuine[node][said] | logs.forged[node][said]) for said in candidates}
     best = max(candidates, key=lambda said: (logs.lacks_only_own(node, said), claimed[said]))
-    return _unless_sent_soon(past, node, best, _no_quorum(logs, node, f"decided {value!r}", best))
+    return _unless_sent_soon(past, node, candidates, _no_quorum(logs, node, f"decided {value!r}", best))
 
 
-def _unless_sent_soon(past: Past, node: str, vote: Statement, finding: Finding) -> Finding | None:
-    """A node that sends in batches may complete a quorum with its own vote before the checks have seen that vote."""
+def _unless_sent_soon(past: Past, node: str, votes: list[Statement], finding: Finding) -> Finding | None:
+    """A node that sends in batches may complete a quorum with its own vote, any of `votes`, before the checks have seen
+    that vote."""
     logs = _logs(past)
-    if not logs.lacks_only_own(node, vote):
+    awaited = {vote for vote in votes if logs.lacks_only_own(node, vote)}
+    if not awaited:
         return finding
-    past.after(SENDING, lambda: None if vote in logs.signed[node] else finding)
+    past.after(SENDING, lambda: finding if awaited.isdisjoint(logs.signed[node]) else None)
     return None
 
 
