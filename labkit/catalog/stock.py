@@ -2,9 +2,16 @@
 
 from pathlib import Path
 
-from labkit.catalog.course import FILE, CourseError
+from labkit.catalog.course import FILE, CourseError, source_files
 
 PACKAGED = Path(__file__).resolve().parents[1] / "stock"  # exists only in an installed wheel
+
+
+def library_files() -> dict[str, Path]:
+    """The files of the installed labkit, by their paths in a wheel, without the stock course that a wheel carries."""
+    package = PACKAGED.parent
+    files = [path for path in source_files(package) if not path.is_relative_to(PACKAGED)]
+    return {path.relative_to(package.parent).as_posix(): path for path in files}
 
 
 def stock_folder() -> Path:

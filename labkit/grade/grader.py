@@ -14,6 +14,7 @@ from labkit.authoring.labs import load, reference_source, version
 from labkit.authoring.parts import RUNS_VARIABLE, Adversary
 from labkit.authoring.result import ExerciseResult, Failure, PartResult
 from labkit.catalog import CourseError, Lab, current_course
+from labkit.catalog.stock import library_files
 from labkit.course.program import Program, saved_program
 from labkit.grade import similarity
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
@@ -21,7 +22,7 @@ from labkit.grade.grades import UNSCORED, Counterexample, Evidence, Job, PartGra
 from labkit.grade.processes import Child, LoadError, SubmissionError
 from labkit.grade.program import EARLIER
 from labkit.grade.referee import Referee
-from labkit.grade.sandbox import LABKIT, Sandbox, library_files
+from labkit.grade.sandbox import Sandbox
 
 SOURCE_LIMIT = 500_000  # characters of a program
 
@@ -47,8 +48,8 @@ class Outcome:
 def labkit_version() -> str:
     """labkit's version number with a digest of its Python files, so that every change counts."""
     digest = hashlib.sha256()
-    for name in sorted(file.relative_to(LABKIT).as_posix() for file in library_files() if file.suffix == ".py"):
-        digest.update((LABKIT / name).read_bytes().replace(b"\r\n", b"\n"))
+    for file in (file for name, file in sorted(library_files().items()) if name.endswith(".py")):
+        digest.update(file.read_bytes().replace(b"\r\n", b"\n"))
     return f"{labkit.__version__}+{digest.hexdigest()[:8]}"
 
 

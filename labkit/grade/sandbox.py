@@ -28,7 +28,7 @@ from pathlib import Path
 
 import labkit
 from labkit.catalog import Course, find_course
-from labkit.catalog.course import public_files, source_files
+from labkit.catalog.course import public_files
 from labkit.catalog.importer import VARIABLE
 from labkit.errors import LabkitError
 from labkit.grade import confine
@@ -95,11 +95,6 @@ def _hidden_paths() -> list[str]:
     if course := find_course():
         folders.append(course.root)
     return sorted({os.path.realpath(folder) for folder in folders if folder.is_dir()})
-
-
-def library_files() -> list[Path]:
-    """The files of this installation of labkit, without the stock course that a wheel carries."""
-    return [path for path in source_files(LABKIT) if not path.is_relative_to(LABKIT / "stock")]
 
 
 def _labkit_paths(course: Course | None) -> list[str]:

@@ -18,7 +18,8 @@ from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernel
 
 from labkit.catalog import Course, CourseError, Lab, Unit
 from labkit.catalog.course import source_files
-from labkit.site.pyodide import NOT_IN_BROWSER, library_files
+from labkit.catalog.stock import library_files
+from labkit.site.pyodide import NOT_IN_BROWSER
 from labkit.view.live import LiveView
 
 CELL_SECONDS = 600

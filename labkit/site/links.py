@@ -15,9 +15,9 @@ from pathlib import Path, PurePosixPath
 from urllib.parse import quote, unquote, urlsplit
 
 from labkit.catalog import CourseError, stock_folder
+from labkit.catalog.stock import library_files
 from labkit.course.release import START
 from labkit.site.book import SYLLABUS
-from labkit.site.pyodide import library_files
 
 _LINK = re.compile(r"""(<(a|img|iframe|script|link|source|video|audio)\b[^<>]*?\s)(href|src|srcset)=(["'])(.*?)\4""")
 _ANCHOR = re.compile(r"""<\w[^<>]*?\s(?:id|name)=["']([^"']*)""")

@@ -16,8 +16,7 @@ from typing import Any
 from packaging.utils import canonicalize_name
 
 from labkit.catalog import CourseError
-from labkit.catalog.course import source_files
-from labkit.catalog.stock import PACKAGED
+from labkit.catalog.stock import library_files
 from labkit.site import tools
 
 VERSION, PYTHON = "314.0.8", "3.14"  # what `lite.KERNEL` was released for
@@ -96,13 +95,6 @@ def _with_dependencies(names: Iterable[str], known: Packages) -> list[str]:
     for name in found:  # which grows
         found += [needed for needed in map(canonicalize_name, known[name]["depends"]) if needed not in found]
     return found
-
-
-def library_files() -> dict[str, Path]:
-    """The files of the installed labkit, by their paths in a wheel, without the stock course that a wheel carries."""
-    package = PACKAGED.parent
-    files = [path for path in source_files(package) if not path.is_relative_to(PACKAGED)]
-    return {path.relative_to(package.parent).as_posix(): path for path in files}
 
 
 def _library() -> dict[str, bytes]:

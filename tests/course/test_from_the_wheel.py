@@ -106,7 +106,8 @@ def test_the_wheel_starts_a_learner_and_an_instructor_and_hides_its_answers_from
     run("-m", "labkit.cli", "start", "--no-lab")
     run("-c", "from labkit.course import earlier; earlier('rpc', 'StoreNode')", folder="labkit-work/exercises")
     assert f"{len(LABS)} labs" in run("-m", "labkit.cli", "course", "new", "mine", "--stock")
-    code = "from labkit.grade import sandbox as s; print(s._labkit_paths(s.find_course()), s.library_files())"
+    code = "from labkit.grade import sandbox as s; print(s._labkit_paths(s.find_course()))"
+    code += "; from labkit.catalog.stock import library_files; print(library_files())"
     visible = run("-c", code, folder="mine")
     assert str(site / "labkit" / "engine") in visible and str(site / "labkit" / "stock") not in visible
 

@@ -11,9 +11,9 @@ from pathlib import Path
 from labkit.authoring.labs import with_imported
 from labkit.catalog import Course, CourseError, Lab
 from labkit.catalog.course import public_files
+from labkit.catalog.stock import library_files
 from labkit.course.handout import KEY
 from labkit.errors import LabkitError
-from labkit.grade.sandbox import LABKIT, library_files
 
 SCRIPTS = ("setup.sh", "run_autograder")
 
@@ -27,7 +27,7 @@ def write(course: Course, lab: Lab, key: str, target: Path) -> None:
     if target.suffix != ".zip":
         raise LabkitError(f"{target} is not the name of a zip file. Give a name that ends in .zip.")
     files = {name: Path(__file__).with_name(name).read_bytes().replace(b"\r\n", b"\n") for name in SCRIPTS}
-    files |= _contents("labkit", LABKIT, library_files())
+    files |= {name: path.read_bytes() for name, path in library_files().items()}
     files |= _contents("course", course.root, _course_files(course, lab))
     texts = {
         KEY: key,

@@ -48,6 +48,7 @@ def run_pytest(test: str) -> None:
     """Save the source of a test in a temporary folder, run pytest on it, and print pytest's report."""
     command = [sys.executable, "-m", "pytest", "-qq", "-rN", "--tb=short", "--assert=plain", "--color=no"]
     settings = {"LABKIT_COURSE": str(COURSE), "COLUMNS": "80", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTHONUTF8": "1"}
+    settings["PYTEST_ADDOPTS"] = ""  # the user's own options would change the report
     with TemporaryDirectory() as folder:
         Path(folder, "test_counterexample.py").write_text(test, encoding="utf-8")
         done = subprocess.run(command, cwd=folder, env=os.environ | settings, capture_output=True, encoding="utf-8")
