@@ -40,10 +40,11 @@ FIGURE = re.compile(r'<img class="figure"[^>]*>')  # of a prediction
 ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}\b")
 
 
-def execute(path: Path) -> NotebookNode:
+def execute(path: Path, starts: int = 3) -> NotebookNode:
     """Run every cell of the notebook from a clean kernel, in the notebook's own folder; returns it with its outputs.
 
-    In a solved notebook, predictions show their answers at once.
+    In a solved notebook, predictions show their answers at once. starts: how often to try starting the kernel, which
+    occasionally never answers on a busy machine. A cell is never run twice.
     """
     environment = {**os.environ, "LABKIT_SOLVED": "1" if path.resolve().is_relative_to(SOLUTIONS) else ""}
     environment["LABKIT_ADVERSARY_RUNS"] = "5"  # or each lab would search for half a minute
@@ -58,7 +59,12 @@ def execute(path: Path) -> NotebookNode:
     )
     with tempfile.TemporaryDirectory() as progress:
         environment["LABKIT_PROGRESS"] = progress
-        return client.execute(env=environment, stderr=subprocess.DEVNULL)  # the kernel's own stderr, not the cells'
+        try:
+            return client.execute(env=environment, stderr=subprocess.DEVNULL)  # the kernel's own, not the cells'
+        except RuntimeError:
+            if client.code_cells_executed or starts == 1:
+                raise
+    return execute(path, starts - 1)
 
 
 def tidy(notebook: NotebookNode) -> NotebookNode:
