@@ -112,25 +112,3 @@ class QuorumClientNarrator(Narrator):
         if self.is_question(message):
             words = "{} asks {} for {}.", step.node, servers, said
         return [Caption(words, (), [step.node, *servers], labels=labels)]
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "tell {}": "告知 {}",
-    "Once a majority stores it, no later read can miss it.": "一旦多数派拥有它，之后的读取就不会错过。",
-    "{} sends {} to the other replicas.": "{} 把 {} 发送给其他副本。",
-    "the value": "该值",
-    "{} asks {} to read {}.": "{} 请 {} 读取 {}。",
-    "your value?": "你的值？",
-    "{} queries the other replicas.": "{} 查询其他副本。",
-    "{} of {} form a quorum: any two majorities overlap.": "{2} 个中的 {1} 个构成法定人数：任意两个多数派必有交集。",
-    "A read writes its value back, so that no later read returns an older one.": (
-        "读操作会写回读到的值，这样之后的读不会返回更旧的值。"
-    ),
-    "{} asks {} to write {}.": "{} 请 {} 写入 {}。",
-    "got it": "收到",
-    "{}'s write is acknowledged.": "{} 的写入得到确认。",
-    "{} reads {}.": "{} 读到 {}。",
-    "{} asks {} for {}.": "{} 向 {} 询问 {}。",
-    "{} sends {} the update {}.": "{} 向 {} 发送更新 {}。",
-}

@@ -83,24 +83,3 @@ class BullyNarrator(Narrator):
             why = ("But it has heard from a node with a higher id: {}.", up)
         words, title = ("{} leads.", node), ("{} leads", node)
         return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "are you up?": "你在吗？",
-    "yes, I'll take over": "在：交给我",
-    "I'm the leader": "我是领导者",
-    "The other nodes are not notified. They have to detect the crash.": (
-        "其他节点不会收到通知，它们必须自己检测到崩溃。"
-    ),
-    "{} holds an election.": "{} 发起选举。",
-    "{} hold elections.": "{} 发起选举。",
-    "{} holds an election": "{} 发起选举",
-    "It asks the nodes with higher ids whether they are up: {}.": "它询问编号更大的节点是否在线：{}。",
-    "It hasn't heard from {} for {}, so it asks the nodes with higher ids: {}.": (
-        "它已有 {2} 没有收到 {1} 的消息，于是询问编号更大的节点：{3}。"
-    ),
-    "It has the highest id.": "它的编号最大。",
-    "No node with a higher id has replied.": "没有编号更大的节点回答它。",
-    "But it has heard from a node with a higher id: {}.": "但它收到过编号更大的节点的消息：{}。",
-}

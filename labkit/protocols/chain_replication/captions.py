@@ -103,26 +103,3 @@ class ChainServerNarrator(Narrator):
         return Caption(
             ("{} forwards the update to {}.", node, update.receiver), why, [node, update.receiver], labels=labels
         )
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{} transfers its state to {}.": "{} 把自己的状态传输给 {}。",
-    "{} forwards the update to {}.": "{} 把更新转发给 {}。",
-    "{} removes {} from the chain.": "{} 把 {} 移出链。",
-    "{} leaves the chain": "{} 离开链",
-    "{} joins the end of the chain.": "{} 加入链的末尾。",
-    "{} joins the chain": "{} 加入链",
-    "{} is now the head.": "{} 现在是链头。",
-    "Updates go to the head.": "更新发给链头。",
-    "{} is now the tail.": "{} 现在是链尾。",
-    "Queries go to the tail.": "查询发给链尾。",
-    "{}'s successor is now {}.": "{} 的后继现在是 {}。",
-    "It resends the updates that {} may not have forwarded.": "它重发 {} 可能尚未转发的更新。",
-    "The head decides the order of all updates.": "链头给所有更新排出一个顺序。",
-    "{} has reached the tail, {}.": "{} 已到达链尾 {}。",
-    "Queries can now see it.": "查询在那里能读到它。",
-    "A new server needs this state to answer queries.": "没有这份数据，新服务器无法应答查询。",
-    "heartbeats": "心跳",
-    "acknowledgements": "确认",
-}

@@ -84,17 +84,3 @@ class SnapshotNarrator(Narrator):
             why = "{} at the nodes and {} in flight: {} in total.", had, moving, had + moving
         words: Phrase = ("{}'s snapshot is complete.", node)
         return Caption(words, why, [node], HEADLINE, chapter=("{} takes a snapshot", node))
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{} receives a marker and records a balance of {}.": "{} 收到标记，记录余额 {}。",
-    "{}'s snapshot is complete.": "{} 的快照完成。",
-    "While the money is in flight, neither node has it.": "在途中时，双方都没有它。",
-    "{} starts a snapshot and records a balance of {}.": "{} 发起快照，记录余额 {}。",
-    "Anything it sends after its markers is not part of the snapshot.": "它在标记之后发送的内容不属于快照。",
-    "{} at the nodes and {} in flight: {} in total.": "节点中 {}，途中 {}：共 {}。",
-    "my state": "我的状态",
-    "{} takes a snapshot": "{} 做快照",
-    "marker": "标记",
-}

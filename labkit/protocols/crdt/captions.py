@@ -29,12 +29,3 @@ class ReplicaNarrator(Narrator):
         why = ("All replicas now have this value.",) if agree else ()
         labels, weight = {step.flight.id: "state"}, HEADLINE if agree else STEP
         return [Caption(words, why, [node, step.sender], weight, labels=labels, since=step.flight.time)]
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "It does not wait for any other replica.": "它不等待任何其他副本。",
-    "{} applies an update, and now has {}.": "{} 执行一次更新，现在的值是 {}。",
-    "{} merges the state of {}, and now has {}.": "{} 合并了 {} 的状态，现在的值是 {}。",
-    "All replicas now have this value.": "现在所有副本都是这个值。",
-}

@@ -52,17 +52,3 @@ class FailureDetectorNarrator(Narrator):
         else:
             why = ("It has never heard from {}.", other)
         return Caption(("{} suspects that {} has crashed.", node, other), why, [node, other], chapter=chapter)
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{} is suspected": "{} 被怀疑",
-    "It has heard from {}.": "它收到了 {} 的消息。",
-    "{} of {} nodes suspect {}.": "{2} 个中有 {1} 个怀疑 {3}。",
-    "{} learned this from {}.": "{} 从 {} 那里听说。",
-    "But {} has not crashed: it is only slow or unreachable.": "但 {} 在线：它只是慢，或者联系不上。",
-    "{} suspects that {} has crashed.": "{} 怀疑 {} 已崩溃。",
-    "{} trusts {} again.": "{} 重新信任 {}。",
-    "It hasn't heard from {} for {}.": "它已有 {2} 没有收到 {1} 的消息。",
-    "It has never heard from {}.": "它从未收到 {} 的消息。",
-}

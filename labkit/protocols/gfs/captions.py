@@ -134,31 +134,3 @@ class MapReduceNarrator(Narrator):
             words = ("{} finishes a reduce task.", step.flight.sender)
             return [Caption(words, (), [node, step.flight.sender])]
         return () if "mapped" in step.changed else None
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{} buffers the data and forwards it to {}.": "{} 暂存数据，并转发给 {}。",
-    "Pipelining: each node sends the data only once.": "流水线传输：每个节点只需发送一次数据。",
-    "{} creates chunk {}.": "{} 创建块 {}。",
-    "{} writes to chunk {} and tells {} to do the same.": "{} 写入块 {}，并让 {} 照做。",
-    "As the chunk's primary, it decides the order of writes.": "作为该块的主副本，它决定写入的顺序。",
-    "{} writes to chunk {}": "{} 写入块 {}",
-    "{} applies the same write to chunk {}.": "{} 在块 {} 中写入同样的内容。",
-    "{} deletes chunk {}.": "{} 删除块 {}。",
-    "The replica is stale or no longer needed.": "它已过期，或不再有人需要。",
-    "{} has copied chunk {} from {}.": "{1} 从 {3} 复制了块 {2}。",
-    "The chunk had too few replicas.": "副本太少了。",
-    "{} has a replica of chunk {}": "{} 有了块 {} 的副本",
-    "{} declares {} dead.": "{} 判定 {} 已失效。",
-    "It held a replica of chunk {}.": "它有块 {} 的副本。",
-    "It held replicas of {} chunks.": "它有 {} 个块的副本。",
-    "{} is declared dead": "{} 被判定失效",
-    "{} creates the file {}.": "{} 创建文件 {}。",
-    "{} gets a new chunk, {}.": "{} 得到新的块 {}。",
-    "{} runs the map task for chunk {}.": "{} 对块 {} 执行 map。",
-    "The chunk is stored locally, so no input crosses the network.": "它存有该块，因此输入无需经过网络。",
-    "{} reschedules {} map task(s).": "{} 重新调度 {} 个 map 任务。",
-    "Their output was lost with {}.": "它们的输出随 {} 一起丢失。",
-    "{} finishes a reduce task.": "{} 完成一个 reduce 任务。",
-}

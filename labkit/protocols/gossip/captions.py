@@ -73,18 +73,3 @@ class GossipNarrator(Narrator):
             both = [step.flight.sender, node]
             return [Caption(words, why, both, labels=labels, since=step.flight.time, chapter=chapter)]
         return labels_only(labels, summary=("“{}” spreads: {} of {} nodes know it.", said, many, size))
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "“{}” spreads": "“{}”在传播",
-    "Every node that hears it passes it on.": "知道的人告诉别人，别人再告诉别人。",
-    "Every node knows “{}”": "全都知道“{}”",
-    "All {} nodes know “{}”.": "全部 {} 个都知道“{}”。",
-    "{} tells {}.": "{} 告诉 {}。",
-    "{} of {} nodes now know it.": "现在 {2} 个中有 {1} 个知道。",
-    "{} is the first to hear “{}”.": "{} 最先知道“{}”。",
-    "Half of the nodes know “{}”.": "半数知道“{}”。",
-    "{} of {} nodes have heard it.": "{2} 个节点中已有 {1} 个听说。",
-    "“{}” spreads: {} of {} nodes know it.": "“{1}”在传播：{3} 个中有 {2} 个知道。",
-}

@@ -109,26 +109,3 @@ class FencingNarrator(Narrator):
             words: Phrase = "{} rejects {}'s request.", step.node, sender
             return [Caption(words, old, both, HEADLINE, labels=labels, since=step.flight.time)]
         return labels_only(labels)
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{}, token {}": "{}，令牌 {}",
-    "granted: token {}": "已授予：令牌 {}",
-    "Its fencing token is {}, but token {} has already been issued!": "它的栅栏令牌是 {}，但令牌 {} 已经发放过！",
-    "Another worker may now hold the lock, so it must stop writing.": "锁现在可能在别人手里，所以它不能再写。",
-    "{} acquires the lock.": "{} 得到锁。",
-    "{} holds the lock": "{} 持有锁",
-    "{}'s lease has expired. It may have crashed, or it may just be slow.": "{} 的租约到期。它也许崩溃了，也许只是慢。",
-    "The lock is free.": "锁已空闲。",
-    "Its fencing token, {}, is higher than all earlier ones.": "它的栅栏令牌是 {}，大于之前所有的令牌。",
-    "{} rejects {}'s request.": "{} 拒绝 {} 的请求。",
-    "Its fencing token, {}, is stale: the storage has already seen {}.": "它的栅栏令牌 {} 已过期：存储已经见过 {}。",
-    "{} writes to {}.": "{} 向 {} 写入。",
-    "{} has released it.": "{} 已归还。",
-    "acquire": "请求锁",
-    "release": "释放锁",
-    "Its fencing token, {}, is the highest that {} has seen.": "它的栅栏令牌 {} 是 {} 见过的最大令牌。",
-    "{}'s lease expires.": "{} 的租约到期。",
-    "{} released it, but {} was the holder!": "{} 归还了锁，但锁在 {} 手里！",
-}

@@ -141,23 +141,3 @@ class LoadBalancingNarrator(Narrator):
         if not step.changed:
             return None
         return labels_only({}, summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())))
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "Request {}": "请求 {}",
-    "{} finishes request {}.": "{} 处理完请求 {}。",
-    "{} routes request {} to {}.": "{} 把请求 {} 转发到 {}。",
-    "Request {} is queued at {}.": "请求 {} 在 {} 处排队。",
-    "Request {} is complete.": "请求 {} 已完成。",
-    "Request {} is rejected.": "请求 {} 被拒绝。",
-    "It took {}.": "用时 {}。",
-    "Request {} is sent to {}.": "请求 {} 被发送到 {}。",
-    "That server has {} outstanding request(s), including this one.": "它有 {} 个未完成的请求，含此请求。",
-    "{} starts processing request {}.": "{} 开始处理请求 {}。",
-    "The queue at {} is empty.": "{} 处无人等待。",
-    "The queue length is {}.": "队列长度为 {}。",
-    "The queue length reaches {} at {}.": "{2} 的队列长度达到 {1}。",
-    "The queue length reaches {} at {}": "{2} 的队列长度达到 {1}",
-    "Served so far: {}. Waiting: {}.": "至今服务 {} 个，等待 {} 个。",
-}

@@ -45,16 +45,3 @@ class MultiPaxosNarrator(Narrator):
             said = entry_words(log[1][-1]) or "a no-op"
             return [Caption(("Command {} is chosen: {}.", len(log[1]), said), (), [node], HEADLINE)]
         return labels_only({})
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "heartbeats": "心跳",
-    "{} tries to become the leader.": "{} 想成为领导者。",
-    "{} tries to become the leader": "{} 想成为领导者",
-    "It runs phase 1 once for all future commands.": "它为之后的所有命令只执行一次第一阶段。",
-    "{} leads.": "{} 成为领导者。",
-    "{} leads": "{} 成为领导者",
-    "It has promises from a majority.": "多数派已承诺。",
-    "Command {} is chosen: {}.": "第 {} 条命令被选定：{}。",
-}

@@ -41,18 +41,3 @@ class CriticalSectionNarrator(Narrator):
             return [Caption(words, ("This violates mutual exclusion.",), inside, HEADLINE, chapter=words)]
         words, chapter = ("{} enters the critical section.", node), ("{} is in the critical section", node)
         return [Caption(words, ("No other process is in it.",), [node], HEADLINE, chapter=chapter)]
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{} are in the critical section at the same time!": "{} 同时在临界区内！",
-    "{} enters the critical section.": "{} 进入临界区。",
-    "{} is in the critical section": "{} 在临界区内",
-    "{} is in the critical section.": "{} 在临界区内。",
-    "The critical section is empty.": "临界区内无人。",
-    "No other process is in it.": "只有它在里面。",
-    "{} wants to enter the critical section.": "{} 想进入临界区。",
-    "{} wants to enter the critical section": "{} 想进入临界区",
-    "{} leaves the critical section.": "{} 离开临界区。",
-    "This violates mutual exclusion.": "这违反了互斥性。",
-}

@@ -44,15 +44,3 @@ class ClockOffsetNarrator(Narrator):
             why = ("The error is at most {}, because the reply's delay is unknown.", duration(most))
         labels = {step.flight.id: "the time"}
         return [Caption(words, why, [node, other], labels=labels, key="finds")]
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{} finds that {}'s clock is {} ahead.": "{} 发现 {} 的时钟快 {}。",
-    "{} finds that {}'s clock is {} behind.": "{} 发现 {} 的时钟慢 {}。",
-    "the time": "时间",
-    "what time is it?": "现在几点？",
-    "{} asks {} for the time.": "{} 向 {} 询问时间。",
-    "The reply will be out of date by the time it arrives.": "回答到达时，时间已经过去了一些。",
-    "The error is at most {}, because the reply's delay is unknown.": "误差 {}：没有人知道回答在路上用了多久。",
-}

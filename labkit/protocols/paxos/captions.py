@@ -167,26 +167,3 @@ class SlotNarrator(Narrator):
     def label(self, message: Mapping[str, Any]) -> str:
         words = {"Prepare": f"promise {message['n']}?", "Promise": "promised", "Refused": "no", "Accepted": "accepted"}
         return words.get(message["$"]) or f"accept {short(message['value'], 10)}?"
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "promised; accepted {}": "已承诺；我曾接受 {}",
-    "promise {}?": "承诺 {}？",
-    "accept {}?": "接受 {}？",
-    "{} of {} acceptors have promised.": "{2} 个中有 {1} 个已承诺。",
-    "{} of {} acceptors have accepted it, so every majority includes one of them.": (
-        "{2} 个中有 {1} 个已接受，所以每个多数派都含有接受了它的节点。"
-    ),
-    "{} starts phase 1 with ballot {}.": "{} 以提案编号 {} 开始第一阶段。",
-    "An acceptor that makes a promise rejects all lower ballots.": "承诺者不再接受编号更小的提案。",
-    "{} had already accepted this value, so the proposer must adopt it.": "{} 此前已接受它，所以必须沿用这个值。",
-    "{} proposes {}.": "{} 提出 {}。",
-    "{} proposes {} for slot {}.": "{1} 为第 {3} 格提出 {2}。",
-    "Slot {}": "第 {} 格",
-    "{} is chosen.": "{} 被选定。",
-    "{} is chosen, but {} was already chosen!": "{} 被选定，而 {} 此前已被选定！",
-    "{} accepts {}.": "{} 接受 {}。",
-    "{} is chosen": "{} 被选定",
-    "{} proposes": "{} 提出提案",
-}

@@ -58,15 +58,3 @@ class RingElectionNarrator(Narrator):
         why: Phrase = ("Its number, {}, has travelled all the way around the ring.", mine) if home else ()
         words, title = ("{} leads.", node), ("{} is elected", node)
         return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "Number {} is discarded at {}.": "编号 {} 被 {} 丢弃。",
-    "{}'s own number, {}, is higher.": "{} 的号码是 {}，更大。",
-    "{} sends its number around the ring.": "{} 沿环发送自己的号码。",
-    "{} send their numbers around the ring.": "{} 沿环发送各自的号码。",
-    "Its number, {}, has travelled all the way around the ring.": ("它的号码 {} 绕了一圈回来：没有节点拦住它。"),
-    "{} is elected": "{} 当选",
-    "Only the highest number will make it all the way around.": "只有最大的号码能回到起点。",
-}

@@ -114,20 +114,3 @@ def said(message: Mapping[str, Any]) -> str:
         case {"$": "Install", "shard": shard}:
             return f"shard {shard}"
     return ""
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "Configuration {}": "配置 {}",
-    "Configuration {} is decided.": "配置 {} 已确定。",
-    "{} of {} shards get a new owner.": "{} 个分片（共 {} 个）更换所有者。",
-    "Group {} hands off shard {}.": "组 {} 交出分片 {}。",
-    "Group {} hands off shards {}.": "组 {} 交出分片 {}。",
-    "No group serves a moving shard until its new owner has all the data.": "在新的所有者收到全部数据之前，无人应答。",
-    "Group {} now owns shard {}.": "组 {} 现在拥有分片 {}。",
-    "Group {} now owns shards {}.": "组 {} 现在拥有分片 {}。",
-    "{} coordinates {}'s transaction.": "{} 协调 {} 的一个事务。",
-    "It asks the owner of each shard to prepare.": "它要求每个分片的所有者做准备。",
-    "{}'s transaction is committed.": "{} 的事务已提交。",
-    "{}'s transaction is aborted.": "{} 的事务已中止。",
-}

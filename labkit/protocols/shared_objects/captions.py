@@ -71,14 +71,3 @@ class SharedMemoryNarrator(Narrator):
         if known and not why:
             why = ("Another process returned {}.", short(known[0]))
         return [Caption(("{} returns {}.", node, short(result)), why, [node], HEADLINE)]
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "This agrees with all earlier results.": "之前的每个也是如此。",
-    "Another process returned {}.": "其他的返回了 {}。",
-    "{} reads {} and gets {}.": "{} 读取 {}：{}。",
-    "{} calls {}.{}({}), which returns {}.": "{} 执行 {}.{}({})：{}。",
-    "{} returns {}.": "{} 返回 {}。",
-    "done": "完成",
-}

@@ -72,19 +72,3 @@ class TendermintNarrator(Narrator):
         else:
             words = VOTES[message["$"]][0], node, short(value), round
         return Caption(words, (), [node], labels=labels)
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{} proposes {} in round {}.": "{1} 在第 {3} 轮提出 {2}。",
-    "{} is told in {}'s name: {} for round {}.": "{1} 收到以 {2} 的名义发出的第 {4} 轮提案：{3}。",
-    "Earlier it was told {}.": "它先前收到的是 {}。",
-    "{} sends {} in {}'s name.": "{1} 以 {3} 的名义发送 {2}。",
-    "{} prevotes for {} in round {}.": "{1} 在第 {3} 轮预投票给 {2}。",
-    "{} prevotes nil in round {}.": "{} 在第 {} 轮预投空票。",
-    "{} precommits {} in round {}.": "{1} 在第 {3} 轮预提交 {2}。",
-    "{} precommits nil in round {}.": "{} 在第 {} 轮预提交空值。",
-    "{} decides {}.": "{} 决定 {}。",
-    "Round {}": "第 {} 轮",
-    "Decision": "决定",
-}

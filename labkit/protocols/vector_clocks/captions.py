@@ -73,15 +73,3 @@ class VectorClockNarrator(Narrator):
         stamp = next((message[name] for name in self.names["clock"] if name in message), None)
         text = short(message.get("text", ""), 12)
         return f"{text} {numbers(stamp)}".strip() if stamp is not None else text or message["$"]
-
-
-# Chinese translations of the templates above; {} stands for a value, in order or by number.
-ZH = {
-    "{}'s clock advances to {}.": "{} 的时钟变为 {}。",
-    "It takes the element-wise maximum of {} and {}, then increments its own entry.": (
-        "它对 {} 和 {} 逐项取最大值，再把自己的分量加一。"
-    ),
-    "The message carries its clock: {}.": "消息带着它的时钟：{}。",
-    "Every event increments the clock.": "每个事件都计数。",
-    "a message": "一条消息",
-}
