@@ -42,6 +42,7 @@ test-all: test ## The same, and then the slow tests: every mutant, every noteboo
 lint: $(DEV) ## Check format and lint
 	@echo "Checking format and lint (ruff)."
 	@$(RUN) ruff check . && $(RUN) ruff format --check .
+	@$(RUN) tests.repo.readability
 	@echo "Checking that imports point one way (import-linter)."
 	@$(VENV)/bin/lint-imports --no-cache
 	@echo "Checking the frontend's format and lint (deno)."
