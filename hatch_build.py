@@ -5,18 +5,30 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-CONTENTS = ("course.toml", "LICENSE", "*.md", "docs/**/*", "notebooks/**/*", "exercises/**/*", "solutions/**/*")
+CONTENTS = (
+    "course.toml",
+    "LICENSE",
+    "*.md",
+    "docs/**/*",
+    "notebooks/**/*",
+    "exercises/**/*",
+    "solutions/**/*",
+)
 OMITTED = {"mutants", "cheats", "passed", "__pycache__"}
 
 
 class StockCourse(BuildHookInterface):
-    """An editable installation reads the clone itself, and the container image is built without the course."""
+    """An editable installation reads the clone itself, and the container image is built without the
+    course.
+    """
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         root = Path(self.root)
         if version == "editable" or not (root / "course.toml").is_file():
             return
-        for path in sorted(path for pattern in CONTENTS for path in root.glob(pattern) if path.is_file()):
+        for path in sorted(
+            path for pattern in CONTENTS for path in root.glob(pattern) if path.is_file()
+        ):
             name = path.relative_to(root)
             if not any(part in OMITTED or part.startswith(".") for part in name.parts):
                 build_data["force_include"][str(path)] = f"labkit/stock/{name.as_posix()}"

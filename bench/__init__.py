@@ -1,4 +1,5 @@
-"""Benchmarks. Figures are ratios to a bare heap loop, or to another program that does the same, in the same run.
+"""Benchmarks. Figures are ratios to a bare heap loop, or to another program that does the same, in
+the same run.
 
 | command | what |
 |---|---|

@@ -1,4 +1,7 @@
-"""What labkit costs, beside a bare heap loop and other programs that do the same. Prints each table once measured."""
+"""What labkit costs, beside a bare heap loop and other programs that do the same.
+
+Prints each table once measured.
+"""
 
 import argparse
 from functools import partial
@@ -17,14 +20,21 @@ TABLES = {
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
-    parser.add_argument("tables", nargs="*", metavar="TABLE", help=f"{', '.join(TABLES)} (default: all)")
     parser.add_argument(
-        "--rounds", type=int, default=7, help="turns that everything gets; the median counts (default 7)"
+        "tables", nargs="*", metavar="TABLE", help=f"{', '.join(TABLES)} (default: all)"
+    )
+    parser.add_argument(
+        "--rounds",
+        type=int,
+        default=7,
+        help="turns that everything gets; the median counts (default 7)",
     )
     options = parser.parse_args()
     unknown = set(options.tables) - set(TABLES)
     if unknown:
-        parser.error(f"there is no table {', '.join(sorted(unknown))}; choose from {', '.join(TABLES)}")
+        parser.error(
+            f"there is no table {', '.join(sorted(unknown))}; choose from {', '.join(TABLES)}"
+        )
     for name in options.tables or TABLES:
         TABLES[name](options.rounds)
 

@@ -27,7 +27,9 @@ def plain_wing_gong(history: History) -> bool:
         for op in left:
             if op.invoked < first:
                 after = model.step(state, op.f, op.value, op.result)
-                if after is not None and linearize([other for other in left if other is not op], after):
+                if after is not None and linearize(
+                    [other for other in left if other is not op], after
+                ):
                     return True
         return False
 
@@ -47,16 +49,23 @@ def judge(histories: list[History], verdict: Callable[[History], Any], outcomes:
 
 def jobs() -> dict[str, Callable[[], float]]:
     """What is judged, and the call that does it once."""
-    cas, kv = partial(linearizable, model="cas-register"), partial(linearizable, model="kv")
+    cas = partial(linearizable, model="cas-register")
+    kv = partial(linearizable, model="kv")
     small = [History(register(200, 6, 3, seed=seed)) for seed in range(5)]
     etcd = [History(timeouts(85, 5, 0.1 if seed % 4 else 0.0, seed)) for seed in range(102)]
 
     stale = register(10_000, 20, 10**9)
-    reads = [event for event in stale if event["type"] == "ok" and event["f"] == "read" and event["value"] is not None]
+    reads = [
+        event
+        for event in stale
+        if event["type"] == "ok" and event["f"] == "read" and event["value"] is not None
+    ]
     reads[len(reads) // 2]["value"] = reads[len(reads) // 2 - 100]["value"]
 
     strings = store(1_712, 50, 10)
-    last = next(event for event in reversed(strings) if event["type"] == "ok" and event["f"] == "get")
+    last = next(
+        event for event in reversed(strings) if event["type"] == "ok" and event["f"] == "get"
+    )
     last["value"] = "x 1 1 y"
 
     plain = History(event for event in register(2_000, 5, 10**9, keys=3) if event["f"] != "cas")
@@ -64,10 +73,18 @@ def jobs() -> dict[str, Callable[[], float]]:
     causal = partial(consistent, model="kv", consistency="causal")
     return {
         "register, 200 operations by 6 clients": partial(judge, small, cas, {"holds"}),
-        "the same by a plain Wing and Gong search": partial(judge, small, plain_wing_gong, {"holds"}),
-        "register, 10,000 operations by 20 clients": partial(judge, [History(register(10_000, 20, 5))], cas, {"holds"}),
-        "the same with a stale read in the middle": partial(judge, [History(stale)], cas, {"violated"}),
-        "102 registers with timeouts, like Jepsen's of etcd": partial(judge, etcd, cas, {"holds", "violated"}),
+        "the same by a plain Wing and Gong search": partial(
+            judge, small, plain_wing_gong, {"holds"}
+        ),
+        "register, 10,000 operations by 20 clients": partial(
+            judge, [History(register(10_000, 20, 5))], cas, {"holds"}
+        ),
+        "the same with a stale read in the middle": partial(
+            judge, [History(stale)], cas, {"violated"}
+        ),
+        "102 registers with timeouts, like Jepsen's of etcd": partial(
+            judge, etcd, cas, {"holds", "violated"}
+        ),
         "store, 50 clients, wrong at the end": partial(judge, [History(strings)], kv, {"violated"}),
         "causal store, 1,000 operations by 5 clients": partial(judge, [plain], causal, {"holds"}),
         "serializable lists, 1,000 transactions": partial(judge, [lists], serializable, {"holds"}),
@@ -76,11 +93,16 @@ def jobs() -> dict[str, Callable[[], float]]:
 
 def measure(rounds: int) -> None:
     """Print what each verdict costs."""
-    taken = turns("verdicts on histories", {BARE.name: partial(time_once, BARE, 5, 200_000), **jobs()}, rounds)
+    taken = turns(
+        "verdicts on histories", {BARE.name: partial(time_once, BARE, 5, 200_000), **jobs()}, rounds
+    )
     bare = taken.pop(BARE.name)
     show(
         "A verdict on a history, for each operation: times slower than a message in the bare loop",
         ["history", "× bare", "µs"],
-        [[name, f"{ratio(figures, bare):,.0f}", f"{median(figures) / 1e3:,.1f}"] for name, figures in taken.items()],
+        [
+            [name, f"{ratio(figures, bare):,.0f}", f"{median(figures) / 1e3:,.1f}"]
+            for name, figures in taken.items()
+        ],
         "Linearizability, if nothing else is said.",
     )

@@ -101,7 +101,9 @@ class Asyncio(Node):
 
 
 def in_labkit(node: type[Node], *, trace: bool) -> Callable[[int, int], Work]:
-    """A cluster of this node, booted; the work is to run it for as long as it takes to deliver the messages."""
+    """A cluster of this node, booted; the work is to run it for as long as it takes to deliver the
+    messages.
+    """
 
     def prepare(nodes: int, messages: int) -> Work:
         cluster = Cluster(node, nodes, seed=1, latency=(SHORTEST, LONGEST), trace=trace)
@@ -127,7 +129,9 @@ NODES = {
     "asyncio code, a queue and a sleep": Asyncio,
 }
 EVERY_WAY = {(way.name, "no trace"): way for way in PEERS} | {
-    (name, kept): Way(name, in_labkit(node, trace=kept == "trace")) for name, node in NODES.items() for kept in KEPT
+    (name, kept): Way(name, in_labkit(node, trace=kept == "trace"))
+    for name, node in NODES.items()
+    for kept in KEPT
 }
 LARGE_CLUSTER = {
     key: way
@@ -144,8 +148,19 @@ def measure(ways: dict[tuple[str, str], Way], nodes: int, rounds: int) -> None:
     taken = turns(f"messages among {nodes:,} nodes", jobs, rounds)
     bare = taken[BARE.name, "no trace"]
     rows = [
-        [name, *(f"{ratio(taken[name, kept], bare):.1f}" if (name, kept) in taken else "" for kept in KEPT)]
+        [
+            name,
+            *(
+                f"{ratio(taken[name, kept], bare):.1f}" if (name, kept) in taken else ""
+                for kept in KEPT
+            ),
+        ]
         for name in dict.fromkeys(name for name, _ in taken)
     ]
     note = f"The bare loop takes {median(bare):.0f} ns, draws no latencies and collects no garbage."
-    show(f"A message among {nodes:,} nodes: times slower than in the bare loop", ["way", *KEPT], rows, note)
+    show(
+        f"A message among {nodes:,} nodes: times slower than in the bare loop",
+        ["way", *KEPT],
+        rows,
+        note,
+    )

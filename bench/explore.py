@@ -1,4 +1,6 @@
-"""`python -m bench.explore`: how fast the exhaustive search is, beside the bare heap loop of the same run."""
+"""`python -m bench.explore`: how fast the exhaustive search is, beside the bare heap loop of the
+same run.
+"""
 
 import gc
 import resource
@@ -34,7 +36,13 @@ def paxos(clients: int) -> int:
 
 def election(program: type, timers: int, states: int = 2_000_000) -> int:
     report = exhaustive(
-        partial(Cluster, program, 3), Script(), (), invariants=one_leader, timers=timers, states=states, seconds=600
+        partial(Cluster, program, 3),
+        Script(),
+        (),
+        invariants=one_leader,
+        timers=timers,
+        states=states,
+        seconds=600,
     )
     assert report.finding is None, report
     return report.runs
@@ -45,7 +53,10 @@ def jobs() -> Iterator[tuple[str, Callable[[], int]]]:
     yield "Paxos with registers, 2 clients (Stateright: 16,668)", partial(paxos, 2)
     yield "Paxos with registers, 3 clients (Stateright: 1,194,428)", partial(paxos, 3)
     yield "election of 3 nodes, 4 timers, all states", partial(election, Election, 4)
-    yield "labkit's Raft election, 3 nodes, 4 timers, first 300,000", partial(election, RaftElection, 4, 300_000)
+    yield (
+        "labkit's Raft election, 3 nodes, 4 timers, first 300,000",
+        partial(election, RaftElection, 4, 300_000),
+    )
     yield "election with coroutines, 4 timers", partial(election, Waiting, 4)
 
 
@@ -68,12 +79,20 @@ def main() -> None:
         table.add_column(heading, justify="left" if heading == "what" else "right")
     for number, (name, _) in enumerate(jobs()):
         command = [sys.executable, "-m", "bench.explore", str(number)]
-        said = subprocess.run(command, capture_output=True, text=True, check=True, timeout=900).stdout.split()
+        said = subprocess.run(
+            command, capture_output=True, text=True, check=True, timeout=900
+        ).stdout.split()
         done, spent, bare, memory = map(float, said)
         if "1,194,428" in name:
             assert done == PAXOS
         each = spent / done * 1e9
-        cells = [f"{done:,.0f}", f"{spent:.2f}", f"{done / spent:,.0f}", f"{each / bare:,.1f}", f"{memory:,.0f}"]
+        cells = [
+            f"{done:,.0f}",
+            f"{spent:.2f}",
+            f"{done / spent:,.0f}",
+            f"{each / bare:,.1f}",
+            f"{memory:,.0f}",
+        ]
         table.add_row(name, *cells)
     Console(width=140).print(table)
     print("Seconds of processor time; `x bare loop`: how many bare heap events one state costs.")

@@ -1,5 +1,8 @@
-"""`python -m bench.film`: the animation in README.md. The picture plays a run of Raft in headless Chromium, whose clock
-stands still between two frames: so the film is the same on every machine, however slow."""
+"""`python -m bench.film`: the animation in README.md.
+
+The picture plays a run of Raft in headless Chromium, whose clock stands still between two frames:
+so the film is the same on every machine, however slow.
+"""
 
 import argparse
 import io
@@ -46,8 +49,12 @@ def frames(browser: Browser, page: Path, theme: str) -> Iterator[Image.Image]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m bench.film", description=__doc__)
-    parser.add_argument("--to", metavar="FOLDER", type=Path, default=DOCS, help="where the films go (default: docs)")
-    parser.add_argument("themes", nargs="*", default=["light", "dark"], help="light, dark (default: both)")
+    parser.add_argument(
+        "--to", metavar="FOLDER", type=Path, default=DOCS, help="where the films go (default: docs)"
+    )
+    parser.add_argument(
+        "themes", nargs="*", default=["light", "dark"], help="light, dark (default: both)"
+    )
     options = parser.parse_args()
     chromium = find_chromium()
     if chromium is None:
@@ -60,7 +67,14 @@ def main() -> None:
             file = options.to / f"film-{theme}.webp"
             pace = [1000 // FRAMES] * len(others) + [REST]
             first.save(
-                file, save_all=True, append_images=others, duration=pace, loop=0, lossless=True, quality=20, method=1
+                file,
+                save_all=True,
+                append_images=others,
+                duration=pace,
+                loop=0,
+                lossless=True,
+                quality=20,
+                method=1,
             )
             print(f"{file}: {file.stat().st_size / 1e6:.2f} MB")
         browser.close()

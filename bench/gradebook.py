@@ -1,7 +1,8 @@
-"""`python -m bench gradebook`: the time and memory for writing the tables and `class.html` from 2,000 results.
+"""`python -m bench gradebook`: the time and memory for writing the tables and `class.html` from
+2,000 results.
 
-The results are made from a lab's real counterexamples and programs. All are for one lab, which is the worst case for
-the similarity report, because it compares every pair.
+The results are made from a lab's real counterexamples and programs. All are for one lab, which is
+the worst case for the similarity report, because it compares every pair.
 """
 
 import random
@@ -22,20 +23,32 @@ from labkit.grade.grades import Job, Submission
 from labkit.grade.reports import write_reports
 from labkit.grade.sandbox import probe
 
-LAB, SIZE, KINDS = "raft-election", 2_000, 6
+LAB = "raft-election"
+SIZE = 2_000
+KINDS = 6
 
 
 def fill(book: Gradebook) -> None:
     """Grade a few mutants, and record variations of their results for the whole class."""
-    suite, draw = MutationSuite.of_lab(LAB), random.Random(0)
-    programs = [suite.solution, *(str(suite.wrong(name)) for name in draw.sample(list(suite.mutants), KINDS - 1))]
-    notebooks = [{"cells": [{"cell_type": "code", "metadata": {}, "source": text}]} for text in programs]
+    suite = MutationSuite.of_lab(LAB)
+    draw = random.Random(0)
+    programs = [
+        suite.solution,
+        *(str(suite.wrong(name)) for name in draw.sample(list(suite.mutants), KINDS - 1)),
+    ]
+    notebooks = [
+        {"cells": [{"cell_type": "code", "metadata": {}, "source": text}]} for text in programs
+    ]
     results = [grade(Job(LAB, notebook, "secret", runs=1), probe()) for notebook in notebooks]
-    book.add((Submission(student=f"s{n}", lab=LAB, file=f"{n}.ipynb"), notebooks[n % KINDS]) for n in range(SIZE))
+    book.add(
+        (Submission(student=f"s{n}", lab=LAB, file=f"{n}.ipynb"), notebooks[n % KINDS])
+        for n in range(SIZE)
+    )
     for attempt in book.current():
         result = draw.choice(results)
         tokens = list(result.tokens)
-        for place in draw.sample(range(len(tokens)), len(tokens) // (2 * similarity.K)):  # so that programs differ
+        # so that programs differ
+        for place in draw.sample(range(len(tokens)), len(tokens) // (2 * similarity.K)):
             tokens[place] = draw.choice("V.(),=")
         book.record(attempt.id, "key", replace(result, tokens="".join(tokens)))
 
@@ -46,9 +59,14 @@ def measure(rounds: int) -> None:
         fill(book)
         began = time.process_time()
         write_reports(book, current_course(), feedback=False)
-        seconds, peak = time.process_time() - began, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10
-        sizes = {name: (book.folder / name).stat().st_size / 1e6 for name in ("class.html", book.file.name)}
+        seconds = time.process_time() - began
+        peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10
+        sizes = {
+            name: (book.folder / name).stat().st_size / 1e6
+            for name in ("class.html", book.file.name)
+        }
     print(f"{SIZE:,} results: {seconds:.1f} s of processor time, at most {peak} MB in this process")
     print(
-        ", ".join(f"{name}: {size:.1f} MB" for name, size in sizes.items()), f"; the bare loop: {pace():.1f} million/s"
+        ", ".join(f"{name}: {size:.1f} MB" for name, size in sizes.items()),
+        f"; the bare loop: {pace():.1f} million/s",
     )

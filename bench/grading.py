@@ -1,12 +1,14 @@
 """`python -m bench.grading [LAB ...]`: what grading takes, in seconds of processor time.
 
-For each lab, `labkit grade` grades the reference answer. The start of the sandbox is not included: each worker pays for
-it once, whatever the number of submissions. Then a sample of the lab's mutants is judged as in a notebook, up to the
-first counterexample. Machines differ, so the bare heap loop is measured too.
+For each lab, `labkit grade` grades the reference answer. The start of the sandbox is not included:
+each worker pays for it once, whatever the number of submissions. Then a sample of the lab's mutants
+is judged as in a notebook, up to the first counterexample. Machines differ, so the bare heap loop
+is measured too.
 
-With `--class 500`, one command grades a mixed class instead, and everything counts: the start, the feedback pages, the
-gradebook. The students are spread evenly over the exercises. Half of them hand in a right answer, four in ten a
-mistake, one in twenty a cheat, and one in twenty the exercise as they got it.
+With `--class 500`, one command grades a mixed class instead, and everything counts: the start, the
+feedback pages, the gradebook. The students are spread evenly over the exercises. Half of them hand
+in a right answer, four in ten a mistake, one in twenty a cheat, and one in twenty the exercise as
+they got it.
 """
 
 import argparse
@@ -35,7 +37,9 @@ KINDS = ["right"] * 10 + ["mistake"] * 8 + ["cheat", "untouched"]
 
 
 def hand_in(exercise: str, program: str, path: Path) -> None:
-    """Write the exercise's notebook with this program in its last solution cell, and nothing in the others."""
+    """Write the exercise's notebook with this program in its last solution cell, and nothing in the
+    others.
+    """
     notebook = nbformat.read(current_course().lab(exercise).notebook, as_version=4)
     *others, last = [cell for cell in notebook.cells if cells.role(cell) == "solution"]
     for cell in others:
@@ -45,9 +49,13 @@ def hand_in(exercise: str, program: str, path: Path) -> None:
 
 
 def graded(programs: Mapping[str, tuple[str, str]]) -> tuple[dict[str, Any], float]:
-    """Run `labkit grade` on each student's exercise and program. Returns the grades, and the real seconds it took."""
+    """Run `labkit grade` on each student's exercise and program.
+
+    Returns the grades, and the real seconds it took.
+    """
     with tempfile.TemporaryDirectory() as folder:
-        submissions, out = Path(folder, "submissions"), Path(folder, "out")
+        submissions = Path(folder, "submissions")
+        out = Path(folder, "out")
         submissions.mkdir()
         for student, (exercise, program) in programs.items():
             hand_in(exercise, program, submissions / f"{student}.ipynb")
@@ -56,13 +64,19 @@ def graded(programs: Mapping[str, tuple[str, str]]) -> tuple[dict[str, Any], flo
         began = time.perf_counter()
         subprocess.run(command, check=True, capture_output=True, cwd=ROOT)
         seconds = time.perf_counter() - began
-        grades = {grade["student"]: grade for grade in json.loads((out / "grades.json").read_text())["grades"]}
+        grades = {
+            grade["student"]: grade
+            for grade in json.loads((out / "grades.json").read_text())["grades"]
+        }
     for student, grade in grades.items():
         if student.startswith("right") and (
             grade["status"] != "ok" or any("search" in note for note in grade["notes"])
         ):
             said = "; ".join([grade["message"], *grade["notes"]])
-            print(f"A right answer to {grade['exercise']}, secret {grade['secret']}: {said}", file=sys.stderr)
+            print(
+                f"A right answer to {grade['exercise']}, secret {grade['secret']}: {said}",
+                file=sys.stderr,
+            )
     return grades, seconds
 
 
@@ -75,7 +89,9 @@ def _stop(violation: object) -> None:
 
 
 def first_counterexample(suite: MutationSuite, mutant: str) -> float:
-    """Processor seconds until a part fails, without shrinking; infinite if the mutant gets full marks."""
+    """Processor seconds until a part fails, without shrinking; infinite if the mutant gets full
+    marks.
+    """
     judge = suite.exercise.judge(suite.build(suite.wrong(mutant)), shrinking=0, alert=_stop)
     began = time.process_time()
     with suppress(_Found):
@@ -85,8 +101,14 @@ def first_counterexample(suite: MutationSuite, mutant: str) -> float:
 
 
 def measure(rounds: int, labs: Sequence[str] = ()) -> None:
-    """Print a line for each of these labs (by default all). rounds: how many mutants of each to judge."""
-    print(f"{'lab':<20} {'grading':>8} {'strict':>7} {'search':>7} {'first counterexample':>21} {'bare loop':>14}")
+    """Print a line for each of these labs (by default all).
+
+    rounds: how many mutants of each to judge.
+    """
+    print(
+        f"{'lab':<20} {'grading':>8} {'strict':>7} {'search':>7} {'first counterexample':>21} "
+        f"{'bare loop':>14}"
+    )
     costs = []
     for lab in labs or [lab.name for lab in current_course().labs]:
         suite = MutationSuite.of_lab(lab)
@@ -95,14 +117,24 @@ def measure(rounds: int, labs: Sequence[str] = ()) -> None:
         first = median([first_counterexample(suite, mutant) for mutant in sample] or [math.nan])
         costs.append(grade["cpu"])
         runs = f"{grade['strict_runs']:7} {grade['search_runs']:7}"
-        print(f"{lab:<20} {grade['cpu']:6.1f} s {runs} {first:19.2f} s {pace():4.1f} million/s", flush=True)
-    print(f"Grading a reference answer takes {median(costs):.0f} s in the median lab and {max(costs):.0f} s at most.")
-    print("strict, search: the adversary's runs. First counterexample: the median of a sample of the lab's mutants.")
+        print(
+            f"{lab:<20} {grade['cpu']:6.1f} s {runs} {first:19.2f} s {pace():4.1f} million/s",
+            flush=True,
+        )
+    print(
+        f"Grading a reference answer takes {median(costs):.0f} s in the median lab and "
+        f"{max(costs):.0f} s at most."
+    )
+    print(
+        "strict, search: the adversary's runs. First counterexample: the median of a sample of "
+        "the lab's mutants."
+    )
 
 
 def mixed_class(labs: Sequence[str], size: int) -> dict[str, tuple[str, str]]:
     """Each student's exercise and program. A student's name begins with the kind of program."""
-    draw, programs = random.Random(0), dict[str, tuple[str, str]]()
+    draw = random.Random(0)
+    programs: dict[str, tuple[str, str]] = {}
     for first, lab in enumerate(labs):
         suite = MutationSuite.of_lab(lab)
         choices = {
@@ -123,27 +155,40 @@ def grade_class(labs: Sequence[str], size: int) -> None:
     grades, seconds = graded(mixed_class(labs, size))
     print(f"{'exercise':<20} {'right, median':>14} {'wrong, median':>14} {'slowest':>8}")
     for lab in labs:
-        times = {student: grade["cpu"] for student, grade in grades.items() if grade["exercise"] == lab}
+        times = {
+            student: grade["cpu"] for student, grade in grades.items() if grade["exercise"] == lab
+        }
         right = [cpu for student, cpu in times.items() if student.startswith("right")]
         wrong = [cpu for student, cpu in times.items() if not student.startswith("right")]
         if right and wrong:
-            print(f"{lab:<20} {median(right):12.1f} s {median(wrong):12.1f} s {max(times.values()):6.1f} s")
+            print(
+                f"{lab:<20} {median(right):12.1f} s {median(wrong):12.1f} s "
+                f"{max(times.values()):6.1f} s"
+            )
     statuses = Counter(grade["status"] for grade in grades.values())
-    print(f"{size} submissions in {seconds:.0f} s:", ", ".join(f"{n} {status}" for status, n in statuses.most_common()))
+    print(
+        f"{size} submissions in {seconds:.0f} s:",
+        ", ".join(f"{n} {status}" for status, n in statuses.most_common()),
+    )
     print(f"the bare loop: {fmean([before, pace()]):.1f} million/s")
 
 
 def pace() -> float:
     """Millions of events that the bare loop handles in a second of processor time."""
-    work, began = bare(5, 200_000), time.process_time()
+    work = bare(5, 200_000)
+    began = time.process_time()
     return work() / (time.process_time() - began) / 1e6
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m bench.grading", description=__doc__)
     parser.add_argument("exercises", nargs="*", metavar="LAB", help="default: all")
-    parser.add_argument("--mutants", type=int, default=7, help="mutants to judge in each lab (default 7)")
-    parser.add_argument("--class", dest="size", type=int, metavar="N", help="grade one mixed class of N students")
+    parser.add_argument(
+        "--mutants", type=int, default=7, help="mutants to judge in each lab (default 7)"
+    )
+    parser.add_argument(
+        "--class", dest="size", type=int, metavar="N", help="grade one mixed class of N students"
+    )
     options = parser.parse_args()
     labs = options.exercises or [lab.name for lab in current_course().labs]
     if options.size:

@@ -1,4 +1,6 @@
-"""Histories to be judged, of the shapes that people have: registers, stores, transactions, and timeouts."""
+"""Histories to be judged, of the shapes that people have: registers, stores, transactions, and
+timeouts.
+"""
 
 import random
 from typing import Any
@@ -6,8 +8,12 @@ from typing import Any
 Event = dict[str, Any]
 
 
-def register(operations: int, clients: int, values: int, *, keys: int = 1, seed: int = 1) -> list[Event]:
-    """The events of clients that read, write, and compare and set registers which answer after a random while."""
+def register(
+    operations: int, clients: int, values: int, *, keys: int = 1, seed: int = 1
+) -> list[Event]:
+    """The events of clients that read, write, and compare and set registers which answer after a
+    random while.
+    """
     rng = random.Random(seed)
     state: dict[int, int | None] = dict.fromkeys(range(keys))
     waiting: dict[int, list[Any]] = {}
@@ -17,14 +23,17 @@ def register(operations: int, clients: int, values: int, *, keys: int = 1, seed:
         if process not in waiting:
             if operations:
                 operations -= 1
-                f, key = rng.choice(["read", "read", "write", "cas"]), rng.randrange(keys)
+                f = rng.choice(["read", "read", "write", "cas"])
+                key = rng.randrange(keys)
                 value: Any = {
                     "read": None,
                     "write": rng.randrange(values),
                     "cas": [rng.randrange(values) for _ in "on"],
                 }[f]
                 waiting[process] = [f, key, value, None]
-                events.append({"process": process, "type": "invoke", "f": f, "key": key, "value": value})
+                events.append(
+                    {"process": process, "type": "invoke", "f": f, "key": key, "value": value}
+                )
             continue
         f, key, value, answer = waiting[process]
         if answer is None:
@@ -64,23 +73,29 @@ def appends(transactions: int, clients: int, keys: int, seed: int = 1) -> list[E
 
 
 def store(operations: int, clients: int, keys: int, seed: int = 1) -> list[Event]:
-    """The events of clients of different speed that get, append to and now and then put the strings of a store, all
-    busy all the time: the shape of the histories of 50 clients that Porcupine is tested with."""
+    """The events of clients of different speed that get, append to and now and then put the strings
+    of a store, all busy all the time: the shape of the histories of 50 clients that Porcupine is
+    tested with.
+    """
     rng = random.Random(seed)
     state: dict[str, str] = {}
     waiting: dict[int, list[Any]] = {}
-    speeds, serials = [rng.uniform(0.3, 2) for _ in range(clients)], [0] * clients
+    speeds = [rng.uniform(0.3, 2) for _ in range(clients)]
+    serials = [0] * clients
     events: list[Event] = []
     while operations or waiting:
         (process,) = rng.choices(range(clients), speeds)
         if process not in waiting:
             if operations:
                 operations -= 1
-                f, key = rng.choices(["get", "append", "put"], [47, 47, 6])[0], str(rng.randrange(keys))
+                f = rng.choices(["get", "append", "put"], [47, 47, 6])[0]
+                key = str(rng.randrange(keys))
                 value = None if f == "get" else f"x {process} {serials[process]} y"
                 serials[process] += 1
                 waiting[process] = [f, key, value, False]
-                events.append({"process": process, "type": "invoke", "f": f, "key": key, "value": value})
+                events.append(
+                    {"process": process, "type": "invoke", "f": f, "key": key, "value": value}
+                )
             continue
         f, key, value, done = waiting[process]
         if not done:
@@ -94,10 +109,14 @@ def store(operations: int, clients: int, keys: int, seed: int = 1) -> list[Event
 
 
 def timeouts(operations: int, clients: int, stale: float, seed: int) -> list[Event]:
-    """The events of clients of a register of five values, of which many time out and go on under a new name, as in
-    Jepsen's histories of etcd. stale: how likely a read returns what was there before the last change."""
+    """The events of clients of a register of five values, of which many time out and go on under a
+    new name, as in Jepsen's histories of etcd.
+
+    stale: how likely a read returns what was there before the last change.
+    """
     rng = random.Random(seed)
-    now, old = None, None
+    now = None
+    old = None
     waiting: dict[int, list[Any]] = {}
     names = list(range(clients))
     lost: list[list[Any]] = []
@@ -105,11 +124,13 @@ def timeouts(operations: int, clients: int, stale: float, seed: int) -> list[Eve
 
     def take_effect(request: list[Any]) -> None:
         nonlocal now, old
-        f, value = request[1], request[2]
+        f = request[1]
+        value = request[2]
         if f == "read":
             request[3] = {"type": "ok", "value": old if rng.random() < stale else now}
         elif f == "write" or now == value[0]:
-            old, now = now, value if f == "write" else value[1]
+            old = now
+            now = value if f == "write" else value[1]
             request[3] = {"type": "ok", "value": value}
         else:
             request[3] = {"type": "ok", "value": value, "result": False}
@@ -122,7 +143,11 @@ def timeouts(operations: int, clients: int, stale: float, seed: int) -> list[Eve
             if operations:
                 operations -= 1
                 f = rng.choice(["read", "write", "cas"])
-                value: Any = {"read": None, "write": rng.randrange(5), "cas": [rng.randrange(5), rng.randrange(5)]}[f]
+                value: Any = {
+                    "read": None,
+                    "write": rng.randrange(5),
+                    "cas": [rng.randrange(5), rng.randrange(5)],
+                }[f]
                 waiting[client] = [names[client], f, value, None]
                 events.append({"process": names[client], "type": "invoke", "f": f, "value": value})
             continue

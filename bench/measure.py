@@ -1,7 +1,8 @@
-"""How the benchmarks measure: all that is compared takes turns, and the median of the rounds counts.
+"""How the benchmarks measure: all that is compared takes turns, and the median of the rounds
+counts.
 
-A busy neighbour slows everything down while it lasts. So a figure is compared with another of the same round, and turns
-that are compared closely take about the same time.
+A busy neighbour slows everything down while it lasts. So a figure is compared with another of the
+same round, and turns that are compared closely take about the same time.
 """
 
 import gc
@@ -14,7 +15,9 @@ from typing import TypeVar
 from rich.console import Console
 from rich.table import Table
 
-PATIENCE, ENOUGH = 45, 3  # seconds after which these rounds are enough: make bench ends in time on a busy machine too
+# seconds after which these rounds are enough: make bench ends in time on a busy machine too
+PATIENCE = 45
+ENOUGH = 3
 
 Name = TypeVar("Name")
 Work = Callable[[], int]  # does the work, returns how many messages were delivered
@@ -22,7 +25,10 @@ Work = Callable[[], int]  # does the work, returns how many messages were delive
 
 @dataclass(frozen=True)
 class Way:
-    """One way to exchange messages. `prepare(nodes, messages)` builds it and returns the work, which alone is timed."""
+    """One way to exchange messages.
+
+    `prepare(nodes, messages)` builds it and returns the work, which alone is timed.
+    """
 
     name: str
     prepare: Callable[[int, int], Work]
@@ -37,8 +43,13 @@ def time_once(way: Way, nodes: int, messages: int) -> float:
     return (time.process_time_ns() - start) / delivered
 
 
-def turns(what: str, jobs: Mapping[Name, Callable[[], float]], rounds: int) -> dict[Name, list[float]]:
-    """Do all jobs in turns, and return the figures of each. Prints a dot for each round, in a pipe too."""
+def turns(
+    what: str, jobs: Mapping[Name, Callable[[], float]], rounds: int
+) -> dict[Name, list[float]]:
+    """Do all jobs in turns, and return the figures of each.
+
+    Prints a dot for each round, in a pipe too.
+    """
     print(f"Measuring {what} ", end="", flush=True)
     start = time.perf_counter()
     figures: dict[Name, list[float]] = {name: [] for name in jobs}

@@ -1,4 +1,6 @@
-"""Nodes as processes, over TCP on loopback: what a message and a committed write take, beside peers."""
+"""Nodes as processes, over TCP on loopback: what a message and a committed write take, beside
+peers.
+"""
 
 import asyncio
 import contextlib
@@ -41,11 +43,13 @@ class Flood(Node):
     """n1 keeps tokens under way to the others, who send each one back."""
 
     def start(self) -> Any:
-        self._count, self._going = 0, False
+        self._count = 0
+        self._going = False
 
     @on(Go)
     async def go(self, msg: Go, sender: str) -> Done:
-        self._going, self._count = True, 0
+        self._going = True
+        self._count = 0
         start = time.perf_counter()
         for n in range(WINDOW):
             self.broadcast(Token(n=n))
@@ -77,7 +81,9 @@ class Stored(Message):
 
 
 class Log(Node):
-    """A log that a leader, n1, replicates: a write is committed when it is on the disks of a majority."""
+    """A log that a leader, n1, replicates: a write is committed when it is on the disks of a
+    majority.
+    """
 
     def start(self) -> Any:
         self._length = len(self.disk)
@@ -119,11 +125,21 @@ def nodes(program: str, *, disks: bool) -> Iterator[str]:
     addresses = {f"n{number}": f"127.0.0.1:{port}" for number, port in enumerate(ports, 1)}
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
         for id, address in addresses.items():
-            command = [sys.executable, "-m", "labkit.cli", "node", f"bench.network:{program}", "--id", id]
+            command = [
+                sys.executable,
+                "-m",
+                "labkit.cli",
+                "node",
+                f"bench.network:{program}",
+                "--id",
+                id,
+            ]
             command += ["--listen", address, *(["--data", f"{folder}/{id}"] if disks else [])]
             for peer, where in addresses.items():
                 command += ["--peer", f"{peer}={where}"] if peer != id else []
-            process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+            process = subprocess.Popen(
+                command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+            )
             stack.callback(process.wait)
             stack.callback(process.terminate)
             assert process.stdout is not None
@@ -135,7 +151,9 @@ def nodes(program: str, *, disks: bool) -> Iterator[str]:
 
 def free_ports(count: int) -> list[int]:
     with contextlib.ExitStack() as stack:
-        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        sockets = [
+            stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)
+        ]
         return [taken.getsockname()[1] for taken in sockets]
 
 
@@ -148,9 +166,14 @@ def message_of_labkit() -> float:
 
 
 def message_of_streams() -> float:
-    """The same with nothing but asyncio's streams: 16 bytes there and back, no types, no queues, no trace."""
+    """The same with nothing but asyncio's streams: 16 bytes there and back, no types, no queues, no
+    trace.
+    """
     ports = free_ports(2)
-    servers = [multiprocessing.get_context("spawn").Process(target=serve_echo, args=(port,)) for port in ports]
+    servers = [
+        multiprocessing.get_context("spawn").Process(target=serve_echo, args=(port,))
+        for port in ports
+    ]
     for server in servers:
         server.start()
     try:
@@ -197,7 +220,8 @@ async def _exchange(ports: list[int]) -> float:
     tasks = [asyncio.create_task(play(port)) for port in ports]
     while count < 4 * WINDOW:
         await asyncio.sleep(0.01)
-    start, before = time.perf_counter(), count
+    start = time.perf_counter()
+    before = count
     await asyncio.sleep(SECONDS)
     taken = (time.perf_counter() - start) / (count - before)
     for task in tasks:
@@ -207,7 +231,9 @@ async def _exchange(ports: list[int]) -> float:
 
 
 def commit(disks: bool) -> float:
-    """Milliseconds (the median) for a client's write, until two of three processes have it (on their disks)."""
+    """Milliseconds (the median) for a client's write, until two of three processes have it (on
+    their disks).
+    """
     with nodes("Log", disks=disks) as address, connect(address) as client:
         times = []
         for value in range(WRITES):
@@ -218,13 +244,18 @@ def commit(disks: bool) -> float:
 
 
 def commit_of_pysyncobj() -> float:
-    """The same for PySyncObj, asked in the leader's own process: a hop less. Its journal is a file that it does not
-    sync."""
+    """The same for PySyncObj, asked in the leader's own process: a hop less.
+
+    Its journal is a file that it does not sync.
+    """
     ports = free_ports(3)
     context = multiprocessing.get_context("spawn")
     results: Any = context.Queue()
     with tempfile.TemporaryDirectory() as folder:
-        processes = [context.Process(target=_serve_pysyncobj, args=(n, ports, folder, results)) for n in range(3)]
+        processes = [
+            context.Process(target=_serve_pysyncobj, args=(n, ports, folder, results))
+            for n in range(3)
+        ]
         for process in processes:
             process.start()
         try:
@@ -246,7 +277,11 @@ def _serve_pysyncobj(number: int, ports: list[int], folder: str, results: Any) -
     logging.disable(logging.CRITICAL)
     addresses = [f"127.0.0.1:{port}" for port in ports]
     own = addresses.pop(number)
-    options = {"journalFile": f"{folder}/{number}", "appendEntriesUseBatch": False, "autoTickPeriod": 0.001}
+    options = {
+        "journalFile": f"{folder}/{number}",
+        "appendEntriesUseBatch": False,
+        "autoTickPeriod": 0.001,
+    }
     journal = Journal(own, addresses, SyncObjConf(**options))
     journal.waitReady()
     while True:
@@ -261,7 +296,9 @@ def _serve_pysyncobj(number: int, ports: list[int], folder: str, results: Any) -
 
 
 def one_sync() -> float:
-    """Milliseconds (the median) to append 60 bytes to a file and sync it: what no synced write can beat."""
+    """Milliseconds (the median) to append 60 bytes to a file and sync it: what no synced write can
+    beat.
+    """
     times = []
     with tempfile.NamedTemporaryFile() as file:
         for _ in range(WRITES):
@@ -273,8 +310,16 @@ def one_sync() -> float:
 
 
 PAIRS = {
-    "a message through n1, 3 processes, µs": (message_of_labkit, "asyncio streams", message_of_streams),
-    "a write that 2 of 3 have, not synced, ms": (partial(commit, False), "PySyncObj", commit_of_pysyncobj),
+    "a message through n1, 3 processes, µs": (
+        message_of_labkit,
+        "asyncio streams",
+        message_of_streams,
+    ),
+    "a write that 2 of 3 have, not synced, ms": (
+        partial(commit, False),
+        "PySyncObj",
+        commit_of_pysyncobj,
+    ),
     "a write on 2 of 3 disks, synced, ms": (partial(commit, True), "one append and sync", one_sync),
 }
 
@@ -283,7 +328,8 @@ def measure(rounds: int) -> None:
     """Print each figure of labkit's beside its peer's."""
     jobs = {}
     for name, (mine, peer, theirs) in PAIRS.items():
-        jobs[name], jobs[peer] = mine, theirs
+        jobs[name] = mine
+        jobs[peer] = theirs
     taken = turns("real processes over TCP", jobs, min(rounds, 3))  # a turn starts 14 processes
     show(
         "Real processes over TCP, in wall time",

@@ -1,7 +1,9 @@
-"""The exchange without labkit: a bare heap loop, SimPy, and asyncio on another loop with virtual time.
+"""The exchange without labkit: a bare heap loop, SimPy, and asyncio on another loop with virtual
+time.
 
-The exchange: every node sends one token to its neighbour, and whoever gets a token sends it back. A token flies for 5
-to 25 virtual milliseconds. So as many messages are under way as there are nodes, and nothing but messages happens.
+The exchange: every node sends one token to its neighbour, and whoever gets a token sends it back. A
+token flies for 5 to 25 virtual milliseconds. So as many messages are under way as there are nodes,
+and nothing but messages happens.
 """
 
 import asyncio
@@ -16,14 +18,19 @@ import simpy
 
 from bench.measure import Way, Work
 
-SHORTEST, LONGEST = 0.005, 0.025
+SHORTEST = 0.005
+LONGEST = 0.025
 MEAN = (SHORTEST + LONGEST) / 2
 
 
 def bare(nodes: int, messages: int) -> Work:
-    """The floor: a heap of (time, number, callback, argument), with constant latencies and no garbage collection."""
+    """The floor: a heap of (time, number, callback, argument), with constant latencies and no
+    garbage collection.
+    """
     heap: list[tuple[float, int, Callable[[Any], None], Any]] = []
-    number, now, delivered = 0, 0.0, 0
+    number = 0
+    now = 0.0
+    delivered = 0
 
     def arrive(message: tuple[int, int]) -> None:
         nonlocal number, delivered
@@ -50,7 +57,9 @@ def bare(nodes: int, messages: int) -> Work:
 
 def simpy_callbacks(nodes: int, messages: int) -> Work:
     """SimPy's leanest way: a Timeout for each message, with a callback."""
-    environment, draw, delivered = simpy.Environment(), random.Random(1).uniform, 0
+    environment = simpy.Environment()
+    draw = random.Random(1).uniform
+    delivered = 0
 
     def send(source: int, target: int) -> None:
         flight = environment.timeout(draw(SHORTEST, LONGEST), (source, target))
@@ -68,8 +77,12 @@ def simpy_callbacks(nodes: int, messages: int) -> Work:
 
 
 def simpy_processes(nodes: int, messages: int) -> Work:
-    """SimPy as its guide teaches it: a process and a Store for each node, a process for each message in flight."""
-    environment, draw, delivered = simpy.Environment(), random.Random(1).uniform, 0
+    """SimPy as its guide teaches it: a process and a Store for each node, a process for each
+    message in flight.
+    """
+    environment = simpy.Environment()
+    draw = random.Random(1).uniform
+    delivered = 0
     inboxes = [simpy.Store(environment) for _ in range(nodes)]
 
     def flight(source: int, target: int) -> Any:

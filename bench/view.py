@@ -1,8 +1,10 @@
-"""`python -m bench.view`: how quick the picture is in headless Chromium: frames a second, opening, scrubbing, pages.
+"""`python -m bench.view`: how quick the picture is in headless Chromium: frames a second, opening,
+scrubbing, pages.
 
-There is no graphics card where this runs, so the frame rates are lower bounds. A run is played by the same frontend as
-in a notebook; the kernel is a list of events that answers at once, so what is measured is the page. Frame rates tell of
-the machine and of what else runs on it; the main thread's own time for a frame tells of the frontend.
+There is no graphics card where this runs, so the frame rates are lower bounds. A run is played by
+the same frontend as in a notebook; the kernel is a list of events that answers at once, so what is
+measured is the page. Frame rates tell of the machine and of what else runs on it; the main thread's
+own time for a frame tells of the frontend.
 """
 
 import argparse
@@ -67,7 +69,9 @@ def gossip(nodes: int, events: int, kind: type[Gossip] | None = None) -> dict[st
 
 
 def crowded(rate: int) -> type[Gossip]:
-    """Gossip with so many events in a real second, played so slowly that a message flies for half a second."""
+    """Gossip with so many events in a real second, played so slowly that a message flies for half a
+    second.
+    """
     rounds = 4.9  # events that come of one call of `tell`
 
     class Busy(Gossip):
@@ -116,7 +120,9 @@ def frames(page: Page) -> dict[str, float]:
     session.send("Performance.enable", {"timeDomain": "threadTicks"})
 
     def busy() -> float:
-        metrics = {one["name"]: one["value"] for one in session.send("Performance.getMetrics")["metrics"]}
+        metrics = {
+            one["name"]: one["value"] for one in session.send("Performance.getMetrics")["metrics"]
+        }
         return float(metrics["TaskDuration"])
 
     before = busy()
@@ -149,7 +155,9 @@ def opened(browser: Browser, file: Path) -> tuple[Page, float]:
     return page, page.evaluate("window.drawnAt")
 
 
-def recorded(browser: Browser, views: list[str] | None, document: dict[str, Any], folder: Path) -> dict[str, float]:
+def recorded(
+    browser: Browser, views: list[str] | None, document: dict[str, Any], folder: Path
+) -> dict[str, float]:
     """Size, opening and scrubbing of a recording, and the frame rate while it plays."""
     file = Replay(document, at=document["now"] / 2, views=views).save(folder / "run.html")
     page, drawn = opened(browser, file)

@@ -27,14 +27,20 @@ class ClientHost(Protocol):
 
 
 class Operation:
-    """The `number`th `request` of a `client`, sent to the node `to`. `reply` is None until one arrives.
+    """The `number`th `request` of a `client`, sent to the node `to`.
 
-    `invoked` and `completed` are virtual seconds. `outcome` is "pending", "ok", or "info": the request timed out, and
-    may or may not have taken effect.
+    `reply` is None until one arrives.
+
+    `invoked` and `completed` are virtual seconds. `outcome` is "pending", "ok", or "info": the
+    request timed out, and may or may not have taken effect.
     """
 
     def __init__(self, client: str, number: int, to: str, request: Message, invoked: float):
-        self.client, self.number, self.to, self.request, self.invoked = client, number, to, request, invoked
+        self.client = client
+        self.number = number
+        self.to = to
+        self.request = request
+        self.invoked = invoked
         self.completed: float | None = None
         self.outcome = "pending"
         self.reply: Any = None
@@ -42,7 +48,10 @@ class Operation:
     def __repr__(self) -> str:
         end = "" if self.completed is None else f" at {self.completed:g} s"
         answer = f" {self.reply!r}" if self.outcome == "ok" else ""
-        return f"<{self.client} -> {self.to} at {self.invoked:g} s: {self.request!r}: {self.outcome}{answer}{end}>"
+        return (
+            f"<{self.client} -> {self.to} at {self.invoked:g} s: {self.request!r}: "
+            f"{self.outcome}{answer}{end}>"
+        )
 
 
 class ClientNode(Node):
@@ -50,25 +59,29 @@ class ClientNode(Node):
 
 
 class Client:
-    """A client of a cluster, with an id such as "c1". It is not a peer of any node, and partitions do not affect it.
+    """A client of a cluster, with an id such as "c1". It is not a peer of any node, and partitions
+    do not affect it.
 
     A client has at most one pending request. Use several clients for concurrent requests.
     """
 
     def __init__(self, cluster: ClientHost, id: str):
-        self.id, self._cluster = id, cluster
+        self.id = id
+        self._cluster = cluster
         self.operations: list[Operation] = []
         self._pending: Operation | None = None
 
     def invoke(self, to: str, msg: Message, *, timeout: float | None = 1.0) -> Operation:
-        """Send the request `msg` to the node `to`, and return its `Operation`, which completes as the cluster runs.
+        """Send the request `msg` to the node `to`, and return its `Operation`, which completes as
+        the cluster runs.
 
-        timeout: in virtual seconds, or None for no limit. Raises UnknownNode, or LabkitError if a request is pending.
+        timeout: in virtual seconds, or None for no limit. Raises UnknownNode, or LabkitError if a
+        request is pending.
         """
         if self._pending is not None:
             raise LabkitError(
-                f"{self.id} is still waiting for a reply from {self._pending.to}; run the cluster for longer, or use "
-                "another client"
+                f"{self.id} is still waiting for a reply from {self._pending.to}; run the cluster "
+                "for longer, or use another client"
             )
         self._cluster.check_id(to)
         self._cluster.remember("invoke", self.id, to, msg, timeout)
@@ -98,21 +111,26 @@ class Client:
             self._pending = None
 
     def call(self, to: str, msg: Message, *, timeout: float = 1.0) -> Any:
-        """Send the request `msg` to the node `to`, run the cluster until the reply arrives, and return the reply.
+        """Send the request `msg` to the node `to`, run the cluster until the reply arrives, and
+        return the reply.
 
-        Raises TimeoutError after `timeout` virtual seconds: the outcome is then unknown. Raises RemoteError if the
-        reply is an `Error`, and otherwise what `invoke` raises.
+        Raises TimeoutError after `timeout` virtual seconds: the outcome is then unknown. Raises
+        RemoteError if the reply is an `Error`, and otherwise what `invoke` raises.
         """
         operation = self.invoke(to, msg, timeout=timeout)
         self._cluster.run(until=lambda _: operation.outcome != "pending", limit=timeout * 2 + 1)
         if operation.outcome != "ok":
-            raise TimeoutError(f"{to} did not answer {self.id}'s {type(msg).__name__} within {timeout:g} s")
+            raise TimeoutError(
+                f"{to} did not answer {self.id}'s {type(msg).__name__} within {timeout:g} s"
+            )
         if isinstance(operation.reply, Error):
             raise RemoteError(operation.reply.code, operation.reply.text)
         return operation.reply
 
     def _record(self, operation: Operation, kind: str, data: Any) -> None:
-        self._cluster.network.record((self._cluster.now, kind, self.id, operation.to, operation.number, None, data))
+        self._cluster.network.record(
+            (self._cluster.now, kind, self.id, operation.to, operation.number, None, data)
+        )
 
     def __repr__(self) -> str:
         return f"<Client {self.id}: {len(self.operations)} operations>"

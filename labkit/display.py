@@ -1,11 +1,14 @@
-"""Static notebook output: the light and dark colours, the style sheet, and the `Displayable` base class."""
+"""Static notebook output: the light and dark colours, the style sheet, and the `Displayable` base
+class.
+"""
 
 from __future__ import annotations
 
 import importlib
 from typing import Any
 
-# Each colour: its variable, its value on a light page and on a dark one. After Okabe and Ito, "Color Universal Design".
+# Each colour: its variable, its value on a light page and on a dark one. After Okabe and Ito,
+# "Color Universal Design".
 COLOURS = {
     "text": ("t", "#1c2026", "#e8eaed"),
     "muted": ("m", "#5d6570", "#9aa4af"),
@@ -22,7 +25,8 @@ _LIGHT = ";".join(f"--{variable}:{light}" for variable, light, _ in COLOURS.valu
 _DARK = ";".join(f"--{variable}:{dark}" for variable, _, dark in COLOURS.values())
 SVG_STYLE = f"<style>svg{{{_LIGHT}}}@media(prefers-color-scheme:dark){{svg{{{_DARK}}}}}</style>"
 
-# A picture stands in an <img>, which an untrusted notebook shows too; there it follows the img's colour scheme.
+# A picture stands in an <img>, which an untrusted notebook shows too; there it follows the img's
+# colour scheme.
 _STYLE = """
 :is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report,.labkit-result){font:14px/1.5 system-ui,sans-serif;
   max-width:60rem}
@@ -67,17 +71,23 @@ STYLE = " ".join(_STYLE.split())
 
 
 def ink(**colours: str) -> str:
-    """SVG attributes for theme colours, as in `ink(fill="page", stroke="blue")`. Without CSS, the light ones apply."""
+    """SVG attributes for theme colours, as in `ink(fill="page", stroke="blue")`.
+
+    Without CSS, the light ones apply.
+    """
     attributes = " ".join(f'{name}="{COLOURS[colour][1]}"' for name, colour in colours.items())
-    style = ";".join(f"{name}:var(--{COLOURS[c][0]},{COLOURS[c][1]})" for name, c in colours.items())
+    style = ";".join(
+        f"{name}:var(--{COLOURS[c][0]},{COLOURS[c][1]})" for name, c in colours.items()
+    )
     return f'{attributes} style="{style}"'
 
 
 def renderer(module: str) -> Any:
     """The module `labkit.view.<module>`, looked up by name at display time.
 
-    A notebook asks a value to display itself, but the renderers depend on the types of those values. This late
-    binding lets the lower layers be imported and type-checked without `labkit.view`.
+    A notebook asks a value to display itself, but the renderers depend on the types of those
+    values. This late binding lets the lower layers be imported and type-checked without
+    `labkit.view`.
     """
     return importlib.import_module(f"labkit.view.{module}")
 
@@ -95,7 +105,10 @@ class Displayable:
 
 
 def bundle(thing: Any) -> dict[str, str]:
-    """Render `thing` as a MIME bundle. Never raises: if rendering fails, it falls back to text, then to `repr`."""
+    """Render `thing` as a MIME bundle.
+
+    Never raises: if rendering fails, it falls back to text, then to `repr`.
+    """
     made: dict[str, str] = {}
     for mime, form in (("text/plain", "text"), ("text/html", "html")):
         try:
@@ -115,7 +128,8 @@ class Card:
     """HTML for a cell, with its text for a terminal."""
 
     def __init__(self, html: str, text: str):
-        self.html, self.text = html, text
+        self.html = html
+        self.text = text
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
         return {"text/html": self.html, "text/plain": self.text}

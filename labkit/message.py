@@ -1,7 +1,7 @@
 """Messages: the values that nodes send to one another.
 
-A message is frozen and is passed by value, so the receiver never shares a mutable object with the sender. `send`
-rejects a message that cannot be encoded, and names the field.
+A message is frozen and is passed by value, so the receiver never shares a mutable object with the
+sender. `send` rejects a message that cannot be encoded, and names the field.
 """
 
 from __future__ import annotations
@@ -29,17 +29,19 @@ class Message(msgspec.Struct, frozen=True, gc=False, tag_field="$", tag=True):
             n: int
             note: str = ""
 
-    Fields may be numbers, strings, bytes, booleans, None, lists, tuples, dicts, sets, enums and other messages,
-    nested to any depth. Declare them exactly (`list[Entry]`, `tuple[int, str]`, not a bare `list` that holds tuples),
-    because the receiver gets the declared type. Messages are immutable and compare by value.
+    Fields may be numbers, strings, bytes, booleans, None, lists, tuples, dicts, sets, enums and
+    other messages, nested to any depth. Declare them exactly (`list[Entry]`, `tuple[int, str]`, not
+    a bare `list` that holds tuples), because the receiver gets the declared type. Messages are
+    immutable and compare by value.
     """
 
 
 class Signed(Message, kw_only=True):
     """A message that can carry a digital signature. Subclass it, as you would `Message`.
 
-    `Node.sign` fills in `signer` and `signature`, and any node can check them with `Node.verify`, whoever forwarded the
-    message. Nothing is verified automatically: until it is, `signer` is only a claim.
+    `Node.sign` fills in `signer` and `signature`, and any node can check them with `Node.verify`,
+    whoever forwarded the message. Nothing is verified automatically: until it is, `signer` is only
+    a claim.
     """
 
     signer: str = ""
@@ -49,8 +51,9 @@ class Signed(Message, kw_only=True):
 class Error(Message):
     """An error reply. When a handler returns it, the sender's `call` raises RemoteError.
 
-    The codes are Maelstrom's: 10 not supported, 11 temporarily unavailable, 13 crash (outcome unknown), 14 abort, 20
-    key does not exist, 22 precondition failed, 30 transaction conflict. Use 1000 and above for your own.
+    The codes are Maelstrom's: 10 not supported, 11 temporarily unavailable, 13 crash (outcome
+    unknown), 14 abort, 20 key does not exist, 22 precondition failed, 30 transaction conflict. Use
+    1000 and above for your own.
     """
 
     code: int
@@ -60,7 +63,8 @@ class Error(Message):
 def by_value(message: Any) -> Any:
     """Return a copy of the message, or the message itself if all its fields are immutable scalars.
 
-    Raises MessageError, naming the field, if a field cannot be encoded or is not of its declared type.
+    Raises MessageError, naming the field, if a field cannot be encoded or is not of its declared
+    type.
     """
     return message if is_flat[type(message)](message) else _copy(message)
 
@@ -72,7 +76,9 @@ def another(message: Any) -> Any:
 
 
 class _FlatnessTests(dict[type, Callable[[Any], bool]]):
-    """Maps a message class to a test of whether all fields of a message are scalars of their declared types."""
+    """Maps a message class to a test of whether all fields of a message are scalars of their
+    declared types.
+    """
 
     def __missing__(self, kind: type) -> Callable[[Any], bool]:
         test = self[kind] = _prepare(kind)
@@ -95,7 +101,8 @@ def _prepare(kind: type) -> Callable[[Any], bool]:
         _decoders[kind] = msgspec.msgpack.Decoder(kind).decode
     except (NameError, TypeError) as error:
         raise MessageError(f"the declaration of {kind.__name__} cannot be used: {error}") from error
-    tests, names = [], {}
+    tests = []
+    names = {}
     for index, field in enumerate(kind.__struct_fields__):
         allowed = _scalars_of(hints.get(field))
         if not allowed:
@@ -107,7 +114,9 @@ def _prepare(kind: type) -> Callable[[Any], bool]:
             if allowed == (sized,):
                 tests.append(test.format(f"m.{field}"))
             elif sized in allowed:
-                tests.append(f"(type(m.{field}) is not {sized.__name__} or {test.format(f'm.{field}')})")
+                tests.append(
+                    f"(type(m.{field}) is not {sized.__name__} or {test.format(f'm.{field}')})"
+                )
     return eval(f"lambda m: {' and '.join(tests) or 'True'}", names)  # type: ignore[no-any-return]
 
 
@@ -132,16 +141,18 @@ def _copy(message: Message) -> Message:
         raise MessageError(_explain(message, error)) from None
     if len(data) > LARGEST:
         raise MessageError(
-            f"{kind.__name__} is too large: {len(data):,} bytes, but a message may have at most {LARGEST:,}; send the "
-            "data in parts"
+            f"{kind.__name__} is too large: {len(data):,} bytes, but a message may have at most "
+            f"{LARGEST:,}; send the data in parts"
         )
     if copy != message:
         for field in kind.__struct_fields__:
-            sent, got = getattr(message, field), getattr(copy, field)
+            sent = getattr(message, field)
+            got = getattr(copy, field)
             if sent != got and sent == sent:
                 raise MessageError(
-                    f"{kind.__name__}.{field} would arrive changed: sent {sent!r}, received {got!r}. "
-                    "Declare the field's exact type (for example list[tuple[int, str]]), or send plain lists and dicts"
+                    f"{kind.__name__}.{field} would arrive changed: sent {sent!r}, received "
+                    f"{got!r}. Declare the field's exact type (for example list[tuple[int, "
+                    "str]]), or send plain lists and dicts"
                 )
     return copy
 
@@ -156,11 +167,15 @@ def _explain(message: Message, error: Exception) -> str:
             data = _encode(value)
         except Exception as cause:
             return (
-                f"{kind.__name__}.{field} cannot be sent: {cause}. A message can contain only data: numbers, strings, "
-                f"lists, dicts and other messages (the field holds a {type(value).__name__})"
+                f"{kind.__name__}.{field} cannot be sent: {cause}. A message can contain only "
+                "data: numbers, strings, lists, dicts and other messages (the field holds a "
+                f"{type(value).__name__})"
             )
         try:
             msgspec.msgpack.decode(data, type=hints[field])
         except Exception as cause:
-            return f"{kind.__name__}.{field} does not match its declared type: {cause} (it holds {value!r})"
+            return (
+                f"{kind.__name__}.{field} does not match its declared type: {cause} (it holds "
+                f"{value!r})"
+            )
     return f"{kind.__name__} cannot be sent: {error}"

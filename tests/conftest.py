@@ -1,6 +1,8 @@
-"""Fixtures that all tests share: a browser, a page in it, a JupyterLab; and the settings of hypothesis.
+"""Fixtures that all tests share: a browser, a page in it, a JupyterLab; and the settings of
+hypothesis.
 
-The browser and the server last for the session and are shared, so the tests that use them run in one xdist group.
+The browser and the server last for the session and are shared, so the tests that use them run in
+one xdist group.
 """
 
 import os
@@ -19,7 +21,8 @@ from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
 from tests.harness.lab import LAB_NOISE, Lab, LabServer
 from tests.harness.loops import no_running_loop
 
-# A shell has the tests that it runs in the background ignore Ctrl-C, and so would all that they start.
+# A shell has the tests that it runs in the background ignore Ctrl-C, and so would all that they
+# start.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # Tests use the stock course wherever they run, unless they choose another one.
@@ -32,13 +35,17 @@ os.environ["LABKIT_RECORDINGS"] = "1"  # no notebook starts a real database
 IN_CI = os.environ.get("CI", "").lower() in {"1", "true", "yes"}
 
 settings.register_profile("default", deadline=None)
-settings.register_profile("ci", parent=settings.get_profile("default"), derandomize=True, print_blob=True)
+settings.register_profile(
+    "ci", parent=settings.get_profile("default"), derandomize=True, print_blob=True
+)
 settings.load_profile("ci" if IN_CI else "default")
 expect.set_options(timeout=60_000)  # what a page comes to, it may come to late on a busy machine
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark the tests by the fixtures they use, and keep those that share a browser together under xdist."""
+    """Mark the tests by the fixtures they use, and keep those that share a browser together under
+    xdist.
+    """
     for item in items:
         fixtures = set(getattr(item, "fixturenames", ()))
         if "lab" in fixtures:
@@ -58,7 +65,9 @@ def _stock_course_afterwards() -> Iterator[None]:
 @pytest.fixture(autouse=True)
 def _own_progress(tmp_path_factory: pytest.TempPathFactory) -> None:
     """Each test starts without a learner's progress, and leaves none in the checkout."""
-    os.environ["LABKIT_PROGRESS"] = str(tmp_path_factory.getbasetemp() / "progress" / uuid.uuid4().hex)
+    os.environ["LABKIT_PROGRESS"] = str(
+        tmp_path_factory.getbasetemp() / "progress" / uuid.uuid4().hex
+    )
 
 
 @pytest.fixture(autouse=True)
@@ -91,7 +100,10 @@ def browser(chromium_path: str) -> Iterator[Browser]:
 
 @pytest.fixture
 def guard() -> Iterator[PageGuard]:
-    """What the pages of this test did wrong; `guard.allow(pattern)` forgives. Checked when the test has ended."""
+    """What the pages of this test did wrong; `guard.allow(pattern)` forgives.
+
+    Checked when the test has ended.
+    """
     guard = PageGuard()
     yield guard
     guard.check()
@@ -119,7 +131,9 @@ def lab_server(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> It
 
 @pytest.fixture
 def lab(lab_server: LabServer, browser: Browser, guard: PageGuard) -> Iterator[Lab]:
-    """JupyterLab: `lab.open(path)` gives a page with the notebook, `lab.run_all(page)`, `lab.wait_idle(page)`."""
+    """JupyterLab: `lab.open(path)` gives a page with the notebook, `lab.run_all(page)`,
+    `lab.wait_idle(page)`.
+    """
     for pattern in LAB_NOISE:
         guard.allow(pattern)
     context = browser.new_context()

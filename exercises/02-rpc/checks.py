@@ -1,5 +1,8 @@
-"""Checks for the RPC lab: a store that executes each request once. It needs retries and saved replies (Birrell and
-Nelson 1984, section 3), and request ids, acknowledgements and durable completion records (Lee et al. 2015)."""
+"""Checks for the RPC lab: a store that executes each request once.
+
+It needs retries and saved replies (Birrell and Nelson 1984, section 3), and request ids,
+acknowledgements and durable completion records (Lee et al. 2015).
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,15 @@ from labkit.authoring import (
 )
 
 from .diagnose import SERVER
-from .rules import PROGRESS, all_replied, bounded_state, correct_replies, linearizability, message_rate, progress
+from .rules import (
+    PROGRESS,
+    all_replied,
+    bounded_state,
+    correct_replies,
+    linearizability,
+    message_rate,
+    progress,
+)
 
 USERS = ("ann", "bob", "eve", "joe")
 ROLES = {SERVER: "Server", "client1": "Client", "client2": "Client"}
@@ -35,19 +46,28 @@ LATE = 60.0  # seconds by which a copy of a request is late
 
 MODEL = SystemModel(
     clusters=(ROLES, ROLES, ROLES | {"client3": "Client"}),
-    faults=(Crashes(), NodeLoss(of=("Client",)), Partitions(), MessageLoss(), Duplicates(), Delays()),
+    faults=(
+        Crashes(),
+        NodeLoss(of=("Client",)),
+        Partitions(),
+        MessageLoss(),
+        Duplicates(),
+        Delays(),
+    ),
     asynchronous=True,
     leader=lambda s: SERVER,
     assumptions=(
         "Messages between a user and a client are never lost, duplicated or delayed.",
-        f"When the faults end, each request must be answered within {PROGRESS:g} s, unless its client has crashed.",
+        f"When the faults end, each request must be answered within {PROGRESS:g} s, unless its "
+        "client has crashed.",
         message_rate.statement,
         bounded_state.statement,
     ),
 )
 
-# The requests of the parts that have no Client: client, number, command and key. A client has one pending request at a
-# time, so any design must give the same answers. Only writes are repeated, because a read may be executed again.
+# The requests of the parts that have no Client: client, number, command and key. A client has one
+# pending request at a time, so any design must give the same answers. Only writes are repeated,
+# because a read may be executed again.
 SCRIPT = (
     ("client1", 1, "Get", "x"),
     ("client1", 2, "Put", "x"),
@@ -69,12 +89,24 @@ def _send(s: Scenario, client: str, number: int, kind: str, key: str, timeout: f
     word = f"{s.rng(client).choice(WORDS[client])}{number} "
     replied = s.sends("Reply", lambda reply: reply.receiver == client)
     command = s.message(kind, key=key, **({} if kind == "Get" else {"value": word}))
-    s.call(client, SERVER, "Request", timeout=timeout, client=client, number=number, command=command, done=number - 1)
+    s.call(
+        client,
+        SERVER,
+        "Request",
+        timeout=timeout,
+        client=client,
+        number=number,
+        command=command,
+        done=number - 1,
+    )
     return bool(replied())
 
 
 def _complete(s: Scenario, client: str, number: int, kind: str, key: str) -> bool:
-    """Retry a request until it has a reply, and return whether it got one. A late duplicate needs none."""
+    """Retry a request until it has a reply, and return whether it got one.
+
+    A late duplicate needs none.
+    """
     late = any(one.request.number > number for one in s.cluster.client(client).operations)  # type: ignore[attr-defined]
     return any(_send(s, client, number, kind, key, PROGRESS / 2) or late for _ in range(2))
 
@@ -89,39 +121,59 @@ def direct_requests(s: Scenario) -> None:
 
 @scenario
 def server_crashes(s: Scenario) -> None:
-    """The server restarts after each request. Then it crashes in the middle of requests, which are retried."""
+    """The server restarts after each request.
+
+    Then it crashes in the middle of requests, which are retried.
+    """
     for request in SCRIPT:
         if not _complete(s, *request):
             return
         s.restart(SERVER)
-    for number, (event, count) in enumerate((("write", 1), ("write", 2), ("write", 3), ("send", 1)), 6):
+    for number, (event, count) in enumerate(
+        (("write", 1), ("write", 2), ("write", 3), ("send", 1)), 6
+    ):
         s.crash_at(SERVER, event, count, within=0.2)
         _send(s, "client1", number, "Append", "x", timeout=0.2)
         s.wait(0.21)
         s.restart(SERVER)
-        if not (_complete(s, "client1", number, "Append", "x") and _complete(s, "client2", number - 1, "Get", "x")):
+        if not (
+            _complete(s, "client1", number, "Append", "x")
+            and _complete(s, "client2", number - 1, "Get", "x")
+        ):
             return
 
 
-def start_users(s: Scenario, seconds: float, keys: str, number: int = 4, **options: Any) -> list[Process]:
+def start_users(
+    s: Scenario, seconds: float, keys: str, number: int = 4, **options: Any
+) -> list[Process]:
     """Start users who send requests to any client for so many seconds."""
     user = partial(key_value.client, s, to=s.nodes("Client"), keys=keys, **options)
-    return s.spawn(*(key_value.reconnecting(s, name, user, s.now + seconds) for name in USERS[:number]))
+    return s.spawn(
+        *(key_value.reconnecting(s, name, user, s.now + seconds) for name in USERS[:number])
+    )
 
 
 def read_back(s: Scenario, users: Sequence[Process], keys: str) -> None:
-    """End the faults, wait for the pending replies, lose a client for good, and read all keys through another."""
+    """End the faults, wait for the pending replies, lose a client for good, and read all keys
+    through another.
+    """
     s.repair()
     if s.join(users, LONGEST):
         clients = s.running("Client")
         if not s.lost and len(clients) > 1:
             s.crash(clients.pop(s.cluster.seed % len(clients)))
-        s.join(s.spawn(*(key_value.read_all(s, "zoe", client, keys) for client in clients[:1])), LONGEST)
+        s.join(
+            s.spawn(*(key_value.read_all(s, "zoe", client, keys) for client in clients[:1])),
+            LONGEST,
+        )
 
 
 @scenario
 def losses(s: Scenario) -> None:
-    """One user, whose requests are safe to repeat. Messages are lost; later, all are, for several seconds."""
+    """One user, whose requests are safe to repeat.
+
+    Messages are lost; later, all are, for several seconds.
+    """
     users = start_users(s, 5.0, "xy", 1, mix=("Put", "Get"))
     s.cluster.link(loss=0.3, clients=False)
     s.wait(4.0)
@@ -137,7 +189,10 @@ def losses(s: Scenario) -> None:
 
 @scenario
 def duplicates(s: Scenario) -> None:
-    """Messages are lost and duplicated. First, a user appends the same value twice, and means it."""
+    """Messages are lost and duplicated.
+
+    First, a user appends the same value twice, and means it.
+    """
     for _ in range(2):
         s.call("ann", "client1", "Append", key="x", value="again ", timeout=LONGEST)
     users = start_users(s, 3.0, "x", 2, mix=("Append", "Append", "Get"))
@@ -171,10 +226,14 @@ def reordering(s: Scenario) -> None:
 
 
 def _lose_replies(s: Scenario, seconds: float) -> None:
-    """Lose all replies to one request for a while, so that many later requests of its client finish first."""
+    """Lose all replies to one request for a while, so that many later requests of its client finish
+    first.
+    """
     end = s.now + seconds
     s.invoke("max", "client1", "Append", key="z", value="slow ", timeout=60.0)
-    while s.wait_until(s.sends(where=lambda one: one.sender == SERVER and "slow" in repr(one.message)), end - s.now):
+    while s.wait_until(
+        s.sends(where=lambda one: one.sender == SERVER and "slow" in repr(one.message)), end - s.now
+    ):
         for one in reversed(in_flight(s.cluster.network)):
             if one.sender == SERVER and "slow" in repr(one.envelope.message):
                 s.cluster.drop(*one[:4])
@@ -187,7 +246,9 @@ def crashes(s: Scenario) -> None:
     s.cluster.link(loss=0.1, duplicate=0.2, clients=False)
     while s.now < 3.0:
         s.wait(0.15, 0.4)
-        s.crash_at(SERVER, s.random.choice(["write", "write", "send"]), s.random.randint(1, 4), within=0.2)
+        s.crash_at(
+            SERVER, s.random.choice(["write", "write", "send"]), s.random.randint(1, 4), within=0.2
+        )
         s.wait(0.21)
         s.restart(SERVER, s.random.choice([None, None, *s.nodes("Client")]))
     read_back(s, users, "xy")
@@ -196,9 +257,13 @@ def crashes(s: Scenario) -> None:
 
 
 def _old_request(s: Scenario) -> None:
-    """The server restarts while a request is pending, and many later ones of its client have been answered."""
+    """The server restarts while a request is pending, and many later ones of its client have been
+    answered.
+    """
     s.repair()
-    users = s.spawn(*(key_value.client(s, name, ["client1"], "v", pause=0.0) for name in ("kim", "lou", "pam")))
+    users = s.spawn(
+        *(key_value.client(s, name, ["client1"], "v", pause=0.0) for name in ("kim", "lou", "pam"))
+    )
     _lose_replies(s, 1.5)
     s.stop(users)
     s.restart(SERVER)
@@ -212,14 +277,18 @@ def _all_answered(s: Scenario, asked: Sequence[Any]) -> bool:
 
 @scenario
 def long_run(s: Scenario) -> None:
-    """Hundreds of requests, four at a time. Every node restarts now and then, so memory is no place to hide state."""
+    """Hundreds of requests, four at a time.
+
+    Every node restarts now and then, so memory is no place to hide state.
+    """
     disturb = partial(s.cluster.link, duplicate=0.1, reorder=0.1, clients=False)
     disturb()
     for turn in range(150):
         asked = []
         for name, client in zip(USERS, 2 * s.nodes("Client"), strict=True):
             value = {"value": f"{name}{turn} "} if s.random.random() < 0.5 else {}
-            kind, key = s.random.choice(["Put", "Put", "Append"]) if value else "Get", s.random.choice("wxyz")
+            kind = s.random.choice(["Put", "Put", "Append"]) if value else "Get"
+            key = s.random.choice("wxyz")
             asked.append(s.invoke(s.idle_client(), client, kind, key=key, timeout=60.0, **value))
         if turn % 15 == 7:
             s.wait(0.03)
@@ -235,8 +304,11 @@ def long_run(s: Scenario) -> None:
 
 @scenario
 def adversary(s: Scenario) -> None:
-    seconds, keys = s.random.choice([1.0, 2.0, 3.0]), s.random.choice(["x", "xy"])
-    users = start_users(s, seconds, keys, s.random.randint(2, 4), pause=s.random.choice([0.02, 0.15, 0.4]))
+    seconds = s.random.choice([1.0, 2.0, 3.0])
+    keys = s.random.choice(["x", "xy"])
+    users = start_users(
+        s, seconds, keys, s.random.randint(2, 4), pause=s.random.choice([0.02, 0.15, 0.4])
+    )
     s.attack(MODEL, seconds)
     read_back(s, users, keys)
 
@@ -244,22 +316,72 @@ def adversary(s: Scenario) -> None:
 RULES = (linearizability, progress)
 
 exercise = Exercise(
-    "A key-value store that executes each request exactly once", ("Server", "Client", "StoreNode"),
+    "A key-value store that executes each request exactly once",
+    ("Server", "Client", "StoreNode"),
     (
-        Part("store", "The store executes each request once", 1, direct_requests, (correct_replies, all_replied),
-             roles={SERVER: "StoreNode"}, defended=False, runs=2),
-        Part("server", "The server's state survives a crash", 1, server_crashes, (correct_replies, all_replied),
-             roles={SERVER: "Server"}, defended=False, runs=2),
-        Part("retries", "Every request is answered despite lost messages", 1.5, losses, (*RULES, message_rate),
-             roles=ROLES),
-        Part("once", "Every request is executed once despite duplicated messages", 1, duplicates, RULES,
-             roles=ROLES),
-        Part("order", "Several users share the keys, and messages are reordered", 1, reordering, RULES, roles=ROLES,
-             runs=8),
-        Part("crash", "A crash neither loses nor repeats an acknowledged write", 1, crashes, RULES, roles=ROLES,
-             runs=8),
-        Part("memory", "The server's state does not grow with the number of requests", 1, long_run,
-             (*RULES, bounded_state), roles=ROLES, runs=2),
+        Part(
+            "store",
+            "The store executes each request once",
+            1,
+            direct_requests,
+            (correct_replies, all_replied),
+            roles={SERVER: "StoreNode"},
+            defended=False,
+            runs=2,
+        ),
+        Part(
+            "server",
+            "The server's state survives a crash",
+            1,
+            server_crashes,
+            (correct_replies, all_replied),
+            roles={SERVER: "Server"},
+            defended=False,
+            runs=2,
+        ),
+        Part(
+            "retries",
+            "Every request is answered despite lost messages",
+            1.5,
+            losses,
+            (*RULES, message_rate),
+            roles=ROLES,
+        ),
+        Part(
+            "once",
+            "Every request is executed once despite duplicated messages",
+            1,
+            duplicates,
+            RULES,
+            roles=ROLES,
+        ),
+        Part(
+            "order",
+            "Several users share the keys, and messages are reordered",
+            1,
+            reordering,
+            RULES,
+            roles=ROLES,
+            runs=8,
+        ),
+        Part(
+            "crash",
+            "A crash neither loses nor repeats an acknowledged write",
+            1,
+            crashes,
+            RULES,
+            roles=ROLES,
+            runs=8,
+        ),
+        Part(
+            "memory",
+            "The server's state does not grow with the number of requests",
+            1,
+            long_run,
+            (*RULES, bounded_state),
+            roles=ROLES,
+            runs=2,
+        ),
         Adversary(2.5, MODEL, adversary, RULES, runs=750, strict_runs=26),
     ),
-)  # fmt: skip
+)

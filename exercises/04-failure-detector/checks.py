@@ -1,5 +1,9 @@
-"""Checks for the failure detector lab: completeness and accuracy (Chandra and Toueg 1996, section 2.4), and constant
-load per member, indirect probes and incarnation numbers (Das, Gupta and Motivala 2002). Any messages are allowed."""
+"""Checks for the failure detector lab: completeness and accuracy (Chandra and Toueg 1996, section
+2.4), and constant load per member, indirect probes and incarnation numbers (Das, Gupta and Motivala
+2002).
+
+Any messages are allowed.
+"""
 
 from __future__ import annotations
 
@@ -40,19 +44,27 @@ PATIENT = 25.0  # the same while it keeps stalling
 SLOW = 6.0  # when the stalls begin
 STALLS = 4  # after so many, a detector must have adapted
 ATTACK = 8.0  # seconds for which the adversary injects faults, at most
-EVENTUALLY = 60.0  # seconds in which a detector must be right after that, however much its timeouts have grown
+# seconds in which a detector must be right after that, however much its timeouts have grown
+EVENTUALLY = 60.0
 WATCH = 4.0  # seconds for which the adversary then watches it
 
 MODEL = SystemModel(
     clusters=(3, 4, 4, 5, 6, 8),
-    faults=(Crashes(downtime=(0.0, 6.0)), NodeLoss(at_most=2), Partitions(), MessageLoss(), Delays()),
+    faults=(
+        Crashes(downtime=(0.0, 6.0)),
+        NodeLoss(at_most=2),
+        Partitions(),
+        MessageLoss(),
+        Delays(),
+    ),
     latency=LATENCY,
     epoch=("suspects",),
     assumptions=(
         accuracy.statement,
-        f"The adversary's faults last for at most {ATTACK:g} s. From {EVENTUALLY:g} s after they end, every running "
-        "node must suspect exactly the nodes that are down.",
-        "The other parts use their own cluster sizes and set tighter bounds for the faults that they inject.",
+        f"The adversary's faults last for at most {ATTACK:g} s. From {EVENTUALLY:g} s after they "
+        "end, every running node must suspect exactly the nodes that are down.",
+        "The other parts use their own cluster sizes and set tighter bounds for the faults that "
+        "they inject.",
     ),
 )
 
@@ -68,8 +80,11 @@ def dead(s: Scenario) -> None:
 
 @scenario
 def slow(s: Scenario) -> None:
-    """A member crashes. Then the network keeps stalling: nothing arrives for some seconds, and then everything does.
-    Much later, another member crashes."""
+    """A member crashes.
+
+    Then the network keeps stalling: nothing arrives for some seconds, and then everything does.
+    Much later, another member crashes.
+    """
     first, second = s.others()[:2]
     s.wait(2.0, 2.5)
     s.crash(first)
@@ -95,7 +110,10 @@ def few(s: Scenario) -> None:
 
 @scenario
 def link(s: Scenario) -> None:
-    """One link is cut, in one direction or in both. Later a member crashes, which may be at one end of that link."""
+    """One link is cut, in one direction or in both.
+
+    Later a member crashes, which may be at one end of that link.
+    """
     one, other, third = s.others()[:3]
     s.wait(1.0, 3.0)
     s.cluster.link(one, other, cut=True, one_way=s.random.random() < 0.5)
@@ -106,8 +124,10 @@ def link(s: Scenario) -> None:
 
 @scenario
 def back(s: Scenario) -> None:
-    """A member crashes, restarts and crashes again; another restarts at once. What is sent on one link while the first
-    is down arrives twelve seconds late."""
+    """A member crashes, restarts and crashes again; another restarts at once.
+
+    What is sent on one link while the first is down arrives twelve seconds late.
+    """
     victim, one, other, quick = s.others()[:4]
     s.wait(2.5, 3.5)
     s.cluster.link(one, other, latency=12.0, one_way=True)
@@ -137,7 +157,10 @@ def converge(s: Scenario) -> None:
 
 @scenario
 def adversary(s: Scenario) -> None:
-    """An attack, or else only crashes. Afterwards a member may crash, to show that all are still being watched."""
+    """An attack, or else only crashes.
+
+    Afterwards a member may crash, to show that all are still being watched.
+    """
     if s.random.random() < 0.85:
         s.attack(MODEL, s.random.choice([ATTACK / 2, ATTACK]))
     else:
@@ -151,28 +174,90 @@ def adversary(s: Scenario) -> None:
 
 CRASHES = (shows_suspects, detected(SOON))
 ADAPTS = few_mistakes(
-    2, "The stalls all have the same length. By how much do you increase the timeout after a false suspicion?", STALLS
+    2,
+    "The stalls all have the same length. By how much do you increase the timeout after a false "
+    "suspicion?",
+    STALLS,
 )
-ASKS_OTHERS = few_mistakes(2, "Only one link is cut. Do you ask other members before you suspect one?")
-NEWEST_WINS = few_mistakes(3, "One link delays messages. How does a node tell which of two reports is newer?")
-SLOW_RULES = (shows_suspects, detected(QUICK, until=SLOW), ADAPTS, withdrawn(12.0), detected(PATIENT))
+ASKS_OTHERS = few_mistakes(
+    2, "Only one link is cut. Do you ask other members before you suspect one?"
+)
+NEWEST_WINS = few_mistakes(
+    3, "One link delays messages. How does a node tell which of two reports is newer?"
+)
+SLOW_RULES = (
+    shows_suspects,
+    detected(QUICK, until=SLOW),
+    ADAPTS,
+    withdrawn(12.0),
+    detected(PATIENT),
+)
 EVENTUAL = (completeness(EVENTUALLY, unnoticed), eventual_accuracy(EVENTUALLY, still_suspected))
 
 exercise = Exercise(
-    "A failure detector", ("Detector",),
+    "A failure detector",
+    ("Detector",),
     (
-        Part("dead", "Every member soon suspects a crashed member, and no one else", 1.5, dead, (*CRASHES, accuracy),
-             size=6, latency=LATENCY, runs=8,
-             measure=Measure("time to detect a crash", "s", detection_time, reference=0.7, full=2.0, none=5.0)),
-        Part("slow", "When the network slows down, false suspicions eventually stop", 1.5, slow, SLOW_RULES,
-             latency=LATENCY, measure=Measure("mistakes", "mistakes", mistakes, reference=12.2, full=4.0, none=12.0)),
-        Part("few", "Few messages, even in a group of twenty", 1.5, few, (*CRASHES, withdrawn(3.0)),
-             size=20, latency=LATENCY,
-             measure=Measure("messages per member per second", "messages", load, reference=7.5, full=1.25, none=3.0)),
-        Part("link", "One faulty link causes no false suspicion", 1.5, link, (*CRASHES, withdrawn(3.0), ASKS_OTHERS),
-             size=6, latency=LATENCY),
-        Part("back", "A restarted member is trusted again, despite stale messages", 1.5, back,
-             (*CRASHES, withdrawn(3.0), NEWEST_WINS), size=5, latency=LATENCY),  # the same size as "slow"
-        Adversary(2.5, MODEL, adversary, (shows_suspects, accuracy, *EVENTUAL), runs=650, strict_runs=23),
+        Part(
+            "dead",
+            "Every member soon suspects a crashed member, and no one else",
+            1.5,
+            dead,
+            (*CRASHES, accuracy),
+            size=6,
+            latency=LATENCY,
+            runs=8,
+            measure=Measure(
+                "time to detect a crash", "s", detection_time, reference=0.7, full=2.0, none=5.0
+            ),
+        ),
+        Part(
+            "slow",
+            "When the network slows down, false suspicions eventually stop",
+            1.5,
+            slow,
+            SLOW_RULES,
+            latency=LATENCY,
+            measure=Measure("mistakes", "mistakes", mistakes, reference=12.2, full=4.0, none=12.0),
+        ),
+        Part(
+            "few",
+            "Few messages, even in a group of twenty",
+            1.5,
+            few,
+            (*CRASHES, withdrawn(3.0)),
+            size=20,
+            latency=LATENCY,
+            measure=Measure(
+                "messages per member per second",
+                "messages",
+                load,
+                reference=7.5,
+                full=1.25,
+                none=3.0,
+            ),
+        ),
+        Part(
+            "link",
+            "One faulty link causes no false suspicion",
+            1.5,
+            link,
+            (*CRASHES, withdrawn(3.0), ASKS_OTHERS),
+            size=6,
+            latency=LATENCY,
+        ),
+        Part(
+            "back",
+            "A restarted member is trusted again, despite stale messages",
+            1.5,
+            back,
+            # the same size as "slow"
+            (*CRASHES, withdrawn(3.0), NEWEST_WINS),
+            size=5,
+            latency=LATENCY,
+        ),
+        Adversary(
+            2.5, MODEL, adversary, (shows_suspects, accuracy, *EVENTUAL), runs=650, strict_runs=23
+        ),
     ),
-)  # fmt: skip
+)

@@ -1,8 +1,11 @@
-"""Rules and metrics of a failure detector: detection time, mistakes and load (Chen, Toueg and Aguilera, "On the Quality
-of Service of Failure Detectors", IEEE Transactions on Computers 51(5), 2002). They read the attribute `suspects`.
+"""Rules and metrics of a failure detector: detection time, mistakes and load (Chen, Toueg and
+Aguilera, "On the Quality of Service of Failure Detectors", IEEE Transactions on Computers 51(5),
+2002).
 
-The scripted parts require progress while links are still faulty, so their deadlines count from the crash or the
-mistake, and not from the start of a stable period.
+They read the attribute `suspects`.
+
+The scripted parts require progress while links are still faulty, so their deadlines count from the
+crash or the mistake, and not from the start of a stable period.
 """
 
 from __future__ import annotations
@@ -20,18 +23,25 @@ LONGEST = 0.05  # seconds that a message may take on a healthy link
 SLACK = 1e-9  # for rounding
 
 shows_suspects = Rule(
-    "Required attributes", "A node has the attribute suspects, a set of node ids, from the moment it boots."
+    "Required attributes",
+    "A node has the attribute suspects, a set of node ids, from the moment it boots.",
 )
 
 
 @shows_suspects.on_boot
 @shows_suspects.on_change("suspects")
 def _not_a_set(past: Past, step: Step) -> Finding | None:
-    node, value = step.node, step.after["suspects"]
+    node = step.node
+    value = step.after["suspects"]
     if step.interrupted or (isinstance(value, list) and all(id in past.nodes for id in value)):
         return None
     if "suspects" not in step.after:
-        return Finding(f"{node} has no attribute suspects", [node], "Set self.suspects = set() in start", "missing")
+        return Finding(
+            f"{node} has no attribute suspects",
+            [node],
+            "Set self.suspects = set() in start",
+            "missing",
+        )
     hint = f"Make it a set of ids, such as {{'{past.nodes[-1]}'}}"
     return Finding(f"{node}.suspects is {value!r}", [node], hint, "wrong-type")
 
@@ -39,7 +49,11 @@ def _not_a_set(past: Past, step: Step) -> Finding | None:
 def _new_mistakes(past: Past, step: Step) -> list[str]:
     """The nodes that a step begins to suspect although they are not down."""
     before = [] if step.cause == "boot" else suspects(step.before)
-    return [id for id in suspects(step.after) if id not in before and (id in past.up or id not in past.crashed)]
+    return [
+        id
+        for id in suspects(step.after)
+        if id not in before and (id in past.up or id not in past.crashed)
+    ]
 
 
 # --- completeness
@@ -47,7 +61,11 @@ def _new_mistakes(past: Past, step: Step) -> list[str]:
 
 def unnoticed(past: Past, node: str, down: str) -> tuple[str, str]:
     """A diagnosis and a hint for a node that does not suspect a crashed one."""
-    steps = [step for step in past.steps(node, max(past.up[node], past.crashed.get(down, 0))) if step.cause != "boot"]
+    steps = [
+        step
+        for step in past.steps(node, max(past.up[node], past.crashed.get(down, 0)))
+        if step.cause != "boot"
+    ]
     if last := next((step for step in reversed(steps) if down in suspects(step.before)), None):
         hint = f"{node} suspected it until {last.time:.2f} s"
         if last.message:
@@ -55,9 +73,15 @@ def unnoticed(past: Past, node: str, down: str) -> tuple[str, str]:
                 f", when it received a {last.message.kind} that {last.message.sender} had sent at "
                 f"{last.message.time:.2f} s"
             )
-        return "trusts-again", f"{hint}. Which messages show that a node is alive, and how old may they be?"
+        return (
+            "trusts-again",
+            f"{hint}. Which messages show that a node is alive, and how old may they be?",
+        )
     if knowing := [id for id in past.up if down in suspects(past.state[id])]:
-        return "not-spread", f"It is suspected by {', '.join(knowing)}. How does that information reach {node}?"
+        return (
+            "not-spread",
+            f"It is suspected by {', '.join(knowing)}. How does that information reach {node}?",
+        )
     return "unnoticed", (
         "No node suspects it. Silence is the only sign of a crash: "
         f"which node waits for a message from {down}, and for how long?"
@@ -65,19 +89,27 @@ def unnoticed(past: Past, node: str, down: str) -> tuple[str, str]:
 
 
 def detected(within: float, until: float = math.inf) -> Rule:
-    """The rule that a node that crashes before the time `until` is suspected by all others after `within` seconds."""
+    """The rule that a node that crashes before the time `until` is suspected by all others after
+    `within` seconds.
+    """
     rule = Rule(
         "Completeness",
-        f"Within {within:g} s of a crash, every running node suspects the crashed node and keeps suspecting it.",
+        f"Within {within:g} s of a crash, every running node suspects the crashed node and keeps "
+        "suspecting it.",
         "liveness",
     )
 
     def overdue(past: Past) -> Finding | None:
         for down, crash in past.crashed.items():
             for node, boot in past.up.items() if down not in past.up and crash < until else ():
-                if past.now + SLACK >= max(crash, boot) + within and down not in suspects(past.state[node]):
+                if past.now + SLACK >= max(crash, boot) + within and down not in suspects(
+                    past.state[node]
+                ):
                     diagnosis, hint = unnoticed(past, node, down)
-                    text = f"{down} crashed at {crash:.2f} s, and {past.now - crash:.1f} s later {node} still trusts it"
+                    text = (
+                        f"{down} crashed at {crash:.2f} s, and {past.now - crash:.1f} s later "
+                        f"{node} still trusts it"
+                    )
                     return Finding(text, [node, down], hint, diagnosis)
         return None
 
@@ -92,22 +124,37 @@ def detected(within: float, until: float = math.inf) -> Rule:
 
 # --- accuracy
 
-accuracy = Rule("Strong accuracy", "Until a link fails or a node restarts, no running node is suspected.")
+accuracy = Rule(
+    "Strong accuracy", "Until a link fails or a node restarts, no running node is suspected."
+)
 
 
 @accuracy.on_change("suspects")
 def _mistaken(past: Past, step: Step) -> Finding | None:
-    node, wrong = step.node, _new_mistakes(past, step)
-    if not wrong or any(fault.kind != "crash" for fault in past.faults) or any(boot.time for boot in past.boots()):
+    node = step.node
+    wrong = _new_mistakes(past, step)
+    if (
+        not wrong
+        or any(fault.kind != "crash" for fault in past.faults)
+        or any(boot.time for boot in past.boots())
+    ):
         return None
     if any(past.trace.select("retime")):  # a message was held back
         return None
     if node in wrong:
-        return Finding(f"{node} suspects itself", [node], "A node must not be in its own set of suspects", "itself")
+        return Finding(
+            f"{node} suspects itself",
+            [node],
+            "A node must not be in its own set of suspects",
+            "itself",
+        )
     text = f"{node} suspects {wrong[0]}, which is up, although no message has been lost or late"
     if past.now < LONGEST:
         return Finding(
-            text, [node, wrong[0]], "Its first message may still be in flight. Start by trusting it", "at-boot"
+            text,
+            [node, wrong[0]],
+            "Its first message may still be in flight. Start by trusting it",
+            "at-boot",
         )
     hint = f"A message may take {LONGEST:g} s. How long can the gap between two heartbeats be?"
     return Finding(text, [node, wrong[0]], hint, "impatient")
@@ -117,24 +164,41 @@ def still_suspected(past: Past, node: str, other: str) -> tuple[str, str]:
     """A diagnosis and a hint for a node that keeps suspecting a running one."""
     if other in past.crashed:
         return "after-restart", (
-            f"{other} restarted at {past.up[other]:.2f} s. How does {node} learn that, and how does it tell new "
-            "reports from stale ones?"
+            f"{other} restarted at {past.up[other]:.2f} s. How does {node} learn that, and how "
+            "does it tell new reports from stale ones?"
         )
     if trusting := [id for id in past.up if id != other and other not in suspects(past.state[id])]:
-        return "others-trust", f"It is trusted by {', '.join(trusting)}. How could {node} learn that it is alive?"
-    return "not-refuted", f"How does {other} learn that it is suspected, and how do the others learn that it is alive?"
+        return (
+            "others-trust",
+            f"It is trusted by {', '.join(trusting)}. How could {node} learn that it is alive?",
+        )
+    return (
+        "not-refuted",
+        f"How does {other} learn that it is suspected, and how do the others learn that it is "
+        "alive?",
+    )
 
 
 def withdrawn(within: float) -> Rule:
     """The rule that no running node is suspected for more than `within` seconds at a time."""
-    rule = Rule("Mistake duration", f"A running node is suspected for at most {within:g} s at a time.", "liveness")
+    rule = Rule(
+        "Mistake duration",
+        f"A running node is suspected for at most {within:g} s at a time.",
+        "liveness",
+    )
 
     def overdue(past: Past) -> Finding | None:
         for node in past.up:
             for other in suspects(past.state[node]):
-                if other in past.up and past.now + SLACK >= max(past.memory[node, other], past.up[other]) + within:
+                if (
+                    other in past.up
+                    and past.now + SLACK >= max(past.memory[node, other], past.up[other]) + within
+                ):
                     diagnosis, hint = still_suspected(past, node, other)
-                    text = f"{node} has suspected {other} for {within:g} s, although {other} was up all that time"
+                    text = (
+                        f"{node} has suspected {other} for {within:g} s, although {other} was up "
+                        "all that time"
+                    )
                     return Finding(text, [node, other], hint, diagnosis)
         return None
 
@@ -150,10 +214,18 @@ def withdrawn(within: float) -> Rule:
 
 
 def few_mistakes(most: int, hint: str, stalls: int = 0) -> Rule:
-    """The rule that no node wrongly suspects the same node more than `most` times, once the network has stalled
-    `stalls` times. hint: a question that fits the scenario."""
+    """The rule that no node wrongly suspects the same node more than `most` times, once the network
+    has stalled `stalls` times.
+
+    hint: a question that fits the scenario.
+    """
     when = f"After {stalls} network stalls, no" if stalls else "No"
-    rule = Rule("Mistake rate", f"{when} node wrongly suspects the same node more than {most} times.", "cost", Counter)
+    rule = Rule(
+        "Mistake rate",
+        f"{when} node wrongly suspects the same node more than {most} times.",
+        "cost",
+        Counter,
+    )
 
     @rule.on_fault("link")
     def _stall_ends(past: Past, event: Event) -> None:
@@ -161,7 +233,8 @@ def few_mistakes(most: int, hint: str, stalls: int = 0) -> Rule:
 
     @rule.on_change("suspects")
     def _again(past: Past, step: Step) -> Finding | None:
-        node, message = step.node, step.message
+        node = step.node
+        message = step.message
         for other in _new_mistakes(past, step) if past.memory["stalls"] >= stalls else ():
             past.memory[node, other] += 1
             if past.memory[node, other] > most:
@@ -169,7 +242,12 @@ def few_mistakes(most: int, hint: str, stalls: int = 0) -> Rule:
                 text += f" since network stall number {stalls}" * bool(stalls)
                 if message and message.time < past.up.get(other, 0.0):
                     old = f"It believed a {message.kind} that was sent before {other} restarted"
-                    return Finding(text, [node, other], f"{old}. How can it tell which report is newer?", "stale-news")
+                    return Finding(
+                        text,
+                        [node, other],
+                        f"{old}. How can it tell which report is newer?",
+                        "stale-news",
+                    )
                 return Finding(text, [node, other], hint, "repeated")
         return None
 
@@ -180,11 +258,14 @@ def few_mistakes(most: int, hint: str, stalls: int = 0) -> Rule:
 
 
 def detection_time(trace: Trace) -> float:
-    """Seconds from a crash until a node suspects it, on average over the crashes and the nodes that notice them."""
+    """Seconds from a crash until a node suspects it, on average over the crashes and the nodes that
+    notice them.
+    """
     delays: dict[tuple[str, str, float], float] = {}
     for one in suspicions(trace):
         if one.crashed is not None:
-            delays[one.node, one.other, one.crashed] = one.since - one.crashed  # the last, if it wavered
+            # the last, if it wavered
+            delays[one.node, one.other, one.crashed] = one.since - one.crashed
     return fmean(delays.values() or [math.inf])
 
 

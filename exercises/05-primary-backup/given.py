@@ -28,7 +28,9 @@ class Member(Node):
 
     def start(self):
         self.boot = self.disk["boot"] = self.disk.get("boot", 0) + 1
-        self.view, self.role, self.backup = 0, "idle", None
+        self.view = 0
+        self.role = "idle"
+        self.backup = None
         self.acknowledged = 0
         self.every(0.05, self.ping)
 
@@ -38,12 +40,16 @@ class Member(Node):
     @on(View)
     def new_view(self, msg, sender):
         if msg.number > self.view:
-            self.view, self.backup = msg.number, msg.backup
+            self.view = msg.number
+            self.backup = msg.backup
             self.role = {msg.primary: "primary", msg.backup: "backup"}.get(self.id, "idle")
             return self.begin()
 
     def begin(self):
-        """Called when a new view begins. This class has no data, so a delay stands in for the state transfer."""
+        """Called when a new view begins.
+
+        This class has no data, so a delay stands in for the state transfer.
+        """
         self.after(self.random.uniform(0, 0.6), self.acknowledge, self.view)
 
     def acknowledge(self, view):

@@ -1,5 +1,8 @@
-"""Checks for the lab on vector clocks (Fidge 1988; Mattern 1989) and causal broadcast (Birman, Schiper and Stephenson
-1991, section 5.1). Each member of the chat has a client that types its texts."""
+"""Checks for the lab on vector clocks (Fidge 1988; Mattern 1989) and causal broadcast (Birman,
+Schiper and Stephenson 1991, section 5.1).
+
+Each member of the chat has a client that types its texts.
+"""
 
 from __future__ import annotations
 
@@ -41,14 +44,17 @@ DRAIN = 1.0  # seconds after a repair in which delayed messages arrive
 
 @dataclass(frozen=True, kw_only=True)
 class Interruptions(Nemesis):
-    """Members restart or pause. One process does both, because a restart would lose what a paused member has queued."""
+    """Members restart or pause.
+
+    One process does both, because a restart would lose what a paused member has queued.
+    """
 
     kinds = ("crash", "pause")
 
     def describe(self) -> str:
         return (
-            f"Between two handlers, a member may restart instantly with its disk intact, or pause for up to {PAUSE:g} "
-            "s. No message is lost."
+            "Between two handlers, a member may restart instantly with its disk intact, or pause "
+            f"for up to {PAUSE:g} s. No message is lost."
         )
 
     def run(self, a: Attack) -> Process:
@@ -77,12 +83,14 @@ MODEL = SystemModel(
 
 def typist(s: Scenario, member: str, texts: int, seconds: float) -> Process:
     """Type texts within `seconds`: each after a while, or in answer to something new on the screen."""
-    rng, pace = s.rng(member), seconds / texts
+    rng = s.rng(member)
+    pace = seconds / texts
     for number in range(1, texts + 1):
         yield rng.choice([0.0, rng.uniform(0, 0.4 * pace)])
         yield Until(s.changes("shown", among=[member]), rng.uniform(0, 0.55 * pace))
         text = "" if (member, number) == ("n2", 2) else f"{member}.{number}"
-        yield s.invoke(f"c{member[1:]}", member, "Say", text=text, timeout=0.05 * pace)  # a Say has no reply
+        # a Say has no reply
+        yield s.invoke(f"c{member[1:]}", member, "Say", text=text, timeout=0.05 * pace)
 
 
 def start_typists(s: Scenario, texts: int = TEXTS, seconds: float = TALK) -> list[Process]:
@@ -106,13 +114,18 @@ def late_question(s: Scenario) -> None:
 
 
 def compare(s: Scenario, questions: int) -> None:
-    """Ask how pairs of stamps relate: equal ones, ordered ones, and any. Their entries come in any order."""
+    """Ask how pairs of stamps relate: equal ones, ordered ones, and any.
+
+    Their entries come in any order.
+    """
     rng = s.random
     for _ in range(questions):
         base = rng.choice([0, 0, 8])
         one = {id: base + rng.randint(0, 3) for id in s.others()}
         later = {id: one[id] + rng.choice([0, 0, 1, 2]) for id in s.others()}
-        other = rng.choice([{id: one[id] for id in later}, later, {id: base + rng.randint(0, 3) for id in later}])
+        other = rng.choice(
+            [{id: one[id] for id in later}, later, {id: base + rng.randint(0, 3) for id in later}]
+        )
         one, other = rng.sample([one, other], 2)
         s.call(s.idle_client(), s.others()[0], "Compare", one=one, other=other)
     s.wait(0.6)
@@ -138,7 +151,10 @@ def questions(s: Scenario) -> None:
 
 @scenario
 def overtaking(s: Scenario) -> None:
-    """Messages overtake each other, and one link is much slower than the rest. Then a question is held back."""
+    """Messages overtake each other, and one link is much slower than the rest.
+
+    Then a question is held back.
+    """
     s.cluster.link(latency=(0.005, s.random.choice([0.1, 0.4])), clients=False)
     s.cluster.link(*s.others()[:2], one_way=True, latency=(0.4, 0.8))
     finish(s, start_typists(s))
@@ -192,14 +208,42 @@ CAUSAL = (*CHAT, shown_once, causal_order)
 part = partial(Part, size=4, latency=LATENCY)
 
 exercise = Exercise(
-    "Vector clocks and causal broadcast", ("Member",),
+    "Vector clocks and causal broadcast",
+    ("Member",),
     (
-        part("stamps", "Every message carries an exact vector timestamp", 1.5, in_step, (*CHAT, exact_stamps),
-             latency=0.02),
-        part("compare", "Timestamps are compared: before, after or concurrent", 1.5, questions, (right_comparisons,)),
-        part("causes", "No message is shown before its causes", 1.5, overtaking, (*CHAT, causal_order)),
+        part(
+            "stamps",
+            "Every message carries an exact vector timestamp",
+            1.5,
+            in_step,
+            (*CHAT, exact_stamps),
+            latency=0.02,
+        ),
+        part(
+            "compare",
+            "Timestamps are compared: before, after or concurrent",
+            1.5,
+            questions,
+            (right_comparisons,),
+        ),
+        part(
+            "causes",
+            "No message is shown before its causes",
+            1.5,
+            overtaking,
+            (*CHAT, causal_order),
+        ),
         part("once", "Every message is eventually shown, and only once", 1.5, duplicates, CAUSAL),
-        part("restart", "All of this holds across restarts", 1.5, restarts, (*CAUSAL, exact_stamps)),
-        Adversary(2.5, MODEL, adversary, (*CAUSAL, exact_stamps, right_comparisons), runs=800, strict_runs=28),
+        part(
+            "restart", "All of this holds across restarts", 1.5, restarts, (*CAUSAL, exact_stamps)
+        ),
+        Adversary(
+            2.5,
+            MODEL,
+            adversary,
+            (*CAUSAL, exact_stamps, right_comparisons),
+            runs=800,
+            strict_runs=28,
+        ),
     ),
-)  # fmt: skip
+)

@@ -32,17 +32,29 @@ from labkit.protocols.raft.invariants import (
     terms_only_grow,
 )
 
-ELECTION = 3.0  # seconds in which a leader must emerge: ten split votes in a row are too unlikely to matter
+# seconds in which a leader must emerge: ten split votes in a row are too unlikely to matter
+ELECTION = 3.0
 SETTLED = 0.9  # seconds for which a scenario watches a leader
 SILENCE = 1.0  # seconds: several election timeouts
-MESSAGES, WINDOW = 15, 0.5  # how many messages a leader may send to a follower in so many seconds; heartbeats are 10
+# how many messages a leader may send to a follower in so many seconds; heartbeats are 10
+MESSAGES = 15
+WINDOW = 0.5
 
 MODEL = SystemModel(
     clusters=(3, 3, 4, 5, 5),
-    faults=(Crashes(), NodeLoss(at_most="minority"), Partitions(), MessageLoss(), Duplicates(), Delays()),
+    faults=(
+        Crashes(),
+        NodeLoss(at_most="minority"),
+        Partitions(),
+        MessageLoss(),
+        Duplicates(),
+        Delays(),
+    ),
     asynchronous=True,
     epoch=("term", "role"),
-    assumptions=(f"When the faults end, a connected majority must have a leader within {ELECTION:g} s.",),
+    assumptions=(
+        f"When the faults end, a connected majority must have a leader within {ELECTION:g} s.",
+    ),
 )
 
 few_heartbeats = Rule(
@@ -55,7 +67,8 @@ few_heartbeats = Rule(
 
 @few_heartbeats.on_send()
 def _too_many(past: Past, message: Envelope) -> Finding | None:
-    leader, busy = past.state[message.sender], past.calls and past.now < past.calls[-1].time + WINDOW
+    leader = past.state[message.sender]
+    busy = past.calls and past.now < past.calls[-1].time + WINDOW
     if (
         busy
         or not past.stable_for
@@ -67,9 +80,15 @@ def _too_many(past: Past, message: Envelope) -> Finding | None:
     times.append(past.now)
     if len(times) <= MESSAGES or past.now >= times[0] + WINDOW:
         return None
-    text = f"{message.sender} sent {message.receiver} {len(times)} messages within {past.now - times[0]:.2f} s"
+    text = (
+        f"{message.sender} sent {message.receiver} {len(times)} messages within "
+        f"{past.now - times[0]:.2f} s"
+    )
     if message.cause is not None:
-        hint = f"It sent the last one on receiving {message.cause.kind}. An idle leader waits for its timer"
+        hint = (
+            f"It sent the last one on receiving {message.cause.kind}. An idle leader waits for "
+            "its timer"
+        )
         return Finding(text, [message.sender, message.receiver], hint, "answers-replies")
     hint = "One heartbeat every 50 ms is enough. Is a timer from an earlier term still running?"
     return Finding(text, [message.sender, message.receiver], hint, "too-frequent")
@@ -88,9 +107,14 @@ def _steps_down(past: Past, step: Step) -> None:
 
     def passive() -> Finding | None:
         later = [one for one in past.steps(node, step.time) if one is not step]
-        if node not in past.up or any(one.message or one.sent or one.cause == "boot" for one in later):
+        if node not in past.up or any(
+            one.message or one.sent or one.cause == "boot" for one in later
+        ):
             return None
-        text = f"{node} stepped down at {step.time:.3f} s, has heard nothing since, and has not asked for votes"
+        text = (
+            f"{node} stepped down at {step.time:.3f} s, has heard nothing since, and has not "
+            "asked for votes"
+        )
         return Finding(text, [node], "Did it restart its election timer?")
 
     if step.before["role"] == "leader" and step.cause != "boot":
@@ -98,7 +122,9 @@ def _steps_down(past: Past, step: Step) -> None:
 
 
 def settle(s: Scenario, watch: float = SETTLED) -> None:
-    """Run until the majority has had one leader for `watch` seconds, or until it should have had one."""
+    """Run until the majority has had one leader for `watch` seconds, or until it should have had
+    one.
+    """
     end = s.now + ELECTION + watch
     while s.wait_until(s.changes("role", among=_with_the_leader(s)), watch) or not s.leader():
         if s.now > end:
@@ -106,13 +132,17 @@ def settle(s: Scenario, watch: float = SETTLED) -> None:
 
 
 def _with_the_leader(s: Scenario) -> list[str]:
-    leader, links = s.leader(), s.cluster.network.links
+    leader = s.leader()
+    links = s.cluster.network.links
     return [id for id in s.nodes() if leader is None or not links.obstacle(leader, id)]
 
 
 @scenario
 def quiet(s: Scenario) -> None:
-    """One of three servers is down; after a restart of all, the former leader is. No server can count on leading."""
+    """One of three servers is down; after a restart of all, the former leader is.
+
+    No server can count on leading.
+    """
     s.crash(s.others()[0])
     settle(s)
     leader = s.leader()
@@ -134,7 +164,9 @@ def successions(s: Scenario) -> None:
 
 @scenario
 def minority(s: Scenario) -> None:
-    """The leader and one follower are cut off and return, so often that some server is elected twice."""
+    """The leader and one follower are cut off and return, so often that some server is elected
+    twice.
+    """
     settle(s)
     for _ in range(6):
         leader = s.leader()
@@ -146,7 +178,8 @@ def minority(s: Scenario) -> None:
     old = s.leader()
     s.isolate(old)
     new = s.wait_until(lambda: s.leader(old), ELECTION)
-    if old and new:  # the old leader learns of the new term from a follower's reply, and is then alone again
+    # the old leader learns of the new term from a follower's reply, and is then alone again
+    if old and new:
         s.cluster.partition(s.others(old), s.others(new))
         s.wait_until(s.changes("role", among=[old]), 0.3)
         s.isolate(old)
@@ -157,8 +190,12 @@ def minority(s: Scenario) -> None:
 
 @scenario
 def late_requests(s: Scenario) -> None:
-    """Two candidates stand in one term. The second wins; its voters restart, and only then hear from the first."""
-    for delay in (0.3, ELECTION):  # the second is longer than a server could refuse to vote after a restart
+    """Two candidates stand in one term.
+
+    The second wins; its voters restart, and only then hear from the first.
+    """
+    # the second is longer than a server could refuse to vote after a restart
+    for delay in (0.3, ELECTION):
         settle(s)
         s.crash(s.leader())
         s.cluster.link(latency=delay)
@@ -175,7 +212,9 @@ def late_requests(s: Scenario) -> None:
 
 @scenario
 def echoes(s: Scenario) -> None:
-    """Half or fewer of the servers are cut off while every message arrives twice; then votes take several terms."""
+    """Half or fewer of the servers are cut off while every message arrives twice; then votes take
+    several terms.
+    """
     settle(s)
     s.isolate(*s.others(s.leader())[:2])
     s.cluster.link(duplicate=1.0)
@@ -204,13 +243,33 @@ RULES = (
 )
 
 exercise = Exercise(
-    "Leader election with Raft", ("Raft",),
+    "Leader election with Raft",
+    ("Raft",),
     (
-        Part("quiet", "A fault-free cluster elects one leader and keeps it", 1.5, quiet, RULES, size=3),
-        Part("succession", "When the leader crashes, the others elect another", 1.5, successions, RULES),
-        Part("minority", "A minority elects no leader, and an old leader steps down", 1.5, minority, RULES),
+        Part(
+            "quiet",
+            "A fault-free cluster elects one leader and keeps it",
+            1.5,
+            quiet,
+            RULES,
+            size=3,
+        ),
+        Part(
+            "succession",
+            "When the leader crashes, the others elect another",
+            1.5,
+            successions,
+            RULES,
+        ),
+        Part(
+            "minority",
+            "A minority elects no leader, and an old leader steps down",
+            1.5,
+            minority,
+            RULES,
+        ),
         Part("memory", "A vote survives a crash", 1.5, late_requests, RULES),
         Part("echoes", "Duplicated and late votes do not count", 1.5, echoes, RULES, runs=8),
         Adversary(2.5, MODEL, adversary, RULES, runs=1200, strict_runs=40),
     ),
-)  # fmt: skip
+)

@@ -1,4 +1,6 @@
-"""Checks for the Raft log replication lab (Ongaro and Ousterhout 2014, sections 5.3 and 5.4, and Figure 2)."""
+"""Checks for the Raft log replication lab (Ongaro and Ousterhout 2014, sections 5.3 and 5.4, and
+Figure 2).
+"""
 
 from __future__ import annotations
 
@@ -35,7 +37,8 @@ MODEL = replace(
     election.MODEL,
     assumptions=(
         *election.MODEL.assumptions,
-        f"It must then apply an accepted command within {CATCH_UP:g} s, and within {SOON:g} s in the scripted parts.",
+        f"It must then apply an accepted command within {CATCH_UP:g} s, and within {SOON:g} s in "
+        "the scripted parts.",
         'A command is any plain data except None, so 0, "" and False are commands.',
     ),
 )
@@ -45,10 +48,14 @@ class Workload:
     """Proposes numbered commands, and watches which servers apply them."""
 
     def __init__(self, s: Scenario):
-        self.s, self.numbers = s, count(1)
+        self.s = s
+        self.numbers = count(1)
 
     def elected(self, *excluded: str | None) -> str:
-        """Wait until a server other than these leads. If none does, name any: the rules will report that."""
+        """Wait until a server other than these leads.
+
+        If none does, name any: the rules will report that.
+        """
         s = self.s
         return s.wait_until(lambda: s.leader(*excluded), ELECTION + 0.1) or s.others(*excluded)[0]  # type: ignore[no-any-return]
 
@@ -64,7 +71,9 @@ class Workload:
             self.s.wait(pause)
 
     def agree(self, commands: int = 1, *without: str | None) -> None:
-        """Have all running servers except these apply so many commands, one after another, or wait in vain."""
+        """Have all running servers except these apply so many commands, one after another, or wait
+        in vain.
+        """
         s = self.s
         for _ in range(commands):
             end = s.now + ELECTION + CATCH_UP
@@ -72,26 +81,36 @@ class Workload:
                 pass
 
     def _applied(self, command: str, without: tuple[str | None, ...]) -> bool:
-        s, end = self.s, self.s.now + PATIENCE
+        s = self.s
+        end = self.s.now + PATIENCE
         while s.wait_until(s.changes("applied"), end - s.now):
-            if all(command in str(s.state(id)["applied"]).split("'") for id in s.running() if id not in without):
+            if all(
+                command in str(s.state(id)["applied"]).split("'")
+                for id in s.running()
+                if id not in without
+            ):
                 return True
         return False
 
     def client(self) -> Process:
         """Propose to every server that claims to lead, at a rate that depends on the seed."""
-        s, rng = self.s, self.s.rng("client")
+        s = self.s
+        rng = self.s.rng("client")
         pause = rng.choice([0.04, 0.1, 0.3])
         while True:
             yield rng.expovariate(1 / pause)
             leaders = [id for id in s.nodes() if s.state(id)["role"] == "leader"]
             if leaders or rng.random() < 0.1:
-                self.propose(rng.choice(leaders or s.nodes()), rng.choice([0, "", False, [], *[None] * 36]))
+                self.propose(
+                    rng.choice(leaders or s.nodes()), rng.choice([0, "", False, [], *[None] * 36])
+                )
 
 
 @scenario
 def quiet(s: Scenario) -> None:
-    """No faults. Commands arrive one after another, sometimes two at once or at a follower, and then stop."""
+    """No faults. Commands arrive one after another, sometimes two at once or at a follower, and
+    then stop.
+    """
     load = Workload(s)
     load.elected()
     s.wait(0.1)
@@ -104,7 +123,9 @@ def quiet(s: Scenario) -> None:
 
 def elections(cluster: Cluster) -> None:
     """The scenarios of the election lab, in turn."""
-    [election.successions, election.minority, election.late_requests, election.echoes][cluster.seed % 4](cluster)
+    [election.successions, election.minority, election.late_requests, election.echoes][
+        cluster.seed % 4
+    ](cluster)
 
 
 @scenario
@@ -125,7 +146,10 @@ def followers(s: Scenario) -> None:
 
 @scenario
 def leaders(s: Scenario) -> None:
-    """The leader crashes for good, and so does its successor. Each time, one follower has just missed an entry."""
+    """The leader crashes for good, and so does its successor.
+
+    Each time, one follower has just missed an entry.
+    """
     load = Workload(s)
     for _ in range(2):
         load.agree(2)
@@ -142,8 +166,11 @@ def leaders(s: Scenario) -> None:
 
 @scenario
 def comeback(s: Scenario) -> None:
-    """A leader and a follower are cut off, and append more entries than the majority commits meanwhile. Then both
-    return, the follower after some elections of its own."""
+    """A leader and a follower are cut off, and append more entries than the majority commits
+    meanwhile.
+
+    Then both return, the follower after some elections of its own.
+    """
     load = Workload(s)
     for _ in range(2):
         load.agree(1)
@@ -163,11 +190,14 @@ def comeback(s: Scenario) -> None:
 
 @scenario
 def repair(s: Scenario) -> None:
-    """Two servers hold many entries of a leader that was cut off, where the others have committed as many."""
+    """Two servers hold many entries of a leader that was cut off, where the others have committed
+    as many.
+    """
     load = Workload(s)
     load.agree(2)
     leader = load.elected()
-    load.burst(leader, 70 * (s.cluster.seed % 4 == 1), 0.005)  # so that a repair may take several messages
+    # so that a repair may take several messages
+    load.burst(leader, 70 * (s.cluster.seed % 4 == 1), 0.005)
     friend = s.others(leader)[0]
     s.wait(0.1)
     s.isolate(leader, friend)
@@ -177,7 +207,8 @@ def repair(s: Scenario) -> None:
     load.burst(second, 20)
     s.isolate(second)
     load.burst(second, 5)
-    s.isolate(load.elected(leader, friend, second), leader, friend)  # the third leader has only those two
+    # the third leader has only those two
+    s.isolate(load.elected(leader, friend, second), leader, friend)
     s.wait(0.7)
     s.cluster.heal()
     load.agree(2)
@@ -199,8 +230,11 @@ def restarts(s: Scenario) -> None:
 
 @scenario
 def figure_8(s: Scenario) -> None:
-    """A leader's entry reaches one follower. The leader is elected again and copies it to a majority; then a server
-    returns that has another entry at that index."""
+    """A leader's entry reaches one follower.
+
+    The leader is elected again and copies it to a majority; then a server returns that has another
+    entry at that index.
+    """
     load = Workload(s)
     for _ in range(2):
         load.agree(1)
@@ -224,8 +258,11 @@ def figure_8(s: Scenario) -> None:
 
 @scenario
 def late_replies(s: Scenario) -> None:
-    """One follower acknowledges entries that are then overwritten, and their leader is elected again. In half of the
-    runs, the acknowledgements arrive only then."""
+    """One follower acknowledges entries that are then overwritten, and their leader is elected
+    again.
+
+    In half of the runs, the acknowledgements arrive only then.
+    """
     load = Workload(s)
     load.agree(1)
     leader = load.elected()
@@ -239,7 +276,8 @@ def late_replies(s: Scenario) -> None:
     s.isolate(friend)
     load.agree(1, friend)
     voters = s.others(s.leader(friend), among=[witness, *rest])[:2]
-    s.cluster.partition(*({leader, voter} for voter in voters))  # only the old leader reaches a majority
+    # only the old leader reaches a majority
+    s.cluster.partition(*({leader, voter} for voter in voters))
     s.wait_until(lambda: s.leader() == leader, ELECTION)
     witness = voters[0]
     s.isolate(leader, witness, friend)
@@ -261,7 +299,9 @@ def adversary(s: Scenario) -> None:
 
 
 def messages_per_command(trace: Trace) -> float:
-    """The messages that the busiest server sends for each command and follower, until the last command is applied."""
+    """The messages that the busiest server sends for each command and follower, until the last
+    command is applied.
+    """
     past = Past.of(trace)
     applied = [step for step in past.steps() if step.changed.get("applied")]
     if not past.calls or not applied:
@@ -277,11 +317,21 @@ def messages_per_command(trace: Trace) -> float:
 
 SAFETY = (
     shows_attributes({"role": str, "term": int, "log": list, "commit_index": int, "applied": list}),
-    rules.well_formed, *election.SAFETY, rules.rejects_stale_leaders, rules.election_restriction,
-    invariants.leader_append_only, invariants.log_matching, rules.acknowledgements, rules.commit_rule,
-    invariants.leader_completeness, invariants.committed_entries_stay, rules.applies_in_order, rules.proposals,
-    invariants.leader_within(ELECTION), election.election_timeout,
-)  # fmt: skip
+    rules.well_formed,
+    *election.SAFETY,
+    rules.rejects_stale_leaders,
+    rules.election_restriction,
+    invariants.leader_append_only,
+    invariants.log_matching,
+    rules.acknowledgements,
+    rules.commit_rule,
+    invariants.leader_completeness,
+    invariants.committed_entries_stay,
+    rules.applies_in_order,
+    rules.proposals,
+    invariants.leader_within(ELECTION),
+    election.election_timeout,
+)
 RULES = (*SAFETY, rules.applied_within(SOON))
 CHEAP = (
     election.few_heartbeats,
@@ -290,21 +340,62 @@ CHEAP = (
 COST = Measure("messages per command per follower", "messages", messages_per_command, 2.2, 1.5, 4.0)
 
 exercise = Exercise(
-    "Log replication with Raft", ("Raft",),
+    "Log replication with Raft",
+    ("Raft",),
     (
-        Part("quiet", "Every server applies every command, with few messages", 2, quiet, (*RULES, *CHEAP),
-             measure=COST),
-        Part("elections", "Elections work as in the previous lab", 1, elections, (*RULES, election.few_heartbeats),
-             defended=False, runs=16),
-        Part("followers", "Followers crash and restart; without a majority, nothing is committed", 1, followers, RULES,
-             size=3),
+        Part(
+            "quiet",
+            "Every server applies every command, with few messages",
+            2,
+            quiet,
+            (*RULES, *CHEAP),
+            measure=COST,
+        ),
+        Part(
+            "elections",
+            "Elections work as in the previous lab",
+            1,
+            elections,
+            (*RULES, election.few_heartbeats),
+            defended=False,
+            runs=16,
+        ),
+        Part(
+            "followers",
+            "Followers crash and restart; without a majority, nothing is committed",
+            1,
+            followers,
+            RULES,
+            size=3,
+        ),
         Part("leaders", "Leaders crash, and no committed entry is lost", 2, leaders, RULES),
-        Part("comeback", "A partitioned leader returns with uncommitted entries", 2, comeback, RULES),
-        Part("repair", "A badly diverged log is repaired in a few round trips", 2, repair,
-             (*RULES, rules.fast_repair)),
+        Part(
+            "comeback", "A partitioned leader returns with uncommitted entries", 2, comeback, RULES
+        ),
+        Part(
+            "repair",
+            "A badly diverged log is repaired in a few round trips",
+            2,
+            repair,
+            (*RULES, rules.fast_repair),
+        ),
         Part("restarts", "All servers restart, and nothing is lost", 2, restarts, RULES),
-        Part("figure 8", "An entry from an earlier term is not committed by counting replicas", 2, figure_8, RULES),
-        Part("late replies", "Acknowledgements from an earlier term do not count", 1, late_replies, RULES),
-        Adversary(5, MODEL, adversary, (*SAFETY, rules.applied_within(CATCH_UP)), runs=500, strict_runs=25),
+        Part(
+            "figure 8",
+            "An entry from an earlier term is not committed by counting replicas",
+            2,
+            figure_8,
+            RULES,
+        ),
+        Part(
+            "late replies",
+            "Acknowledgements from an earlier term do not count",
+            1,
+            late_replies,
+            RULES,
+        ),
+        Adversary(
+            5, MODEL, adversary, (*SAFETY, rules.applied_within(CATCH_UP)), runs=500, strict_runs=25
+        ),
     ),
-)  # fmt: skip
+)

@@ -35,12 +35,14 @@ class AppendEntries(Message):  # the leader asks a follower to store entries
 class Appended(Message):  # the reply to AppendEntries
     term: int
     success: bool
-    index: int  # on success, the logs match up to this index; on failure, resend the entries after it
+    # on success, the logs match up to this index; on failure, resend the entries after it
+    index: int
 
 
 class Propose(Message):  # a client asks a server to append a command
     command: Any
 
 
-class Proposed(Message):  # the reply: the command's index if it commits, or None if this server is not the leader
+class Proposed(Message):
+    # the reply: the command's index if it commits, or None if this server is not the leader
     index: int | None

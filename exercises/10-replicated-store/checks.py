@@ -1,7 +1,7 @@
 """Checks for the lab on a key-value store over a replicated log (Ongaro 2014, chapter 6).
 
-Only what clients see counts, so any design passes. Every run ends with the loss of the clerks that were used, and a new
-clerk reads all keys: the data must be on the servers.
+Only what clients see counts, so any design passes. Every run ends with the loss of the clerks that
+were used, and a new clerk reads all keys: the data must be on the servers.
 """
 
 from __future__ import annotations
@@ -37,7 +37,8 @@ from labkit.authoring import (
 
 from .diagnose import SERVERS, no_answer, wrong_answer
 
-CLERKS, SPARE = ("client1", "client2"), "client3"
+CLERKS = ("client1", "client2")
+SPARE = "client3"
 ROLES = dict.fromkeys(SERVERS, "Server") | dict.fromkeys((*CLERKS, SPARE), "Clerk")
 KEYS = ("x", "y")
 PATIENCE = 6.0  # seconds: an election, and then a clerk that tries servers at random
@@ -58,16 +59,21 @@ MODEL = SystemModel(
     epoch=("raft.term", "raft.role"),
     assumptions=(
         "Any Clerk node may be lost permanently, and a new one must then be able to read all data.",
-        f"When the faults end, a clerk that reaches a connected majority must reply within {PATIENCE:g} s.",
+        "When the faults end, a clerk that reaches a connected majority must reply within "
+        f"{PATIENCE:g} s.",
     ),
 )
 
 
 class Users:
-    """The clients of one run. Ann and Eve use the first clerk, and Bob and Joe the second; Joe only reads."""
+    """The clients of one run.
+
+    Ann and Eve use the first clerk, and Bob and Joe the second; Joe only reads.
+    """
 
     def __init__(self, s: Scenario):
-        self.s, self.clients = s, list[Process]()
+        self.s = s
+        self.clients: list[Process] = []
         self.names: dict[str, str] = {}  # client: its clerk
         s.lost.add(SPARE)
         s.crash(SPARE)
@@ -81,9 +87,14 @@ class Users:
         """A clerk that crashes never answers its clients, so others take their places."""
         s = self.s
         for suffix in ("", *(f"-{letter}" for letter in ascii_lowercase)):
-            mixes = {name + suffix: ("Get",) if name == "joe" else key_value.MIXED for name in names}
+            mixes = {
+                name + suffix: ("Get",) if name == "joe" else key_value.MIXED for name in names
+            }
             self.names |= dict.fromkeys(mixes, clerk)
-            clients = [key_value.client(s, name, [clerk], keys, mix=mix, pause=pause) for name, mix in mixes.items()]
+            clients = [
+                key_value.client(s, name, [clerk], keys, mix=mix, pause=pause)
+                for name, mix in mixes.items()
+            ]
             self.clients += s.spawn(*clients)
             yield Until(lambda: not s.cluster.up(clerk), math.inf)
             s.stop(clients)
@@ -91,23 +102,41 @@ class Users:
             yield Until(lambda: s.cluster.up(clerk), math.inf)
 
     def served(self, *clerks: str) -> None:
-        """Wait for the answer to a new request, at one of these clerks or at any. No program can sit a fault out."""
-        s, since = self.s, self.s.now
+        """Wait for the answer to a new request, at one of these clerks or at any.
+
+        No program can sit a fault out.
+        """
+        s = self.s
+        since = self.s.now
         for _ in range(int(PATIENCE / 0.05) + 10):
             s.wait(0.05)
-            asked = [s.cluster.client(name) for name, clerk in self.names.items() if clerk in (clerks or CLERKS)]
-            if any(one.invoked > since and one.outcome == "ok" for client in asked for one in client.operations[-2:]):
+            asked = [
+                s.cluster.client(name)
+                for name, clerk in self.names.items()
+                if clerk in (clerks or CLERKS)
+            ]
+            if any(
+                one.invoked > since and one.outcome == "ok"
+                for client in asked
+                for one in client.operations[-2:]
+            ):
                 return
 
     def finish(self) -> None:
-        """Wait for the pending requests. Then lose the clerks, and read all keys through a new one."""
+        """Wait for the pending requests.
+
+        Then lose the clerks, and read all keys through a new one.
+        """
         s = self.s
         s.stop(self.clients)
         last = [one for name in self.names for one in s.cluster.client(name).operations[-1:]]
         s.wait_until(lambda: all(one.outcome != "pending" for one in last), PATIENCE + 0.1)
         s.crash(*CLERKS)
         s.restart(SPARE)
-        s.join(s.spawn(*(key_value.read_all(s, f"reader-{key}", SPARE, [key]) for key in KEYS)), PATIENCE + 0.1)
+        s.join(
+            s.spawn(*(key_value.read_all(s, f"reader-{key}", SPARE, [key]) for key in KEYS)),
+            PATIENCE + 0.1,
+        )
 
 
 def serving(s: Scenario) -> str:
@@ -115,7 +144,9 @@ def serving(s: Scenario) -> str:
     if leader := s.leader(among=SERVERS):
         return leader
     running = s.running("Server") or SERVERS
-    senders = (one.sender for one in reversed(Past.of(s.cluster.trace).sent()) if one.receiver in CLERKS)
+    senders = (
+        one.sender for one in reversed(Past.of(s.cluster.trace).sent()) if one.receiver in CLERKS
+    )
     return next((id for id in senders if id in running), running[0])
 
 
@@ -132,8 +163,11 @@ def quiet(s: Scenario) -> None:
 
 @scenario
 def crashes(s: Scenario) -> None:
-    """The leader is lost, and so is the next. The last answers before each loss never arrive, so that the clerks retry
-    requests that are already executed."""
+    """The leader is lost, and so is the next.
+
+    The last answers before each loss never arrive, so that the clerks retry requests that are
+    already executed.
+    """
     users = Users(s)
     users.start(0.05, ["x"])
     for _ in range(2):
@@ -150,8 +184,11 @@ def crashes(s: Scenario) -> None:
 
 @scenario
 def apart(s: Scenario) -> None:
-    """The leader is cut off with Joe's clerk, and perhaps one follower, while the majority serves the other clerk. The
-    clerks may reach both sides. This happens twice, and then the leader is lost."""
+    """The leader is cut off with Joe's clerk, and perhaps one follower, while the majority serves
+    the other clerk.
+
+    The clerks may reach both sides. This happens twice, and then the leader is lost.
+    """
     users = Users(s)
     users.start(0.1)
     for _ in range(2):
@@ -182,19 +219,29 @@ def _drop_acknowledgements(s: Scenario) -> Process:
 
 @scenario
 def successor(s: Scenario) -> None:
-    """The leader is cut off from the other servers at the instant at which it commits a write. Its successor is asked
-    for the value while it cannot commit anything, because its followers' acknowledgements are lost."""
+    """The leader is cut off from the other servers at the instant at which it commits a write.
+
+    Its successor is asked for the value while it cannot commit anything, because its followers'
+    acknowledgements are lost.
+    """
     users = Users(s)
     for number in range(3):
         s.call(s.idle_client(), CLERKS[0], "Get", timeout=PATIENCE + 0.1, key="x")
         leader = serving(s)
-        write = s.invoke(s.idle_client(), CLERKS[0], "Append", timeout=60, key="x", value=f"w{number} ")
+        write = s.invoke(
+            s.idle_client(), CLERKS[0], "Append", timeout=60, key="x", value=f"w{number} "
+        )
         s.wait_until(s.changes("raft.commit_index", among=[leader]), 1.0)
         s.cluster.partition({leader, *CLERKS}, s.others(leader))
         s.wait_until(lambda write=write: write.outcome != "pending", 0.1)  # type: ignore[misc]
         s.crash(leader)
         dropping = s.spawn(_drop_acknowledgements(s))
-        readers = s.spawn(*(key_value.read_all(s, f"{name}{number}", CLERKS[1], "x") for name in ("joe", "kim", "lou")))
+        readers = s.spawn(
+            *(
+                key_value.read_all(s, f"{name}{number}", CLERKS[1], "x")
+                for name in ("joe", "kim", "lou")
+            )
+        )
         s.join(readers, 1.0)
         s.stop(dropping)
         s.repair()
@@ -204,16 +251,21 @@ def successor(s: Scenario) -> None:
 
 @scenario
 def usurper(s: Scenario) -> None:
-    """A follower that no longer hears the leader wins an election, on fast links. Within milliseconds it commits a
-    write, and the old leader is asked for the value. Many clients ask at once, so that one reaches the right server.
-    In half of the runs, the old leader's own links to the servers are not fast."""
+    """A follower that no longer hears the leader wins an election, on fast links.
+
+    Within milliseconds it commits a write, and the old leader is asked for the value. Many clients
+    ask at once, so that one reaches the right server. In half of the runs, the old leader's own
+    links to the servers are not fast.
+    """
     users = Users(s)
     for number in range(3):
         if s.cluster.seed % 2:
             s.call(s.idle_client(), CLERKS[1], "Get", timeout=PATIENCE + 0.1, key="x")
             for other in s.others(slow := serving(s), among=SERVERS):
                 s.cluster.link(slow, other, latency=0.01)
-        s.call(s.idle_client(), CLERKS[1], "Put", timeout=PATIENCE + 0.1, key="x", value=f"v{number} ")
+        s.call(
+            s.idle_client(), CLERKS[1], "Put", timeout=PATIENCE + 0.1, key="x", value=f"v{number} "
+        )
         s.wait(0.06)
         leader = serving(s)
         rival = s.others(leader, among=SERVERS)[0]
@@ -223,10 +275,15 @@ def usurper(s: Scenario) -> None:
         s.wait_until(lambda leader=leader: s.leader(leader), 1.0)  # type: ignore[misc]
         s.restart(CLERKS[0])
         calls = [
-            s.invoke(s.idle_client(), CLERKS[0], "Append", timeout=60, key="x", value=f"w{number}{k} ") for k in "abc"
+            s.invoke(
+                s.idle_client(), CLERKS[0], "Append", timeout=60, key="x", value=f"w{number}{k} "
+            )
+            for k in "abc"
         ]
         s.wait_until(lambda calls=calls: any(one.outcome == "ok" for one in calls), 1.0)  # type: ignore[misc]
-        calls += [s.invoke(s.idle_client(), CLERKS[1], "Get", timeout=60, key="x") for _ in range(4)]
+        calls += [
+            s.invoke(s.idle_client(), CLERKS[1], "Get", timeout=60, key="x") for _ in range(4)
+        ]
         s.wait(0.1)
         s.repair()
         s.wait_until(lambda calls=calls: all(one.outcome == "ok" for one in calls), PATIENCE + 0.1)  # type: ignore[misc]
@@ -235,8 +292,10 @@ def usurper(s: Scenario) -> None:
 
 @scenario
 def comeback(s: Scenario) -> None:
-    """A leader accepts requests while it is cut off, and its entries are overwritten. It is elected again before their
-    clerk reaches any other server."""
+    """A leader accepts requests while it is cut off, and its entries are overwritten.
+
+    It is elected again before their clerk reaches any other server.
+    """
     users = Users(s)
     users.start()
     users.served(CLERKS[1])
@@ -282,12 +341,15 @@ def adversary(s: Scenario) -> None:
 
 
 def messages_per_request(trace: Trace) -> float:
-    """The messages between nodes, Raft's included, for each request that is answered after the first few."""
+    """The messages between nodes, Raft's included, for each request that is answered after the
+    first few.
+    """
     past = Past.of(trace)
     calls = [call for call in past.calls if call.node != SPARE]
     ends = sorted(call.ended for call in calls if call.reply and call.ended)
     if len(ends) > 2 * WARM_UP:  # the last requests no longer share the heartbeats with others
-        start, ends = ends[WARM_UP - 1], [time for time in ends[WARM_UP:] if time <= calls[-1].time] or ends
+        start = ends[WARM_UP - 1]
+        ends = [time for time in ends[WARM_UP:] if time <= calls[-1].time] or ends
     else:
         start = 0.0
     sent = [one for one in past.sent(since=start) if one.receiver in ROLES]
@@ -306,17 +368,56 @@ RULES = (
 COST = Measure("messages per request", "messages", messages_per_request, reference=17.0, full=1.75)
 
 exercise = Exercise(
-    "Your store on Raft", ("Server", "Clerk"),
+    "Your store on Raft",
+    ("Server", "Clerk"),
     (
-        Part("quiet", "Two servers are down, and three serve many clients", 2, quiet, RULES, roles=ROLES, measure=COST),
-        Part("crashes", "The leader fails, and so does its successor", 2, crashes, RULES, roles=ROLES),
-        Part("apart", "A leader is partitioned and deposed without knowing it", 1, apart, RULES, roles=ROLES, runs=8),
-        Part("successor", "A new leader gets a request before it knows what is committed", 1, successor, RULES,
-             roles=ROLES),
-        Part("usurper", "A leader is deposed within milliseconds", 1, usurper, RULES, roles=ROLES,
-             latency=(0.001, 0.002)),
-        Part("comeback", "A leader loses its entries, and is elected again", 1, comeback, RULES, roles=ROLES),
+        Part(
+            "quiet",
+            "Two servers are down, and three serve many clients",
+            2,
+            quiet,
+            RULES,
+            roles=ROLES,
+            measure=COST,
+        ),
+        Part(
+            "crashes", "The leader fails, and so does its successor", 2, crashes, RULES, roles=ROLES
+        ),
+        Part(
+            "apart",
+            "A leader is partitioned and deposed without knowing it",
+            1,
+            apart,
+            RULES,
+            roles=ROLES,
+            runs=8,
+        ),
+        Part(
+            "successor",
+            "A new leader gets a request before it knows what is committed",
+            1,
+            successor,
+            RULES,
+            roles=ROLES,
+        ),
+        Part(
+            "usurper",
+            "A leader is deposed within milliseconds",
+            1,
+            usurper,
+            RULES,
+            roles=ROLES,
+            latency=(0.001, 0.002),
+        ),
+        Part(
+            "comeback",
+            "A leader loses its entries, and is elected again",
+            1,
+            comeback,
+            RULES,
+            roles=ROLES,
+        ),
         Part("restarts", "The power fails, and all nodes restart", 1, restarts, RULES, roles=ROLES),
         Adversary(3, MODEL, adversary, RULES, runs=150, strict_runs=5),
     ),
-)  # fmt: skip
+)

@@ -14,7 +14,10 @@ SERVERS = ("n1", "n2", "n3", "n4", "n5")
 
 
 class Log(Raft):
-    """Your Raft, as a part of a server. Its log holds plain data, so each Request is converted to and from it."""
+    """Your Raft, as a part of a server.
+
+    Its log holds plain data, so each Request is converted to and from it.
+    """
 
     def propose(self, request):
         return super().propose(msgspec.to_builtins(request))

@@ -29,7 +29,8 @@ from ..raft_log import rules as log_rules
 from . import rules
 from .rules import MOST, SHOWN
 
-LENGTH = 200  # characters in a long command. They are random, so that a hidden log cannot be compressed
+# characters in a long command. They are random, so that a hidden log cannot be compressed
+LENGTH = 200
 DISK = 3 * MOST * (LENGTH + 40)  # bytes: the applied entries, as many new ones, and snapshots
 MANY = 240  # long commands, which do not fit on a disk
 
@@ -40,7 +41,8 @@ MODEL = replace(
     assumptions=(
         *log.MODEL.assumptions,
         f"A server keeps at most {MOST} applied entries in its log.",
-        f"In the parts `small` and `behind`, commands have {LENGTH} characters, and a disk holds {DISK:,} bytes.",
+        f"In the parts `small` and `behind`, commands have {LENGTH} characters, and a disk holds "
+        f"{DISK:,} bytes.",
     ),
 )
 
@@ -54,7 +56,8 @@ class Chat(log.Workload):
         """Propose so many commands to the leader among the other servers."""
         s = self.s
         for _ in range(commands):
-            leader, name = s.wait_until(lambda: s.leader(*without), log.ELECTION + 0.1), f"x{next(self.numbers)}"
+            leader = s.wait_until(lambda: s.leader(*without), log.ELECTION + 0.1)
+            name = f"x{next(self.numbers)}"
             if leader is None:
                 return
             text = "".join(s.random.choices(ascii_letters + digits, k=LENGTH * long))
@@ -74,8 +77,11 @@ class Chat(log.Workload):
         self.write(6)
 
     def talk(self) -> Process:
-        """Propose quickly to every server that claims to lead, so that logs are compacted during the faults."""
-        s, rng = self.s, self.s.rng("talk")
+        """Propose quickly to every server that claims to lead, so that logs are compacted during
+        the faults.
+        """
+        s = self.s
+        rng = self.s.rng("talk")
         pause = rng.choice([0.012, 0.025])
         while True:
             yield rng.expovariate(1 / pause)
@@ -93,8 +99,11 @@ def small(s: Scenario) -> None:
 
 @scenario
 def restarts(s: Scenario) -> None:
-    """A server crashes while it compacts its log; then all restart, at once or one after another. In a third of the
-    runs, commands are so long that a server that compacts its disk only when that is full must do so too."""
+    """A server crashes while it compacts its log; then all restart, at once or one after another.
+
+    In a third of the runs, commands are so long that a server that compacts its disk only when that
+    is full must do so too.
+    """
     chat = Chat(s)
     chat.padding = "-" * (DISK // 20) * (s.cluster.seed % 3 == 0)
     chat.write(MOST + 5)
@@ -109,8 +118,11 @@ def restarts(s: Scenario) -> None:
 
 @scenario
 def behind(s: Scenario) -> None:
-    """A server misses more commands than fit on a disk, and the others restart, so that only a snapshot can help it.
-    Soon after its return, another server is lost."""
+    """A server misses more commands than fit on a disk, and the others restart, so that only a
+    snapshot can help it.
+
+    Soon after its return, another server is lost.
+    """
     chat = Chat(s)
     chat.write(s.random.randint(5, 25), long=True)
     away = s.others(s.leader())[0]
@@ -135,7 +147,9 @@ ROUGH: list[dict[str, Any]] = [
 
 @scenario
 def rough(s: Scenario) -> None:
-    """On a bad network, a server crashes while it installs a snapshot, and copies of that arrive when they are old."""
+    """On a bad network, a server crashes while it installs a snapshot, and copies of that arrive
+    when they are old.
+    """
     chat = Chat(s)
     chat.elected()
     settings = s.random.choice(ROUGH)
@@ -147,7 +161,9 @@ def rough(s: Scenario) -> None:
         chat.write(MOST + 5, away)
         s.restart(away)
         _echo_snapshot(s, away)
-        s.crash_at(away, s.random.choice(["write", "disk", "send"]), s.random.randint(1, 3), within=0.1)
+        s.crash_at(
+            away, s.random.choice(["write", "disk", "send"]), s.random.randint(1, 3), within=0.1
+        )
         chat.write(12)
         s.restart(away)
         chat.write(30)
@@ -159,15 +175,20 @@ def _echo_snapshot(s: Scenario, follower: str) -> None:
     """Wait for a snapshot to this follower, and let copies of it arrive later."""
     s.wait_until(s.sends("InstallSnapshot", lambda message: message.receiver == follower), 0.5)
     s.cluster.advance(s.now)
-    pending = [one for one in in_flight(s.cluster.network) if one[1:3] == (follower, "InstallSnapshot")]
+    pending = [
+        one for one in in_flight(s.cluster.network) if one[1:3] == (follower, "InstallSnapshot")
+    ]
     for seconds in (0.25, 0.35, 0.45, 0.8) if pending else ():
         s.cluster.duplicate(*pending[0][:4], seconds=seconds)
 
 
 @scenario
 def diverged(s: Scenario) -> None:
-    """A deposed leader returns with a long log of its own, which reaches beyond the snapshot that it needs. Then it
-    restarts, and the others need it."""
+    """A deposed leader returns with a long log of its own, which reaches beyond the snapshot that
+    it needs.
+
+    Then it restarts, and the others need it.
+    """
     chat = Chat(s)
     chat.agree(1)
     old = chat.elected()
@@ -184,7 +205,9 @@ def diverged(s: Scenario) -> None:
 
 @scenario
 def voters(s: Scenario) -> None:
-    """A server that has missed much asks for the vote of one that has just compacted its log, perhaps to nothing."""
+    """A server that has missed much asks for the vote of one that has just compacted its log,
+    perhaps to nothing.
+    """
     chat = Chat(s)
     chat.agree(1)
     leader = chat.elected()
@@ -202,7 +225,10 @@ def voters(s: Scenario) -> None:
 
 @scenario
 def second_vote(s: Scenario) -> None:
-    """Two candidates stand in one term. A server votes for the second, restarts, and then hears from the first."""
+    """Two candidates stand in one term.
+
+    A server votes for the second, restarts, and then hears from the first.
+    """
     election.settle(s, 0.3)
     s.crash(s.leader())
     if request := s.wait_until(s.sends("RequestVote"), log.ELECTION):
@@ -218,13 +244,21 @@ def second_vote(s: Scenario) -> None:
 
 def elections(cluster: Cluster) -> None:
     """The scenarios of the election lab, and one in which the logs do not decide the vote, in turn."""
-    scenarios = [election.successions, election.minority, election.late_requests, election.echoes, second_vote]
+    scenarios = [
+        election.successions,
+        election.minority,
+        election.late_requests,
+        election.echoes,
+        second_vote,
+    ]
     scenarios[cluster.seed % 5](cluster)
 
 
 def replication(cluster: Cluster) -> None:
     """The scenarios of the log lab, in turn."""
-    [log.leaders, log.comeback, log.restarts, log.figure_8, log.late_replies][cluster.seed % 5](cluster)
+    [log.leaders, log.comeback, log.restarts, log.figure_8, log.late_replies][cluster.seed % 5](
+        cluster
+    )
 
 
 @scenario
@@ -238,42 +272,123 @@ def adversary(s: Scenario) -> None:
 
 
 def snapshots_sent(trace: Trace) -> float:
-    """The bytes in large messages of any class, other than entries of the sender's log, in units of a snapshot."""
+    """The bytes in large messages of any class, other than entries of the sender's log, in units of
+    a snapshot.
+    """
     total = 0
     for message in Past.of(trace).sent():
         if message.step is not None and message.size > LENGTH:
-            entries, held = message["entries"], (message.step.before["log"] or []) + (message.step.after["log"] or [])
+            entries = message["entries"]
+            held = (message.step.before["log"] or []) + (message.step.after["log"] or [])
             known = [one for one in entries if one in held] if isinstance(entries, list) else []
             total += (message.size - encoded_size(known)) // LENGTH
     return total / SHOWN
 
 
-# The rules of the log lab read whole logs through `compaction`; only its rule on `applied` does not fit the chat.
+# The rules of the log lab read whole logs through `compaction`; only its rule on `applied` does not
+# fit the chat.
 _INHERITED = (rule for rule in log.SAFETY if rule is not log_rules.applies_in_order)
 SAFETY = (
-    shows_attributes({"role": str, "term": int, "log": list, "commit_index": int, "applied": list}
-                     | {"discarded": int, "count": int}),
-    log_rules.well_formed, rules.compaction, rules.true_positions, *_INHERITED, rules.applies_once, rules.short_log,
-)  # fmt: skip
+    shows_attributes(
+        {"role": str, "term": int, "log": list, "commit_index": int, "applied": list}
+        | {"discarded": int, "count": int}
+    ),
+    log_rules.well_formed,
+    rules.compaction,
+    rules.true_positions,
+    *_INHERITED,
+    rules.applies_once,
+    rules.short_log,
+)
 RULES = (*SAFETY, log_rules.applied_within(log.SOON))
 SMALL = (*RULES, disk_limit(DISK, hint="Which old commands are still on disk, and who needs them?"))
 COST = Measure("snapshots sent", "snapshots", snapshots_sent, 2.0, 20.0, 80.0)
 
 exercise = Exercise(
-    "A log that forgets", ("Raft",),
+    "A log that forgets",
+    ("Raft",),
     (
-        Part("small", "However many commands arrive, the log and the disk stay small", 2, small, SMALL, size=3,
-             measure=COST, runs=2),
-        Part("restarts", "All servers restart from their snapshots", 2, restarts, RULES, size=3, runs=12),
-        Part("behind", "A server catches up after a long outage", 2, behind, SMALL, size=3, measure=COST, runs=2),
-        Part("rough", "It also catches up despite an unreliable network and crashes", 2, rough, RULES, size=3, runs=6),
-        Part("diverged", "A snapshot replaces a log that conflicts with it", 1, diverged, RULES, size=3),
+        Part(
+            "small",
+            "However many commands arrive, the log and the disk stay small",
+            2,
+            small,
+            SMALL,
+            size=3,
+            measure=COST,
+            runs=2,
+        ),
+        Part(
+            "restarts",
+            "All servers restart from their snapshots",
+            2,
+            restarts,
+            RULES,
+            size=3,
+            runs=12,
+        ),
+        Part(
+            "behind",
+            "A server catches up after a long outage",
+            2,
+            behind,
+            SMALL,
+            size=3,
+            measure=COST,
+            runs=2,
+        ),
+        Part(
+            "rough",
+            "It also catches up despite an unreliable network and crashes",
+            2,
+            rough,
+            RULES,
+            size=3,
+            runs=6,
+        ),
+        Part(
+            "diverged",
+            "A snapshot replaces a log that conflicts with it",
+            1,
+            diverged,
+            RULES,
+            size=3,
+        ),
         Part("voters", "Discarded entries count in elections", 1, voters, RULES, size=3),
-        Part("elections", "Elections work as before", 0.5, elections, (*RULES, election.few_heartbeats),
-             defended=False, runs=15),
-        Part("replication", "Replication works as before", 1, replication, RULES, defended=False, runs=20),
-        Part("repair", "A badly diverged log is repaired as fast as before", 0.5, log.repair,
-             (*RULES, log_rules.fast_repair), defended=False, runs=2),
-        Adversary(4, MODEL, adversary, (*SAFETY, log_rules.applied_within(log.CATCH_UP)), runs=160, strict_runs=6),
+        Part(
+            "elections",
+            "Elections work as before",
+            0.5,
+            elections,
+            (*RULES, election.few_heartbeats),
+            defended=False,
+            runs=15,
+        ),
+        Part(
+            "replication",
+            "Replication works as before",
+            1,
+            replication,
+            RULES,
+            defended=False,
+            runs=20,
+        ),
+        Part(
+            "repair",
+            "A badly diverged log is repaired as fast as before",
+            0.5,
+            log.repair,
+            (*RULES, log_rules.fast_repair),
+            defended=False,
+            runs=2,
+        ),
+        Adversary(
+            4,
+            MODEL,
+            adversary,
+            (*SAFETY, log_rules.applied_within(log.CATCH_UP)),
+            runs=160,
+            strict_runs=6,
+        ),
     ),
-)  # fmt: skip
+)

@@ -1,8 +1,11 @@
-"""Checks for the Paxos lab (Lamport 2001, sections 2 and 3). The learner first writes schedules that make three broken
-variants choose two values, and then implements a log whose slots are chosen one by one.
+"""Checks for the Paxos lab (Lamport 2001, sections 2 and 3).
 
-In a schedule, each proposer sends to all acceptors at once, and a message that is not listed stays in flight. Replies
-arrive immediately, which loses no generality: a late reply has the same effect as a late proposal.
+The learner first writes schedules that make three broken variants choose two values, and then
+implements a log whose slots are chosen one by one.
+
+In a schedule, each proposer sends to all acceptors at once, and a message that is not listed stays
+in flight. Replies arrive immediately, which loses no generality: a late reply has the same effect
+as a late proposal.
 """
 
 from __future__ import annotations
@@ -42,10 +45,15 @@ from .rules import WAIT, consensus, forgetting, invariants, messages_per_decisio
 
 # --- schedules that break the faulty variants
 ACCEPTORS = ("alpha", "beta", "gamma")
-PROPOSALS = {"ann": (1, "left"), "bob": (2, "right"), "cho": (3, "middle")}  # the number and the preferred value
+# the number and the preferred value
+PROPOSALS = {"ann": (1, "left"), "bob": (2, "right"), "cho": (3, "middle")}
 MAJORITY = 2
-LATENCY, LINE = 0.02, 0.05  # seconds that a message takes, and from one line of a schedule to the next
-LINES, CHARACTERS = 40, 2_000  # of a schedule, at most
+# seconds that a message takes, and from one line of a schedule to the next
+LATENCY = 0.02
+LINE = 0.05
+# of a schedule, at most
+LINES = 40
+CHARACTERS = 2_000
 
 
 class Prepare(Message):
@@ -100,7 +108,8 @@ class Proposer(Node):
 
     def start(self):
         self.n, self.wish = PROPOSALS[self.id]
-        self.promises, self.accepted = {}, set()
+        self.promises = {}
+        self.accepted = set()
         self.value = self.chosen = None
         for time, kind, to in self.sends:
             self.after(time, self.write, kind, to)
@@ -192,18 +201,24 @@ def _line(text: str) -> Line:
     if who in PROPOSALS and does in ("asks", "proposes") and to and set(to) <= set(ACCEPTORS):
         return Line(text, who, does, to)
     raise LabkitError(
-        f"“{text}” is not a valid step. The steps are “ann asks alpha and beta”, “ann proposes to alpha and beta” "
-        "and “beta restarts”"
+        f"“{text}” is not a valid step. The steps are “ann asks alpha and beta”, “ann proposes to "
+        "alpha and beta” and “beta restarts”"
     )
 
 
-def run(schedule: Sequence[Line], acceptor: type[Node] = Acceptor, proposer: type[Proposer] = Proposer) -> Cluster:
+def run(
+    schedule: Sequence[Line], acceptor: type[Node] = Acceptor, proposer: type[Proposer] = Proposer
+) -> Cluster:
     """Run these programs under a schedule."""
     sends: dict[str, list[tuple[float, str, tuple[str, ...]]]] = {name: [] for name in PROPOSALS}
     for number, line in enumerate(schedule):
         if line.who in sends:
             sends[line.who].append((number * LINE, line.does, line.acceptors))
-    writers = {name: type(proposer.__name__, (proposer,), {"sends": mail}) for name, mail in sends.items() if mail}
+    writers = {
+        name: type(proposer.__name__, (proposer,), {"sends": mail})
+        for name, mail in sends.items()
+        if mail
+    }
     cluster = Cluster(nodes=dict.fromkeys(ACCEPTORS, acceptor) | writers, seed=0, latency=LATENCY)
     cluster.title = cluster.trace.title = "Your schedule"
     for number, line in enumerate(schedule):
@@ -215,7 +230,10 @@ def run(schedule: Sequence[Line], acceptor: type[Node] = Acceptor, proposer: typ
 
 
 def judged(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | None]:
-    """Whether a schedule makes this variant choose two values, and the run. Raises LabkitError if it is not valid."""
+    """Whether a schedule makes this variant choose two values, and the run.
+
+    Raises LabkitError if it is not valid.
+    """
     if not (lines := lines_of(schedule)):
         return SearchVerdict(False, "You have not written a schedule yet", diagnosis="empty"), None
     acceptor, proposer, fewest = BROKEN[name]
@@ -223,7 +241,9 @@ def judged(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | None]:
     signs = {id: state["chosen"] for id, state in past.state.items() if state["chosen"]}
     told = ", and ".join(f"{id.capitalize()}'s sign says “{value}”" for id, value in signs.items())
     if len(set(signs.values())) < 2:
-        diagnosis, why = next(_ineffective(lines, past), ("one-value", "You need two signs that differ"))
+        diagnosis, why = next(
+            _ineffective(lines, past), ("one-value", "You need two signs that differ")
+        )
         text = f"{told or 'No proposal is accepted by two acceptors'}. {why}"
         return SearchVerdict(False, text, "Two values chosen", diagnosis=diagnosis), cluster
     steps = sum(len(line.acceptors) or 1 for line in lines)
@@ -232,13 +252,23 @@ def judged(name: str, schedule: Any) -> tuple[SearchVerdict, Cluster | None]:
 
 
 def _ineffective(lines: Sequence[Line], past: Past) -> Iterator[tuple[str, str]]:
-    """The lines that have less effect than the learner may expect, each as a diagnosis and a sentence."""
+    """The lines that have less effect than the learner may expect, each as a diagnosis and a
+    sentence.
+    """
     for number, line in enumerate(lines):
-        senders = [one.sender for one in past.sent() if 0 < one.time + LATENCY / 4 - number * LINE < LINE]
+        senders = [
+            one.sender for one in past.sent() if 0 < one.time + LATENCY / 4 - number * LINE < LINE
+        ]
         if line.does == "proposes" and not senders:
-            yield "no-promises", f"“{line.text}” does nothing: {line.who.capitalize()} needs two promises first"
+            yield (
+                "no-promises",
+                f"“{line.text}” does nothing: {line.who.capitalize()} needs two promises first",
+            )
         for id in (id for id in line.acceptors if id not in senders):
-            yield "refused", f"At “{line.text}”, {id.capitalize()} refuses because of an earlier promise"
+            yield (
+                "refused",
+                f"At “{line.text}”, {id.capitalize()} refuses because of an earlier promise",
+            )
 
 
 def chooses_two(name: str, build: Build, seeds: Sequence[int]) -> SearchVerdict:
@@ -246,7 +276,9 @@ def chooses_two(name: str, build: Build, seeds: Sequence[int]) -> SearchVerdict:
     try:
         answer = initial_state(build, "schedules").get("answer")
         if not isinstance(answer, dict):
-            raise LabkitError('`schedules` must be a dict of strings, such as {"crash": """\\nann asks alpha\\n"""}')
+            raise LabkitError(
+                '`schedules` must be a dict of strings, such as {"crash": """\\nann asks alpha\\n"""}'
+            )
         return judged(name, answer.get(name, ""))[0]
     except (LabkitError, WrongAnswer) as error:
         return SearchVerdict(False, str(error), "Valid schedule", diagnosis="invalid")
@@ -268,7 +300,8 @@ MODEL = SystemModel(
     asynchronous=True,
     epoch=("promised",),
     assumptions=(
-        f"When the faults end, a server in a connected majority must answer each request within {WAIT:g} s.",
+        "When the faults end, a server in a connected majority must answer each request within "
+        f"{WAIT:g} s.",
         'Slots are numbered from 1. A value may be any plain data except None, so 0 and "" are values.',
     ),
 )
@@ -278,16 +311,26 @@ class Clients:
     """The clients of one run. They wait for a reply for as long as it takes."""
 
     def __init__(self, s: Scenario, padding: int = 0):
-        self.s, self.padding, self.numbers = s, padding, count(1)
+        self.s = s
+        self.padding = padding
+        self.numbers = count(1)
         self.asked: list[tuple[Any, str, int, float]] = []  # operation, server, slot, time
 
     def ask(self, slot: int, *servers: str) -> None:
         """Propose a value at each of these servers."""
         s = self.s
         for server in servers:
-            value: Any = f"x{(number := next(self.numbers))}{s.random.randbytes(self.padding // 2).hex()}"
-            value = value if self.padding else {2: 0, 4: "", 6: {}, 7: {"item": value}}.get(number % 8, value)
-            operation = s.invoke(s.idle_client(), server, "Propose", timeout=600.0, slot=slot, value=value)
+            value: Any = (
+                f"x{(number := next(self.numbers))}{s.random.randbytes(self.padding // 2).hex()}"
+            )
+            value = (
+                value
+                if self.padding
+                else {2: 0, 4: "", 6: {}, 7: {"item": value}}.get(number % 8, value)
+            )
+            operation = s.invoke(
+                s.idle_client(), server, "Propose", timeout=600.0, slot=slot, value=value
+            )
             self.asked.append((operation, server, slot, s.now))
 
     def decide(self, slot: int, *servers: str) -> None:
@@ -299,7 +342,11 @@ class Clients:
     def waiting(self) -> list[tuple[Any, str, int, float]]:
         """The pending requests, except those that a crash has certainly discarded."""
         crashed = {event.node: event.time for event in self.s.cluster.trace.select("crash")}
-        return [one for one in self.asked if one[0].outcome == "pending" and crashed.get(one[1], 0) < one[3] + 0.03]
+        return [
+            one
+            for one in self.asked
+            if one[0].outcome == "pending" and crashed.get(one[1], 0) < one[3] + 0.03
+        ]
 
     def wait(self, asked: Sequence[Any] | None = None) -> None:
         """Run until these requests (by default all) are answered, or should have been."""
@@ -312,8 +359,12 @@ class Clients:
             self.s.invoke(self.s.idle_client(), server, "Forget", timeout=600.0, slot=slot)
 
 
-def deliver(s: Scenario, sender: str, kind: str, *receivers: str, twice: bool = False, within: float = 0.7) -> None:
-    """Deliver the latest held message to each receiver once it is sent, and the promises that answer a Prepare."""
+def deliver(
+    s: Scenario, sender: str, kind: str, *receivers: str, twice: bool = False, within: float = 0.7
+) -> None:
+    """Deliver the latest held message to each receiver once it is sent, and the promises that
+    answer a Prepare.
+    """
 
     def held(*channel: str) -> int:
         return sum(one[:3] == channel for one in in_flight(s.cluster.network))
@@ -321,7 +372,9 @@ def deliver(s: Scenario, sender: str, kind: str, *receivers: str, twice: bool = 
     for receiver in receivers:
         if s.wait_until(partial(held, sender, receiver, kind), within):
             s.wait(0.001)
-            for channel in [(sender, receiver, kind)] * (1 + twice) + [(receiver, sender, "Promise")] * (1 + twice):
+            for channel in [(sender, receiver, kind)] * (1 + twice) + [
+                (receiver, sender, "Promise")
+            ] * (1 + twice):
                 if twice and held(*channel):
                     s.cluster.duplicate(*channel, held(*channel))
                 if held(*channel):
@@ -347,8 +400,9 @@ def lose_two(s: Scenario) -> None:
 
 
 def late_accept(clients: Clients, slot: int) -> None:
-    """An Accept is held while its receiver promises a higher number and restarts, for longer than a server could
-    ignore messages after a restart."""
+    """An Accept is held while its receiver promises a higher number and restarts, for longer than a
+    server could ignore messages after a restart.
+    """
     s = clients.s
     a, b, c, d, e = s.others()
     s.cluster.link(latency=6 * WAIT, clients=False)
@@ -372,7 +426,9 @@ def alone(s: Scenario) -> None:
 
 @scenario
 def competition(s: Scenario) -> None:
-    """Proposals overtake each other as in the learner's schedules; then all servers compete, and then three."""
+    """Proposals overtake each other as in the learner's schedules; then all servers compete, and
+    then three.
+    """
     clients = Clients(s)
     for slot, (invited, restart) in enumerate([(False, False), (True, True), (False, True)], 1):
         a, b, c, d, e = s.others()  # b overtakes a, with or without a promise from d
@@ -400,8 +456,11 @@ def competition(s: Scenario) -> None:
 
 @scenario
 def majorities(s: Scenario) -> None:
-    """Votes arrive twice or late; a majority crashes; the network splits, and one server changes sides. At last,
-    an Accept arrives long after a restart."""
+    """Votes arrive twice or late; a majority crashes; the network splits, and one server changes
+    sides.
+
+    At last, an Accept arrives long after a restart.
+    """
     clients, (a, b, c, d, e) = Clients(s), s.others()
     s.cluster.link(latency=LATE, clients=False)
     clients.ask(1, a)
@@ -439,7 +498,10 @@ def majorities(s: Scenario) -> None:
 
 @scenario
 def log(s: Scenario) -> None:
-    """Three servers decide large values in batches, not in order. Another server is asked for each batch."""
+    """Three servers decide large values in batches, not in order.
+
+    Another server is asked for each batch.
+    """
     clients = Clients(s, padding=400)
     lose_two(s)
     for slots in (range(1, 9), range(9, 17), range(17, 25), range(25, 26)):
@@ -453,16 +515,25 @@ def log(s: Scenario) -> None:
 
 @scenario
 def adversary(s: Scenario) -> None:
-    clients, live = Clients(s), [1, 2]
+    clients = Clients(s)
+    live = [1, 2]
 
     def workload() -> Process:
-        rng, pause = s.rng("clients"), s.random.choice([0.1, 0.2, 0.4])
+        rng = s.rng("clients")
+        pause = s.random.choice([0.1, 0.2, 0.4])
         while True:
             running = s.running()
-            clients.ask(rng.choice(live[-2:]), *rng.sample(running, min(len(running), rng.choice([1, 1, 2]))))
+            clients.ask(
+                rng.choice(live[-2:]),
+                *rng.sample(running, min(len(running), rng.choice([1, 1, 2]))),
+            )
             yield rng.uniform(0, pause)
             live.extend([live[-1] + 1] * (rng.random() < 0.4))
-            if len(live) > 3 and rng.random() < 0.3 and all(one[2] > live[0] for one in clients.waiting()):
+            if (
+                len(live) > 3
+                and rng.random() < 0.3
+                and all(one[2] > live[0] for one in clients.waiting())
+            ):
                 clients.forget(live.pop(0))
 
     processes = s.spawn(workload())
@@ -486,15 +557,49 @@ PUZZLES = (
 )
 
 exercise = Exercise(
-    "Paxos", ("Paxos", "schedules"),
+    "Paxos",
+    ("Paxos", "schedules"),
     (
-        *(ModelCheckedPart(*one, partial(chooses_two, one[0]), {"n1": "schedules"}) for one in PUZZLES),
-        Part("alone", "A single server makes a durable decision", 1, alone, RULES, roles={"n1": "Paxos"}, runs=2),
-        Part("one", "Proposers compete, and all clients are told the same value", 2, competition, RULES, roles=FIVE,
-             runs=10),
-        Part("majority", "A majority decides, and a minority waits", 2, majorities, RULES, roles=FIVE, runs=6),
-        Part("log", "A long log needs few messages, and old slots are deleted", 2, log, (*RULES, forgetting),
-             roles=FIVE, measure=COST),
+        *(
+            ModelCheckedPart(*one, partial(chooses_two, one[0]), {"n1": "schedules"})
+            for one in PUZZLES
+        ),
+        Part(
+            "alone",
+            "A single server makes a durable decision",
+            1,
+            alone,
+            RULES,
+            roles={"n1": "Paxos"},
+            runs=2,
+        ),
+        Part(
+            "one",
+            "Proposers compete, and all clients are told the same value",
+            2,
+            competition,
+            RULES,
+            roles=FIVE,
+            runs=10,
+        ),
+        Part(
+            "majority",
+            "A majority decides, and a minority waits",
+            2,
+            majorities,
+            RULES,
+            roles=FIVE,
+            runs=6,
+        ),
+        Part(
+            "log",
+            "A long log needs few messages, and old slots are deleted",
+            2,
+            log,
+            (*RULES, forgetting),
+            roles=FIVE,
+            measure=COST,
+        ),
         Adversary(4, MODEL, adversary, RULES, runs=700, strict_runs=22),
     ),
-)  # fmt: skip
+)

@@ -16,7 +16,8 @@ class Chosen(Message):  # the reply. Servers may also send it to each other
     value: Any
 
 
-class Forget(Message):  # from a client: this slot and all earlier ones will never be requested again
+class Forget(Message):
+    # from a client: this slot and all earlier ones will never be requested again
     slot: int
 
 
@@ -44,5 +45,6 @@ class Accepted(Message):  # the reply to Accept
     n: int
 
 
-class Refused(Message):  # rejects a Prepare or an Accept; n is the number that the acceptor has promised
+class Refused(Message):
+    # rejects a Prepare or an Accept; n is the number that the acceptor has promised
     n: int

@@ -7,7 +7,8 @@ from labkit import Cluster, Message, Node, on
 OPENING = {"ann": 500, "bob": 500, "eve": 500}  # the opening balances at every bank
 
 
-class Transfer(Message):  # a client asks the coordinator to change all these accounts, or none of them
+class Transfer(Message):
+    # a client asks the coordinator to change all these accounts, or none of them
     changes: dict[str, dict[str, int]]  # bank -> account -> amount to add
 
 

@@ -9,7 +9,16 @@ from labkit.course import check, earlier
 
 Raft = earlier("raft-log", "Raft")
 Controller, Config, GetConfig, Join, Leave, Move, NOBODY, SHARDS, shard_of = earlier(
-    "shards", "Controller", "Config", "GetConfig", "Join", "Leave", "Move", "NOBODY", "SHARDS", "shard_of"
+    "shards",
+    "Controller",
+    "Config",
+    "GetConfig",
+    "Join",
+    "Leave",
+    "Move",
+    "NOBODY",
+    "SHARDS",
+    "shard_of",
 )
 
 GROUPS = {"a": ("a1", "a2", "a3"), "b": ("b1", "b2", "b3"), "c": ("c1", "c2", "c3")}
@@ -40,7 +49,10 @@ class Outcome(Message):  # the reply to Transact
 
 
 def execute(data, command):
-    """Apply one command to a dict. Returns the key's new value, or None if the key was already claimed."""
+    """Apply one command to a dict.
+
+    Returns the key's new value, or None if the key was already claimed.
+    """
     if isinstance(command, Claim) and data.get(command.key):
         return None
     if not isinstance(command, Get):
@@ -80,11 +92,16 @@ class Replica(Node):
         self.raft = self.part("raft", Log, peers=GROUPS[self.group], server=self)
 
     async def ask(self, group, command):
-        """Append a command to a group's log. Returns the result of `apply` there, or None if no reply arrived."""
+        """Append a command to a group's log.
+
+        Returns the result of `apply` there, or None if no reply arrived.
+        """
         for _ in range(3):
             server = self._leaders.get(group) or self.random.choice(GROUPS[group])
             try:
-                answer = await self.call(server, Do(command=json.encode(command).decode()), timeout=0.15)
+                answer = await self.call(
+                    server, Do(command=json.encode(command).decode()), timeout=0.15
+                )
             except TimeoutError:
                 answer = Elsewhere(leader=None)
             if isinstance(answer, Done):

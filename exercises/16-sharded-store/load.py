@@ -10,15 +10,19 @@ from labkit.check import KeyValueSpec
 from ..shards.rules import CONTROLLER, KEYS
 from .given import Append, Get, Join, Transact
 
-# Not imported from `rules`: that loads the reference Raft, whose messages have the same names as the learner's.
+# Not imported from `rules`: that loads the reference Raft, whose messages have the same names as
+# the learner's.
 GROUPS = "abc"
 SERVERS = tuple(f"{group}{number}" for group in GROUPS for number in (1, 2, 3))
 MOST = 20  # requests in one transaction
 
 
 class Workload(Load):
-    """Three groups of three servers, and the controller. A client of this store has one transaction open at a time, so
-    the requests that come meanwhile go into the next one together."""
+    """Three groups of three servers, and the controller.
+
+    A client of this store has one transaction open at a time, so the requests that come meanwhile
+    go into the next one together.
+    """
 
     nodes = dict.fromkeys(SERVERS, "Server") | {CONTROLLER: "Controller"}
     servers = (*SERVERS, CONTROLLER)
@@ -34,7 +38,9 @@ class Workload(Load):
         for serial in count(1):
             batch = [await queue.get()]
             batch += [queue.get_nowait() for _ in range(min(queue.qsize(), MOST - 1))]
-            outcome = await self.insist(SERVERS, Transact(serial=serial, commands=[command for command, _ in batch]))
+            outcome = await self.insist(
+                SERVERS, Transact(serial=serial, commands=[command for command, _ in batch])
+            )
             for (_, waiting), answer in zip(batch, outcome.answers, strict=False):
                 if not waiting.done():
                     waiting.set_result(answer)
@@ -50,5 +56,7 @@ class Workload(Load):
 
     async def ask(self, f, key, value):
         waiting = asyncio.get_running_loop().create_future()
-        self._queue.put_nowait((Get(key=key) if f == "get" else Append(key=key, value=value), waiting))
+        self._queue.put_nowait(
+            (Get(key=key) if f == "get" else Append(key=key, value=value), waiting)
+        )
         return await waiting

@@ -1,4 +1,7 @@
-"""Rules for transactions over replicated shards. Those on progress and on the controller are the lab shards'."""
+"""Rules for transactions over replicated shards.
+
+Those on progress and on the controller are the lab shards'.
+"""
 
 from __future__ import annotations
 
@@ -18,39 +21,60 @@ GROUPS = {group: tuple(f"{group}{number}" for number in (1, 2, 3)) for group in 
 SERVERS = tuple(server for group in GROUPS.values() for server in group)
 IN_FLIGHT = 0.02  # seconds from a leader to a client, by way of another server
 
-obeys_controller = Rule("Read-only configuration", "Servers read configurations; only the administrator changes them.")
+obeys_controller = Rule(
+    "Read-only configuration", "Servers read configurations; only the administrator changes them."
+)
 
 
 @obeys_controller.on_send(*ORDERS)
 def _gives_orders(past: Past, message: Envelope) -> Finding | None:
     if message.receiver == CONTROLLER:
         return Finding(
-            f"{message.sender} sends the controller a {message.kind}", [message.sender], "Send it only GetConfig"
+            f"{message.sender} sends the controller a {message.kind}",
+            [message.sender],
+            "Send it only GetConfig",
         )
     return None
 
 
 outcomes = Rule(
-    "Well-formed outcomes", "The reply is an Outcome. If the transaction commits, it contains one string per command."
+    "Well-formed outcomes",
+    "The reply is an Outcome. If the transaction commits, it contains one string per command.",
 )
 
 
 @outcomes.on_reply("Transact")
 def _malformed(past: Past, call: Call) -> Finding | None:
-    reply, count = call.reply or Fields(), len(call.request["commands"])
+    reply = call.reply or Fields()
+    count = len(call.request["commands"])
     if reply.get("$") != "Outcome" or not isinstance(reply.get("committed"), bool):
-        return Finding(f"the reply to {call.client}'s transaction is not an Outcome", [call.node], "", "no-outcome")
+        return Finding(
+            f"the reply to {call.client}'s transaction is not an Outcome",
+            [call.node],
+            "",
+            "no-outcome",
+        )
     answers = reply.get("answers")
-    if reply["committed"] and not (isinstance(answers, list) and [*map(type, answers)] == [str] * count):
+    if reply["committed"] and not (
+        isinstance(answers, list) and [*map(type, answers)] == [str] * count
+    ):
         text = f"{call.client}'s transaction has {count} commands, but its answers are {answers!r}"
-        return Finding(text, [call.node], "Is there one answer for each command, in the same order?", "wrong-answers")
+        return Finding(
+            text,
+            [call.node],
+            "Is there one answer for each command, in the same order?",
+            "wrong-answers",
+        )
     return None
 
 
 @dataclass(eq=False)
 class Transaction:
-    """All attempts at one transaction. word: what it writes, which no other does. written, claims: keys. replied: the
-    first attempt that got a reply. seen: the words in each key after the transaction, if it committed."""
+    """All attempts at one transaction.
+
+    word: what it writes, which no other does. written, claims: keys. replied: the first attempt
+    that got a reply. seen: the words in each key after the transaction, if it committed.
+    """
 
     first: Call
     word: str
@@ -72,32 +96,43 @@ class Transaction:
 
 def _meaning(request: Any, reply: Any) -> dict[str, Any] | None:
     """A transaction as the appends and reads of a history."""
-    asked, outcome = plain(request), plain(reply)
+    asked = plain(request)
+    outcome = plain(reply)
     if asked["$"] != "Transact":
         return None
     committed = outcome is not None and outcome["committed"]
-    value, result = list[Any](), list[Any]()
+    value: list[Any] = []
+    result: list[Any] = []
     for place, command in enumerate(asked["commands"]):
         append = [["append", command["key"], word] for word in command.get("value", "").split()]
         value += [*append, ["r", command["key"], None]]
-        result += [*append, ["r", command["key"], outcome["answers"][place].split() if committed else []]]
-    return {"f": "txn", "value": value, "result": result} | ({} if committed or outcome is None else {"type": "fail"})
+        result += [
+            *append,
+            ["r", command["key"], outcome["answers"][place].split() if committed else []],
+        ]
+    return {"f": "txn", "value": value, "result": result} | (
+        {} if committed or outcome is None else {"type": "fail"}
+    )
 
 
-serializable = strict_serializability(_meaning)  # the handlers below find the common anomalies sooner, and name them
+# the handlers below find the common anomalies sooner, and name them
+serializable = strict_serializability(_meaning)
 
 
 @serializable.on_request("Transact")
 def _begins(past: Past, call: Call) -> None:
     writes = [command for command in call.request["commands"] if command.get("value")]
     claims = [command["key"] for command in writes if command["$"] == "Claim"]
-    new = Transaction(call, writes[0]["value"].strip() if writes else "", [one["key"] for one in writes], claims)
+    new = Transaction(
+        call, writes[0]["value"].strip() if writes else "", [one["key"] for one in writes], claims
+    )
     past.memory.setdefault((call.client, call.request["serial"]), new)
 
 
 @serializable.on_reply("Transact")
 def _ends(past: Past, call: Call) -> Finding | None:
-    this, reply = past.memory[call.client, call.request["serial"]], call.reply or Fields()
+    this = past.memory[call.client, call.request["serial"]]
+    reply = call.reply or Fields()
     this.replied = this.replied or call
     if reply["committed"]:
         pairs = zip(call.request["commands"], reply["answers"], strict=True)
@@ -110,7 +145,8 @@ def _ends(past: Past, call: Call) -> Finding | None:
     return Finding(text, [call.client, call.node], hint, diagnosis)
 
 
-Anomaly = tuple[str, str, Transaction, str]  # its kind, a text, and the transaction and the key concerned
+# its kind, a text, and the transaction and the key concerned
+Anomaly = tuple[str, str, Transaction, str]
 
 
 def _needless_abort(everything: list[Transaction]) -> Anomaly | None:
@@ -130,7 +166,12 @@ def _anomaly(this: Transaction, everything: list[Transaction]) -> Anomaly | None
     """What a committed transaction has seen that no serial order explains."""
     for key, words in this.seen.items():
         if key in this.claims and {*words} != {this.word}:
-            return "claim-ignored", f"{this} committed, although its Claim of {key} returned {words}", this, key
+            return (
+                "claim-ignored",
+                f"{this} committed, although its Claim of {key} returned {words}",
+                this,
+                key,
+            )
         for other in (one for one in everything if key in one.written):
             if words.count(other.word) > 1:
                 return (
@@ -140,25 +181,38 @@ def _anomaly(this: Transaction, everything: list[Transaction]) -> Anomaly | None
                     key,
                 )
             if other.word in words and other.aborted:
-                return "aborted-write", f"{other} was aborted, but {this} reads its {other.word!r} in {key}", other, key
+                return (
+                    "aborted-write",
+                    f"{other} was aborted, but {this} reads its {other.word!r} in {key}",
+                    other,
+                    key,
+                )
             if other.word in words:
                 continue
             if other.seen and other.precedes(this):
                 return (
                     "lost",
-                    f"{other} committed {other.word!r} to {key}, but {this}, which started later, does not see it",
+                    f"{other} committed {other.word!r} to {key}, but {this}, which started later, "
+                    "does not see it",
                     other,
                     key,
                 )
             if there := [name for name in other.written if other.word in this.seen.get(name, ())]:
-                return "fractured", f"{this} sees the write by {other} in {there[0]}, but not in {key}", other, key
+                return (
+                    "fractured",
+                    f"{this} sees the write by {other} in {there[0]}, but not in {key}",
+                    other,
+                    key,
+                )
     return None
 
 
 def entries_per_transaction(trace: Trace) -> float:
     """The entries in the logs of all groups, divided by the transactions that were answered."""
     past = Past.of(trace)
-    entries = sum(max(len(past.state[id]["raft.log"] or ()) for id in group) for group in GROUPS.values())
+    entries = sum(
+        max(len(past.state[id]["raft.log"] or ()) for id in group) for group in GROUPS.values()
+    )
     answered = sum(call.kind == "Transact" and call.reply is not None for call in past.calls)
     return entries / answered if answered else math.inf
 
@@ -166,6 +220,11 @@ def entries_per_transaction(trace: Trace) -> float:
 def time_to_recover(trace: Trace) -> float:
     """The mean time from a crash to the next reply that was not in flight by then."""
     past = Past.of(trace)
-    replies = sorted(call.ended or 0.0 for call in past.calls if call.kind == "Transact" and call.reply)
+    replies = sorted(
+        call.ended or 0.0 for call in past.calls if call.kind == "Transact" and call.reply
+    )
     crashes = [fault.time for fault in past.faults if fault.kind == "crash"]
-    return fmean(next((time for time in replies if time > crash + IN_FLIGHT), math.inf) - crash for crash in crashes)
+    return fmean(
+        next((time for time in replies if time > crash + IN_FLIGHT), math.inf) - crash
+        for crash in crashes
+    )

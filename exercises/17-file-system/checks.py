@@ -1,4 +1,6 @@
-"""Checks for the lab on replicated write-once files (Ghemawat, Gobioff and Leung 2003, sections 4.3, 4.4 and 5.2)."""
+"""Checks for the lab on replicated write-once files (Ghemawat, Gobioff and Leung 2003, sections
+4.3, 4.4 and 5.2).
+"""
 
 from __future__ import annotations
 
@@ -31,11 +33,27 @@ from labkit.authoring import (
 from . import rules
 from .rules import AUDITOR, COPIES, GRACE, HEALED, MASTER, PATIENCE, SUCCESS
 
-Stored = dict[tuple[str, int], int]  # file and piece: the chunk, for all pieces that are stored and not removed
-TIMEOUT, PAUSE = 0.35, 0.1  # seconds that a client waits for a reply, and then before it tries again
+# file and piece: the chunk, for all pieces that are stored and not removed
+Stored = dict[tuple[str, int], int]
+# seconds that a client waits for a reply, and then before it tries again
+TIMEOUT = 0.35
+PAUSE = 0.1
 LARGE = 8_000  # characters of a large piece. They are random, so that compression cannot hide them
 BANDWIDTH = 2_000_000
-WORDS = ["tea", "milk", "bread", "salt", "apples", "rice", "honey", "eggs", "pepper", "oats", "beans", "lemons"]
+WORDS = [
+    "tea",
+    "milk",
+    "bread",
+    "salt",
+    "apples",
+    "rice",
+    "honey",
+    "eggs",
+    "pepper",
+    "oats",
+    "beans",
+    "lemons",
+]
 
 
 def corrupt(s: Scenario, server: str, share: float = 0.6) -> None:
@@ -49,7 +67,9 @@ class Corruption(Nemesis):
     kinds = ("disk",)
 
     def describe(self) -> str:
-        return "When a chunk server restarts, any values on its disk may have been silently corrupted."
+        return (
+            "When a chunk server restarts, any values on its disk may have been silently corrupted."
+        )
 
     def run(self, a: Attack) -> Process:
         for _ in range(a.rng.randint(1, 2)):
@@ -59,7 +79,9 @@ class Corruption(Nemesis):
 
 
 class SomeLosses(NodeLoss):
-    """Usually loses fewer servers than it may, because only a large cluster has a choice of where to put a copy."""
+    """Usually loses fewer servers than it may, because only a large cluster has a choice of where
+    to put a copy.
+    """
 
     def run(self, a: Attack) -> Process:
         return NodeLoss.run(replace(self, at_most=a.rng.choice([1, 1, 2, self.at_most])), a)
@@ -71,19 +93,26 @@ def roles(servers: int) -> dict[str, str]:
 
 MODEL = SystemModel(
     clusters=(roles(4), roles(5), roles(5), roles(6)),
-    faults=(Crashes(downtime=(0.0, 1.5)), SomeLosses(of=("ChunkServer",), at_most=3), Corruption(of=("ChunkServer",))),
+    faults=(
+        Crashes(downtime=(0.0, 1.5)),
+        SomeLosses(of=("ChunkServer",), at_most=3),
+        Corruption(of=("ChunkServer",)),
+    ),
     bandwidth=BANDWIDTH,
     epoch=("chunks",),
     leader=lambda s: MASTER,
     assumptions=(
-        f"A piece has 0 to {LARGE:,} characters. The name of a removed file may be reused. A client waits {TIMEOUT:g} "
-        "s for a reply before it asks the master again, and may stop permanently at any time.",
-        f"An acknowledged piece has {COPIES} replicas, or one on each server that has been running for {GRACE:g} s if "
-        "there are fewer such servers. It must survive the loss or corruption of all but one of them.",
-        f"While the master and two servers are running, a client must be served within {PATIENCE:g} s if no fault "
-        f"occurs. After {HEALED:g} s without a fault, lost replicas must be replaced, and all surplus replicas "
-        "deleted from the disks.",
-        "A chunk server serves Fetch requests for the chunks that it holds, even if all other nodes are down.",
+        f"A piece has 0 to {LARGE:,} characters. The name of a removed file may be reused. A "
+        f"client waits {TIMEOUT:g} s for a reply before it asks the master again, and may stop "
+        "permanently at any time.",
+        f"An acknowledged piece has {COPIES} replicas, or one on each server that has been "
+        f"running for {GRACE:g} s if there are fewer such servers. It must survive the loss or "
+        "corruption of all but one of them.",
+        "While the master and two servers are running, a client must be served within "
+        f"{PATIENCE:g} s if no fault occurs. After {HEALED:g} s without a fault, lost replicas "
+        "must be replaced, and all surplus replicas deleted from the disks.",
+        "A chunk server serves Fetch requests for the chunks that it holds, even if all other "
+        "nodes are down.",
         rules.master_disk.statement,
         rules.master_traffic.statement,
     ),
@@ -91,10 +120,17 @@ MODEL = SystemModel(
 
 
 class Client:
-    """Stores, reads and removes files, and retries until it succeeds. At the time `lost`, it stops for good."""
+    """Stores, reads and removes files, and retries until it succeeds.
+
+    At the time `lost`, it stops for good.
+    """
 
     def __init__(self, s: Scenario, name: str, stored: Stored, lost: float = math.inf):
-        self.s, self.name, self.stored, self.lost, self.rng = s, name, stored, lost, s.rng(name)
+        self.s = s
+        self.name = name
+        self.stored = stored
+        self.lost = lost
+        self.rng = s.rng(name)
 
     def ask(self, to: str, kind: str, **fields: Any) -> Generator[Any, Any, Fields | None]:
         if self.s.now >= self.lost:
@@ -103,16 +139,26 @@ class Client:
         reply = Fields(plain(operation.reply) if operation.outcome == "ok" else {})
         return reply if reply["$"] == SUCCESS.get(kind, "Chunk") else None
 
-    def locate(self, kind: str, file: str, piece: int) -> Generator[Any, Any, tuple[int, list[str]]]:
+    def locate(
+        self, kind: str, file: str, piece: int
+    ) -> Generator[Any, Any, tuple[int, list[str]]]:
         reply = yield from self.ask(MASTER, kind, file=file, piece=piece)
-        if reply is None or type(reply["chunk"]) is not int or not isinstance(reply["servers"], list):
+        if (
+            reply is None
+            or type(reply["chunk"]) is not int
+            or not isinstance(reply["servers"], list)
+        ):
             return 0, []
-        return reply["chunk"], [id for id in reply["servers"] if id in self.s.cluster.ids and id != MASTER]
+        return reply["chunk"], [
+            id for id in reply["servers"] if id in self.s.cluster.ids and id != MASTER
+        ]
 
     def store(self, file: str, piece: int, text: str) -> Process:
         while True:
             chunk, servers = yield from self.locate("Place", file, piece)
-            if servers and (yield from self.ask(servers[0], "Store", chunk=chunk, text=text, others=servers[1:])):
+            if servers and (
+                yield from self.ask(servers[0], "Store", chunk=chunk, text=text, others=servers[1:])
+            ):
                 self.stored[file, piece] = chunk
                 return
             yield PAUSE
@@ -135,7 +181,8 @@ class Client:
 
     def work(self, start: float = 0.3, end: float = math.inf) -> Process:
         """Keeps up to four files of short pieces."""
-        rng, files = self.rng, dict[str, int]()
+        rng = self.rng
+        files: dict[str, int] = {}
         yield start
         while self.s.now < end:
             if files and rng.random() < 0.5:
@@ -145,36 +192,55 @@ class Client:
                 del files[file := rng.choice(list(files))]
                 yield from self.remove(file)
             else:
-                names = (f"{self.name}/{10**power}" for power in count(rng.randrange(3)))  # prefixes of each other
+                # prefixes of each other
+                names = (f"{self.name}/{10**power}" for power in count(rng.randrange(3)))
                 files[file := next(name for name in names if name not in files)] = rng.randint(1, 3)
                 for piece in range(files[file]):
-                    yield from self.store(file, piece, " ".join(rng.sample(WORDS, 6)) * (rng.random() > 0.1))
+                    yield from self.store(
+                        file, piece, " ".join(rng.sample(WORDS, 6)) * (rng.random() > 0.1)
+                    )
             yield rng.uniform(0, 0.15)
 
     def upload(self, start: float, keep: float) -> Process:
         """Stores one large piece, and after `keep` seconds reads and removes it."""
         yield start
-        yield from self.store(self.name, 0, base64.b64encode(self.rng.randbytes(LARGE * 3 // 4)).decode())
+        yield from self.store(
+            self.name, 0, base64.b64encode(self.rng.randbytes(LARGE * 3 // 4)).decode()
+        )
         yield keep
         yield from self.read(self.name, 0)
         yield from self.remove(self.name)
 
 
 class Workload:
-    """Three regular clients that work from `start` to `end`, one with a large piece, and some that are lost early."""
+    """Three regular clients that work from `start` to `end`, one with a large piece, and some that
+    are lost early.
+    """
 
     def __init__(self, s: Scenario, start: float = 0.3, end: float = math.inf, lost: int = 0):
-        self.s, self.stored = s, Stored()
-        self.clients = s.spawn(*(Client(s, name, self.stored).work(start, end) for name in ("ann", "bob", "eve")))
+        self.s = s
+        self.stored = Stored()
+        self.clients = s.spawn(
+            *(Client(s, name, self.stored).work(start, end) for name in ("ann", "bob", "eve"))
+        )
         self.clients += s.spawn(Client(s, "ida", self.stored).upload(0.3, s.random.uniform(0, 1.5)))
         for number in range(lost):
             begin = s.random.uniform(start, 2.5)
-            s.spawn(Client(s, f"guest{number}", self.stored, begin + s.random.uniform(0, 0.2)).work(begin))
+            s.spawn(
+                Client(s, f"guest{number}", self.stored, begin + s.random.uniform(0, 0.2)).work(
+                    begin
+                )
+            )
 
     def audit(self, alone: bool = True) -> None:
-        """Crash the master, and ask each server for the newest pieces and for some others. alone: whether all servers
-        crash too, and each is asked while it is the only node that has restarted."""
-        s, chunks, servers = self.s, list(self.stored.values()), self.s.running("ChunkServer")
+        """Crash the master, and ask each server for the newest pieces and for some others.
+
+        alone: whether all servers crash too, and each is asked while it is the only node that has
+        restarted.
+        """
+        s = self.s
+        chunks = list(self.stored.values())
+        servers = self.s.running("ChunkServer")
         chunks = chunks[-3:] + s.random.sample(chunks[:-3], min(3, len(chunks[:-3])))
         s.stop(self.clients)
         s.crash(MASTER, *servers * alone)
@@ -198,7 +264,9 @@ def power_failure(s: Scenario, corrupted: str | None = None) -> None:
 def quiet(s: Scenario) -> None:
     """No faults. One large piece is stored, then many at once, and then the regular clients begin."""
     clients = Workload(s, start=0.9)
-    clients.clients += s.spawn(*(Client(s, f"c{n}", clients.stored).upload(0.7 + n / 100, 0.0) for n in range(12)))
+    clients.clients += s.spawn(
+        *(Client(s, f"c{n}", clients.stored).upload(0.7 + n / 100, 0.0) for n in range(12))
+    )
     s.wait(3.2)
     clients.audit(alone=False)
 
@@ -254,8 +322,10 @@ def corruption(s: Scenario) -> None:
 
 
 def stale_copies(s: Scenario) -> Process:
-    """The newest file is removed while its servers are down. They return after the master has restarted and has
-    placed another piece."""
+    """The newest file is removed while its servers are down.
+
+    They return after the master has restarted and has placed another piece.
+    """
     client = Client(s, "una", {})
     yield 0.3
     yield from client.store("old", 0, "removed")
@@ -271,9 +341,13 @@ def stale_copies(s: Scenario) -> Process:
 
 @scenario
 def master_restarts(s: Scenario) -> None:
-    """The master restarts repeatedly, and is down when a server is lost. The servers' timers are out of step."""
+    """The master restarts repeatedly, and is down when a server is lost.
+
+    The servers' timers are out of step.
+    """
     s.join(s.spawn(stale_copies(s)), 4 * PATIENCE)
-    clients, servers = Workload(s), s.others(MASTER)
+    clients = Workload(s)
+    servers = s.others(MASTER)
     for server in servers:
         s.wait(0.02)
         s.restart(server)
@@ -290,35 +364,72 @@ def master_restarts(s: Scenario) -> None:
 
 @scenario
 def adversary(s: Scenario) -> None:
-    warmup, seconds = s.random.choice([0.3, 1.2]), s.random.choice([1.5, 3.0])
+    warmup = s.random.choice([0.3, 1.2])
+    seconds = s.random.choice([1.5, 3.0])
     clients = Workload(s, end=warmup + seconds + 0.2, lost=2)
     s.wait(warmup)
     s.attack(MODEL, seconds)
     s.wait(HEALED + 0.01)
     places = list(clients.stored) if s.join(clients.clients, 1.0) else []
-    clients.clients += s.spawn(*(Client(s, f"c{n}", {}).read(*place) for n, place in enumerate(places)))
+    clients.clients += s.spawn(
+        *(Client(s, f"c{n}", {}).read(*place) for n, place in enumerate(places))
+    )
     s.join(clients.clients, PATIENCE + 0.6)
     clients.audit()
 
 
 BASIC = (
-    shows_attributes({"chunks": dict}, rules.is_server), rules.master_disk, rules.master_traffic, rules.integrity,
-    rules.replication, rules.progress,
-)  # fmt: skip
+    shows_attributes({"chunks": dict}, rules.is_server),
+    rules.master_disk,
+    rules.master_traffic,
+    rules.integrity,
+    rules.replication,
+    rules.progress,
+)
 REPAIRED = (*BASIC, rules.repair)
 ALL = (*REPAIRED, rules.garbage)
-HEALING = Measure("time to replace a lost server's replicas", "s", rules.time_to_heal, 0.4, 1.6, 4.0)
+HEALING = Measure(
+    "time to replace a lost server's replicas", "s", rules.time_to_heal, 0.4, 1.6, 4.0
+)
 part = partial(Part, roles=roles(5), bandwidth=BANDWIDTH)
 
 exercise = Exercise(
-    "Files that survive their disks", ("ChunkServer", "Master"),
+    "Files that survive their disks",
+    ("ChunkServer", "Master"),
     (
-        part("quiet", "Three evenly spread replicas per piece", 2, quiet, (*BASIC, rules.pipelining, rules.balance)),
-        part("one dies", "A lost server's replicas are replaced quickly", 1, one_lost, REPAIRED, measure=HEALING),
-        part("all but two", "Servers fail one after another, and no data is lost", 2, all_but_two, REPAIRED),
+        part(
+            "quiet",
+            "Three evenly spread replicas per piece",
+            2,
+            quiet,
+            (*BASIC, rules.pipelining, rules.balance),
+        ),
+        part(
+            "one dies",
+            "A lost server's replicas are replaced quickly",
+            1,
+            one_lost,
+            REPAIRED,
+            measure=HEALING,
+        ),
+        part(
+            "all but two",
+            "Servers fail one after another, and no data is lost",
+            2,
+            all_but_two,
+            REPAIRED,
+        ),
         part("comeback", "Servers restart, and garbage is collected", 2, comeback, ALL),
-        part("corruption", "Disks corrupt data, but no client reads corrupt data", 2, corruption, REPAIRED),
-        part("master", "The master restarts, and recovers its state", 2, master_restarts, ALL, runs=6),
+        part(
+            "corruption",
+            "Disks corrupt data, but no client reads corrupt data",
+            2,
+            corruption,
+            REPAIRED,
+        ),
+        part(
+            "master", "The master restarts, and recovers its state", 2, master_restarts, ALL, runs=6
+        ),
         Adversary(4, MODEL, adversary, ALL, runs=200, strict_runs=7),
     ),
-)  # fmt: skip
+)

@@ -1,5 +1,7 @@
-"""Checks for the leaderless store lab: an atomic register per key (Attiya, Bar-Noy and Dolev 1995) on three servers,
-with multiple writers (Lynch and Shvartsman 1997) and read repair (DeCandia et al. 2007, section 5)."""
+"""Checks for the leaderless store lab: an atomic register per key (Attiya, Bar-Noy and Dolev 1995)
+on three servers, with multiple writers (Lynch and Shvartsman 1997) and read repair (DeCandia et al.
+2007, section 5).
+"""
 
 from __future__ import annotations
 
@@ -34,32 +36,48 @@ from labkit.authoring import (
 from .diagnose import SERVERS
 from .rules import PROGRESS, linearizability, messages_per_request, progress, read_repair
 
-CLIENTS, SPARE = ("client1", "client2", "client3"), "client4"  # the spare one is down until all others are lost
+# the spare one is down until all others are lost
+CLIENTS = ("client1", "client2", "client3")
+SPARE = "client4"
 ROLES = dict.fromkeys(SERVERS, "Server") | dict.fromkeys((*CLIENTS, SPARE), "Client")
 LONGEST = PROGRESS + 0.5  # seconds for which a scenario waits for a reply
 
 MODEL = SystemModel(
     clusters=(ROLES,),
     faults=(
-        Crashes(of=("Server",), downtime=(0.0, 0.5)), Crashes(of=("Client",), downtime=(0.0, 0.2)),
-        NodeLoss(of=("Server",)), Partitions(), MessageLoss(), Duplicates(), Delays(),
+        Crashes(of=("Server",), downtime=(0.0, 0.5)),
+        Crashes(of=("Client",), downtime=(0.0, 0.2)),
+        NodeLoss(of=("Server",)),
+        Partitions(),
+        MessageLoss(),
+        Duplicates(),
+        Delays(),
         ClockSkew(of=("Client",), jump=60.0),
     ),
     asynchronous=True,
     assumptions=(
-        "All clients but one may crash and never return. Messages between a user and a client are never lost.",
-        f"When the faults end, a client that reaches two servers must answer each request within {PROGRESS:g} s.",
-        "A server loses its disk only in the part `repair`: one second after the last read, on a lossless network.",
+        "All clients but one may crash and never return. Messages between a user and a client "
+        "are never lost.",
+        "When the faults end, a client that reaches two servers must answer each request within "
+        f"{PROGRESS:g} s.",
+        "A server loses its disk only in the part `repair`: one second after the last read, on a "
+        "lossless network.",
     ),
-)  # fmt: skip
+)
 
 
 class Stuck(Exception):
-    """A request has no reply even on a good network. The liveness rule judges whether it needed one."""
+    """A request has no reply even on a good network.
+
+    The liveness rule judges whether it needed one.
+    """
 
 
 def scripted(function: Callable[[Scenario], None]) -> Callable[[Cluster], None]:
-    """Like `scenario`. At the end all clients are lost, and the spare one reads every key that was used."""
+    """Like `scenario`.
+
+    At the end all clients are lost, and the spare one reads every key that was used.
+    """
 
     @wraps(function)
     def run(s: Scenario) -> None:
@@ -92,11 +110,17 @@ def _unique(s: Scenario, user: str) -> str:
 
 def finish(s: Scenario, *operations: Any) -> None:
     """Wait for the replies."""
-    _persist(s, lambda: s.wait_until(lambda: all(one.outcome != "pending" for one in operations), LONGEST))
+    _persist(
+        s,
+        lambda: s.wait_until(lambda: all(one.outcome != "pending" for one in operations), LONGEST),
+    )
 
 
 def _persist(s: Scenario, wait: Callable[[], Any]) -> None:
-    """If a wait is in vain, repair the links and repeat it. Raises `Stuck` if that is in vain too."""
+    """If a wait is in vain, repair the links and repeat it.
+
+    Raises `Stuck` if that is in vain too.
+    """
     if not wait():
         s.cluster.heal()
         s.cluster.link(latency=None, loss=0.0, reorder=0.0)
@@ -107,23 +131,43 @@ def _persist(s: Scenario, wait: Callable[[], Any]) -> None:
 def start_users(
     s: Scenario, seconds: float, keys: str, users: int = 3, writes: float = 0.4, pause: float = 0.1
 ) -> list[Process]:
-    """Start users who read and write through any client for so many seconds. Some writes are of the empty string."""
+    """Start users who read and write through any client for so many seconds.
+
+    Some writes are of the empty string.
+    """
 
     def user(name: str) -> Process:
         rng = s.rng(name)
         for number in count(1):
             yield rng.uniform(0, pause)
-            value = {"value": f"{name}{number}" if rng.random() < 0.85 else ""} if rng.random() < writes else {}
+            value = (
+                {"value": f"{name}{number}" if rng.random() < 0.85 else ""}
+                if rng.random() < writes
+                else {}
+            )
             client = rng.choice(s.running(*CLIENTS) or CLIENTS)
-            yield s.invoke(name, client, "Write" if value else "Read", key=rng.choice(keys), timeout=60.0, **value)
+            yield s.invoke(
+                name,
+                client,
+                "Write" if value else "Read",
+                key=rng.choice(keys),
+                timeout=60.0,
+                **value,
+            )
 
     names = ("ann", "bob", "eve", "joe")[:users]
     return s.spawn(*(key_value.reconnecting(s, name, user, s.now + seconds) for name in names))
 
 
-def outages(s: Scenario, users: Sequence[Process], seconds: float, down: tuple[float, float]) -> None:
-    """For so many seconds, one server after another crashes and restarts. Then wait for the users."""
-    end, victims = s.now + seconds, cycle(s.others(among=SERVERS))
+def outages(
+    s: Scenario, users: Sequence[Process], seconds: float, down: tuple[float, float]
+) -> None:
+    """For so many seconds, one server after another crashes and restarts.
+
+    Then wait for the users.
+    """
+    end = s.now + seconds
+    victims = cycle(s.others(among=SERVERS))
     while s.now < end:
         s.wait(0.1, 0.5)
         s.crash(victim := next(victims))
@@ -159,8 +203,11 @@ def last_write(s: Scenario) -> None:
 
 
 def _old_answers(s: Scenario, behind: str, late: str, third: str) -> None:
-    """A read first hears from a server that has missed the last write, twice, and gets another server's answer to an
-    earlier read. Then all servers restart."""
+    """A read first hears from a server that has missed the last write, twice, and gets another
+    server's answer to an earlier read.
+
+    Then all servers restart.
+    """
     finish(s, write(s, "client1"))
     s.cluster.link(late, "client2", one_way=True, clog=True)
     finish(s, read(s, "client2"))
@@ -180,20 +227,30 @@ def _old_answers(s: Scenario, behind: str, late: str, third: str) -> None:
 
 
 def _updates(s: Scenario, *clients: str) -> list[Any]:
-    """The messages in flight in which these clients send a value to a server, whatever their class. If none has a
-    field `value`, all their messages to servers."""
-    messages = [one for one in in_flight(s.cluster.network) if one.sender in clients and one.receiver in SERVERS]
+    """The messages in flight in which these clients send a value to a server, whatever their class.
+
+    If none has a field `value`, all their messages to servers.
+    """
+    messages = [
+        one
+        for one in in_flight(s.cluster.network)
+        if one.sender in clients and one.receiver in SERVERS
+    ]
     return [one for one in messages if hasattr(one.envelope.message, "value")] or messages
 
 
 def _wait_for_updates(s: Scenario, *clients: str) -> list[Any]:
-    """Wait until one of these clients sends a value, or reacts to a server's answer with another message to one."""
+    """Wait until one of these clients sends a value, or reacts to a server's answer with another
+    message to one.
+    """
 
     def is_update(one: Envelope) -> bool:
         if one.sender not in clients or one["value"] is not None:
             return one.sender in clients
         arrivals = s.cluster.trace.select("deliver", node=one.sender)
-        return one.receiver in SERVERS and any(event.time == one.time and event.peer in SERVERS for event in arrivals)
+        return one.receiver in SERVERS and any(
+            event.time == one.time and event.peer in SERVERS for event in arrivals
+        )
 
     s.wait_until(s.sends(where=is_update), 0.4)
     return _updates(s, *clients)
@@ -201,12 +258,17 @@ def _wait_for_updates(s: Scenario, *clients: str) -> list[Any]:
 
 @scripted
 def writers(s: Scenario) -> None:
-    """Users write one key at the same time, through two clients or one, and servers get the writes in opposite orders.
-    Each request reaches a different majority. The clients' clocks disagree."""
+    """Users write one key at the same time, through two clients or one, and servers get the writes
+    in opposite orders.
+
+    Each request reaches a different majority. The clients' clocks disagree.
+    """
     s.cluster.link(latency=(0.005, 0.08), clients=False)
     for client, offset in zip(CLIENTS, s.random.sample([0.0, 30.0, 60.0], 3), strict=True):
         s.cluster.clock(client, offset=offset)
-    for number, writing in enumerate(["12", "12", "12", "11", "11", "2", "1", "121", "3"], s.cluster.seed):
+    for number, writing in enumerate(
+        ["12", "12", "12", "11", "11", "2", "1", "121", "3"], s.cluster.seed
+    ):
         s.isolate(SERVERS[number % 3])
         operations = [write(s, f"client{digit}") for digit in writing]
         for one in [one for one in _wait_for_updates(s, *CLIENTS) if len(writing) > 1][:1]:
@@ -238,8 +300,11 @@ def _stall(s: Scenario, start: Callable[[Scenario, str], Any], server: str) -> N
 
 @scripted
 def power_cuts(s: Scenario) -> None:
-    """One client crashes when its write has reached a single server, and others right after they have answered. Then
-    everybody reads and writes at once, while servers restart."""
+    """One client crashes when its write has reached a single server, and others right after they
+    have answered.
+
+    Then everybody reads and writes at once, while servers restart.
+    """
     s.cluster.link(latency=(0.02, 0.08), clients=False)
     for number in range(6):
         write(s, "client3")
@@ -264,8 +329,10 @@ def power_cuts(s: Scenario) -> None:
 
 @scripted
 def new_disk(s: Scenario) -> None:
-    """A server misses two writes, returns, and is the last to answer the reads that follow. Then another server loses
-    its disk, and the third one dies."""
+    """A server misses two writes, returns, and is the last to answer the reads that follow.
+
+    Then another server loses its disk, and the third one dies.
+    """
     behind, wiped, dead = s.others(among=SERVERS)
     s.crash(behind)
     finish(s, *(write(s, "client1", key) for key in "xy"))
@@ -282,18 +349,20 @@ def new_disk(s: Scenario) -> None:
 
 @scripted
 def everyday(s: Scenario) -> None:
-    """Many reads and few writes of several keys, while one server after another is down for a while."""
+    """Many reads and few writes of several keys, while one server after another is down for a
+    while.
+    """
     outages(s, start_users(s, 4.0, "vwxyz", writes=0.2), 4.0, (1.0, 2.0))
 
 
 @scripted
 def adversary(s: Scenario) -> None:
-    seconds, keys, pause = (
-        s.random.choice([1.0, 2.0]),
-        s.random.choice(["x", "x", "xy"]),
-        s.random.choice([0.02, 0.1, 0.3]),
+    seconds = s.random.choice([1.0, 2.0])
+    keys = s.random.choice(["x", "x", "xy"])
+    pause = s.random.choice([0.02, 0.1, 0.3])
+    users = start_users(
+        s, seconds, keys, s.random.randint(2, 4), s.random.choice([0.2, 0.5]), pause
     )
-    users = start_users(s, seconds, keys, s.random.randint(2, 4), s.random.choice([0.2, 0.5]), pause)
     s.attack(MODEL, seconds)
     if not s.join(users, LONGEST):
         raise Stuck
@@ -306,18 +375,60 @@ RULES = (linearizability, progress)
 COST = Measure("messages per request", "messages", messages_per_request, 6.7, 1.15, 2.0)
 
 exercise = Exercise(
-    "A store without a leader", ("Server", "Client"),
+    "A store without a leader",
+    ("Server", "Client"),
     (
-        Part("gone", "Every request is answered although one server fails", 1, one_dies, RULES, roles=ROLES),
-        Part("last", "A read returns the latest write despite restarts and lost messages", 1.5, last_write,
-             RULES, roles=ROLES, runs=6),
-        Part("writers", "Several users write concurrently, and all agree on which write was last", 1.5, writers, RULES,
-             roles=ROLES, runs=8),
-        Part("back", "No read returns an older value than an earlier read", 2, power_cuts, RULES, roles=ROLES),
-        Part("repair", "Reads repair a server that has missed a write", 0.75, new_disk, (read_repair, progress),
-             roles=ROLES),
-        Part("cheap", "A read takes one round trip if a majority agrees", 0.75, everyday, RULES, roles=ROLES,
-             measure=COST),
+        Part(
+            "gone",
+            "Every request is answered although one server fails",
+            1,
+            one_dies,
+            RULES,
+            roles=ROLES,
+        ),
+        Part(
+            "last",
+            "A read returns the latest write despite restarts and lost messages",
+            1.5,
+            last_write,
+            RULES,
+            roles=ROLES,
+            runs=6,
+        ),
+        Part(
+            "writers",
+            "Several users write concurrently, and all agree on which write was last",
+            1.5,
+            writers,
+            RULES,
+            roles=ROLES,
+            runs=8,
+        ),
+        Part(
+            "back",
+            "No read returns an older value than an earlier read",
+            2,
+            power_cuts,
+            RULES,
+            roles=ROLES,
+        ),
+        Part(
+            "repair",
+            "Reads repair a server that has missed a write",
+            0.75,
+            new_disk,
+            (read_repair, progress),
+            roles=ROLES,
+        ),
+        Part(
+            "cheap",
+            "A read takes one round trip if a majority agrees",
+            0.75,
+            everyday,
+            RULES,
+            roles=ROLES,
+            measure=COST,
+        ),
         Adversary(2.5, MODEL, adversary, RULES, runs=450, strict_runs=15),
     ),
-)  # fmt: skip
+)

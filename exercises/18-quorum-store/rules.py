@@ -1,5 +1,6 @@
-"""The guarantees of a leaderless store with an atomic register per key (Attiya, Bar-Noy and Dolev, "Sharing Memory
-Robustly in Message-Passing Systems", Journal of the ACM 42(1), 1995)."""
+"""The guarantees of a leaderless store with an atomic register per key (Attiya, Bar-Noy and Dolev,
+"Sharing Memory Robustly in Message-Passing Systems", Journal of the ACM 42(1), 1995).
+"""
 
 from __future__ import annotations
 
@@ -16,18 +17,24 @@ PROGRESS = 5.0  # seconds of a stable period within which a request is answered
 
 
 def _meaning(request: Any, reply: Any) -> dict[str, Any]:
-    asked = {"f": type(request).__name__.lower(), "key": request.key, "value": getattr(request, "value", None)}
+    asked = {
+        "f": type(request).__name__.lower(),
+        "key": request.key,
+        "value": getattr(request, "value", None),
+    }
     return asked if reply is None else asked | {"result": getattr(reply, "value", None)}
 
 
 _check = answers_linearizable(RegisterModel(""), _meaning)
 linearizability = Rule(
     "Linearizability",
-    "Once a write has finished, or a read has returned its value, no later read returns an older value.",
+    "Once a write has finished, or a read has returned its value, no later read returns an older "
+    "value.",
 )
 read_repair = Rule(
     "Read repair",
-    "Within a second of reads finding a stale server, that server holds the value that they returned.",
+    "Within a second of reads finding a stale server, that server holds the value that they "
+    "returned.",
     "liveness",
 )
 
@@ -39,7 +46,11 @@ def _history(past: Past) -> Finding | None:
     if violation is None or violation.seq > past.seq:
         return None
     call = next((call for call in past.calls if call.end_seq == violation.seq), None)
-    unknown = "reordered", violation.message, "Is there a single order of the requests that explains all replies?"
+    unknown = (
+        "reordered",
+        violation.message,
+        "Is there a single order of the requests that explains all replies?",
+    )
     diagnosis, text, hint = (call and why_wrong(past, call)) or unknown
     return Finding(text, violation.nodes, hint, diagnosis, call, violation.verdict)
 
@@ -53,5 +64,7 @@ progress = requests_answered(PROGRESS, able=_has_a_quorum, explain=why_unanswere
 
 def messages_per_request(trace: Trace) -> float:
     """The number of messages between nodes, for each reply to a user."""
-    sent = sum(event.node in trace.nodes and event.peer in trace.nodes for event in trace.select("send"))
+    sent = sum(
+        event.node in trace.nodes and event.peer in trace.nodes for event in trace.select("send")
+    )
     return sent / max(1, sum(1 for _ in trace.select("ok")))

@@ -21,7 +21,15 @@ from labkit.authoring import (
 from labkit.protocols.bully.invariants import highest_leads
 
 from .diagnose import DELAY, astray
-from .rules import MESSAGES, SETTLE, WINDOW, election_messages, few_probes, no_usurpation, valid_leader
+from .rules import (
+    MESSAGES,
+    SETTLE,
+    WINDOW,
+    election_messages,
+    few_probes,
+    no_usurpation,
+    valid_leader,
+)
 
 FAST = 0.001  # seconds: the shortest delay of a message
 STABLE = SETTLE + 0.3  # seconds for which a scenario waits after a fault
@@ -29,20 +37,30 @@ STABLE = SETTLE + 0.3  # seconds for which a scenario waits after a fault
 
 @dataclass(frozen=True, kw_only=True)
 class Churn(Nemesis):
-    """Nodes crash and restart during elections. Unlike with `Crashes`, those that are down at the end stay down."""
+    """Nodes crash and restart during elections.
+
+    Unlike with `Crashes`, those that are down at the end stay down.
+    """
 
     kinds = ("crash",)
 
     def describe(self) -> str:
-        return "Any number of nodes may crash, even in the middle of a handler, and restart at any time or never."
+        return (
+            "Any number of nodes may crash, even in the middle of a handler, and restart at any "
+            "time or never."
+        )
 
     def run(self, a: Attack) -> Process:
-        s, rng = a.s, a.rng
+        s = a.s
+        rng = a.rng
         while True:
-            running, down = s.running(), sorted(s.lost)
+            running = s.running()
+            down = sorted(s.lost)
             victim = rng.choice([*running[-1:], *down[-1:], rng.choice(a.nodes)])
             if rng.random() < a.aim:
-                message = yield Until(s.sends(rng.choice(["Election", "Answer", "Coordinator", "Pong"])), 0.3)
+                message = yield Until(
+                    s.sends(rng.choice(["Election", "Answer", "Coordinator", "Pong"])), 0.3
+                )
                 victim = rng.choice([victim, message.sender]) if message else victim
                 yield rng.choice([0.0, rng.uniform(0, 3 * DELAY)])
             else:
@@ -68,8 +86,9 @@ MODEL = SystemModel(
         "Clocks are accurate, and handlers run instantaneously.",
         no_usurpation.statement,
         valid_leader.statement,
-        f"From {SETTLE:g} s after the last crash or restart, every node must follow the highest running node, and the "
-        f"cluster may send at most {MESSAGES} messages per follower in any {WINDOW:g} s.",
+        f"From {SETTLE:g} s after the last crash or restart, every node must follow the highest "
+        f"running node, and the cluster may send at most {MESSAGES} messages per follower in any "
+        f"{WINDOW:g} s.",
     ),
 )
 
@@ -109,7 +128,9 @@ def crashes(s: Scenario) -> None:
 
 @scenario
 def during(s: Scenario) -> None:
-    """The leader crashes, and so does its successor while it is being elected; sometimes the next one too."""
+    """The leader crashes, and so does its successor while it is being elected; sometimes the next
+    one too.
+    """
     vary_links(s)
     s.wait(STABLE, STABLE + 0.2)
     crash_the_highest(s)
@@ -125,12 +146,16 @@ def during(s: Scenario) -> None:
 
 @scenario
 def returns(s: Scenario) -> None:
-    """Nodes crash and restart, above all the highest. In two runs out of five it restarts just as its successor wins,
-    so that the older announcement arrives last."""
+    """Nodes crash and restart, above all the highest.
+
+    In two runs out of five it restarts just as its successor wins, so that the older announcement
+    arrives last.
+    """
     *_, successor, highest = s.nodes()
     vary_links(s)
     s.wait(STABLE)
-    if kind := {1: "Coordinator", 3: "Election"}.get(s.cluster.seed % 5):  # the highest may or may not wait to win
+    # the highest may or may not wait to win
+    if kind := {1: "Coordinator", 3: "Election"}.get(s.cluster.seed % 5):
         s.cluster.link(latency=DELAY)
         s.cluster.link(highest, latency=FAST)
         s.crash(highest)
@@ -169,16 +194,42 @@ def adversary(s: Scenario) -> None:
 
 
 RULES = (valid_leader, no_usurpation, highest_leads(SETTLE, astray), few_probes)
-COST = Measure("messages for elections", "messages", election_messages, reference=145.0, full=2.1, none=5.0)
+COST = Measure(
+    "messages for elections", "messages", election_messages, reference=145.0, full=2.1, none=5.0
+)
 
 exercise = Exercise(
-    "The bully algorithm", ("Bully",),
+    "The bully algorithm",
+    ("Bully",),
     (
         Part("highest", "All nodes agree on the highest running node", 1.5, boot, RULES),
         Part("crash", "A crashed leader is detected and replaced", 1.5, crashes, RULES),
-        Part("during", "A crash during an election does not block any node", 1.5, during, RULES, runs=16),
-        Part("return", "A restarted node rejoins, and the highest node takes over", 1.5, returns, RULES, runs=20),
-        Part("messages", "An election takes few messages", 1.5, seven, RULES, size=7, measure=COST, runs=12),
+        Part(
+            "during",
+            "A crash during an election does not block any node",
+            1.5,
+            during,
+            RULES,
+            runs=16,
+        ),
+        Part(
+            "return",
+            "A restarted node rejoins, and the highest node takes over",
+            1.5,
+            returns,
+            RULES,
+            runs=20,
+        ),
+        Part(
+            "messages",
+            "An election takes few messages",
+            1.5,
+            seven,
+            RULES,
+            size=7,
+            measure=COST,
+            runs=12,
+        ),
         Adversary(2.5, MODEL, adversary, RULES, runs=2400, strict_runs=80),
     ),
-)  # fmt: skip
+)

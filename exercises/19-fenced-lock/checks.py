@@ -1,5 +1,6 @@
-"""Checks for the lab on a lock with leases (Gray and Cheriton 1989, sections 2 and 5) and fencing tokens (Kleppmann
-2016; the sequencers of Burrows 2006, section 2.4)."""
+"""Checks for the lab on a lock with leases (Gray and Cheriton 1989, sections 2 and 5) and fencing
+tokens (Kleppmann 2016; the sequencers of Burrows 2006, section 2.4).
+"""
 
 from __future__ import annotations
 
@@ -28,7 +29,16 @@ from labkit.authoring import (
 from labkit.protocols.lease_lock.invariants import tokens_are_unique
 
 from .given import DRIFT, SERVER, STORAGE
-from .rules import PATIENCE, durability, fencing, mutual_exclusion, progress, shows_holding, shows_lines, under_the_lock
+from .rules import (
+    PATIENCE,
+    durability,
+    fencing,
+    mutual_exclusion,
+    progress,
+    shows_holding,
+    shows_lines,
+    under_the_lock,
+)
 
 LATENCY = (0.001, 0.025)
 WORK = 0.25  # seconds that a job takes at most
@@ -38,17 +48,22 @@ FOREVER = 1000.0
 
 @dataclass(frozen=True, kw_only=True)
 class Clocks(ClockSkew):
-    """Varies the rates of good clocks. The offsets, and faulty clocks, are set by `set_clocks` before the boot."""
+    """Varies the rates of good clocks.
+
+    The offsets, and faulty clocks, are set by `set_clocks` before the boot.
+    """
 
     def describe(self) -> str:
         return (
-            f"Clocks may be offset from each other, but never jump. A good clock runs up to {self.drift:.0%} fast or "
-            f"slow, and a faulty one up to {FAULTY:.0%}."
+            "Clocks may be offset from each other, but never jump. A good clock runs up to "
+            f"{self.drift:.0%} fast or slow, and a faulty one up to {FAULTY:.0%}."
         )
 
 
 def cluster_of(workers: int) -> dict[str, str]:
-    return {SERVER: "LockServer", STORAGE: "Storage"} | {f"n{3 + number}": "Worker" for number in range(workers)}
+    return {SERVER: "LockServer", STORAGE: "Storage"} | {
+        f"n{3 + number}": "Worker" for number in range(workers)
+    }
 
 
 def holder(s: Scenario) -> str | None:
@@ -58,8 +73,15 @@ def holder(s: Scenario) -> str | None:
 MODEL = SystemModel(
     clusters=(cluster_of(2), cluster_of(3)),
     faults=(
-        Crashes(of=("LockServer", "Storage"), downtime=(0.0, 0.5)), Crashes(of=("Worker",)), NodeLoss(of=("Worker",)),
-        Partitions(), MessageLoss(), Duplicates(), Delays(), Pauses(up_to=1.2), Clocks(drift=DRIFT),
+        Crashes(of=("LockServer", "Storage"), downtime=(0.0, 0.5)),
+        Crashes(of=("Worker",)),
+        NodeLoss(of=("Worker",)),
+        Partitions(),
+        MessageLoss(),
+        Duplicates(),
+        Delays(),
+        Pauses(up_to=1.2),
+        Clocks(drift=DRIFT),
     ),
     latency=LATENCY,
     epoch=("holding",),
@@ -67,11 +89,11 @@ MODEL = SystemModel(
     assumptions=(
         f"A job takes 0 to {WORK:g} s. "
         "A worker gets its next job once it has replied to the previous one or has restarted.",
-        "Mutual exclusion is required of workers that have not just been paused, if their clocks and the server's "
-        "are good. The ledger must be safe in all cases.",
+        "Mutual exclusion is required of workers that have not just been paused, if their clocks "
+        "and the server's are good. The ledger must be safe in all cases.",
         f"When the faults end, one of the pending jobs must finish at least every {PATIENCE:g} s.",
     ),
-)  # fmt: skip
+)
 
 
 def client(s: Scenario, worker: str, jobs: int, until: float) -> Process:
@@ -84,8 +106,12 @@ def client(s: Scenario, worker: str, jobs: int, until: float) -> Process:
             return
         text = "" if (worker, number) == ("n3", 1) else f"{worker}.{number}"
         seconds = round(rng.choice([0.0, WORK, *(rng.uniform(0.02, WORK) for _ in range(4))]), 3)
-        job, asked = s.invoke(s.idle_client(), worker, "Job", text=text, seconds=seconds, timeout=FOREVER), s.now
-        yield Until(lambda job=job, asked=asked: job.outcome == "ok" or s.last_crash(worker) >= asked, FOREVER)  # type: ignore[misc]
+        job = s.invoke(s.idle_client(), worker, "Job", text=text, seconds=seconds, timeout=FOREVER)
+        asked = s.now
+        yield Until(
+            lambda job=job, asked=asked: job.outcome == "ok" or s.last_crash(worker) >= asked,
+            FOREVER,
+        )  # type: ignore[misc]
         if job.outcome != "ok" and s.now <= asked + LATENCY[1]:
             return  # the job may still reach the restarted worker
 
@@ -99,16 +125,22 @@ def finish(s: Scenario, clients: list[Process]) -> None:
     s.repair()
     done = -1
     while done < (done := sum(operation.outcome == "ok" for operation in s.cluster.history)):
-        if s.join(clients, PATIENCE + 1.1):  # the stable period begins when the last delayed message has arrived
+        # the stable period begins when the last delayed message has arrived
+        if s.join(clients, PATIENCE + 1.1):
             break
     s.wait(0.05)
 
 
 def set_clocks(s: Scenario, drift: float, worst: bool = False) -> None:
-    """Give every clock its own offset and an extreme rate. worst: the server's is fast, and all others are slow."""
+    """Give every clock its own offset and an extreme rate.
+
+    worst: the server's is fast, and all others are slow.
+    """
     for id in s.nodes():
         fast = id == SERVER if worst else s.random.random() < 0.5
-        s.cluster.clock(id, offset=round(s.random.uniform(-5, 5), 3), rate=1 + drift if fast else 1 - drift)
+        s.cluster.clock(
+            id, offset=round(s.random.uniform(-5, 5), 3), rate=1 + drift if fast else 1 - drift
+        )
 
 
 def stagger(s: Scenario) -> None:
@@ -124,13 +156,21 @@ def echoes(s: Scenario, kind: str) -> Process:
     while True:
         message = yield Until(s.sends(kind), FOREVER)
         yield LATENCY[0] / 2
-        if message and any(one[:3] == (message.sender, message.receiver, kind) for one in in_flight(s.cluster.network)):
-            s.cluster.duplicate(message.sender, message.receiver, kind, seconds=rng.uniform(0.05, 0.6))
+        if message and any(
+            one[:3] == (message.sender, message.receiver, kind)
+            for one in in_flight(s.cluster.network)
+        ):
+            s.cluster.duplicate(
+                message.sender, message.receiver, kind, seconds=rng.uniform(0.05, 0.6)
+            )
 
 
 @scenario
 def exclusion(s: Scenario) -> None:
-    """Messages are lost, duplicated and late. The storage is often unreachable, so that leases expire."""
+    """Messages are lost, duplicated and late.
+
+    The storage is often unreachable, so that leases expire.
+    """
     set_clocks(s, DRIFT, worst=True)
     stagger(s)
     clients = start_clients(s, 12, until=13.0)
@@ -148,7 +188,9 @@ def exclusion(s: Scenario) -> None:
 
 
 def stale_grant(s: Scenario) -> list[Process]:
-    """A grant is held back until its worker has restarted and asked again, and another worker holds the lock."""
+    """A grant is held back until its worker has restarted and asked again, and another worker holds
+    the lock.
+    """
     s.cluster.link(SERVER, "n3", one_way=True, clog=True)
     s.isolate(STORAGE)
     clients = s.spawn(client(s, "n3", 2, FOREVER))
@@ -164,7 +206,10 @@ def stale_grant(s: Scenario) -> list[Process]:
 
 @scenario
 def crashed_holder(s: Scenario) -> None:
-    """The holder crashes, four times. The last one never restarts. One run in four is aimed instead."""
+    """The holder crashes, four times.
+
+    The last one never restarts. One run in four is aimed instead.
+    """
     set_clocks(s, DRIFT)
     if s.cluster.seed % 4 == 3:
         return finish(s, stale_grant(s))
@@ -197,7 +242,9 @@ def pauses(s: Scenario) -> None:
 
 
 def stale_write(s: Scenario) -> list[Process]:
-    """A Write is held back while another worker writes, and is the first message to reach the restarted storage."""
+    """A Write is held back while another worker writes, and is the first message to reach the
+    restarted storage.
+    """
     s.cluster.link("n3", STORAGE, one_way=True, clog=True)
     clients = s.spawn(client(s, "n3", 2, FOREVER))
     s.wait_until(s.sends("Write"), 2.0)
@@ -223,7 +270,10 @@ def fresh_leases(s: Scenario) -> list[Process]:
 
 @scenario
 def restarts(s: Scenario) -> None:
-    """The server and the storage crash, also in the middle of a handler. Half of the runs are aimed."""
+    """The server and the storage crash, also in the middle of a handler.
+
+    Half of the runs are aimed.
+    """
     aimed = {1: fresh_leases, 3: stale_write}.get(s.cluster.seed % 4)
     set_clocks(s, DRIFT, worst=aimed is not None)
     if aimed:
@@ -272,12 +322,34 @@ FENCED = (*LOCK, tokens_are_unique, fencing)
 part = partial(Part, roles=cluster_of(3), latency=LATENCY)
 
 exercise = Exercise(
-    "A fenced lock", ("LockServer", "Storage", "Worker"),
+    "A fenced lock",
+    ("LockServer", "Storage", "Worker"),
     (
-        part("exclusion", "One lock holder at a time, as long as clocks are good", 2, exclusion, LOCK, runs=12),
-        part("crash", "A holder that crashes does not keep the lock", 1.5, crashed_holder, LOCK, runs=8),
+        part(
+            "exclusion",
+            "One lock holder at a time, as long as clocks are good",
+            2,
+            exclusion,
+            LOCK,
+            runs=12,
+        ),
+        part(
+            "crash",
+            "A holder that crashes does not keep the lock",
+            1.5,
+            crashed_holder,
+            LOCK,
+            runs=8,
+        ),
         part("fence", "A worker that wakes up late does no harm", 2, pauses, FENCED),
-        part("restart", "Tokens never decrease, whichever node restarts", 2, restarts, FENCED, runs=20),
+        part(
+            "restart",
+            "Tokens never decrease, whichever node restarts",
+            2,
+            restarts,
+            FENCED,
+            runs=20,
+        ),
         Adversary(2.5, MODEL, adversary, FENCED, runs=900, strict_runs=30),
     ),
-)  # fmt: skip
+)

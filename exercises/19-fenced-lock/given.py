@@ -2,7 +2,8 @@
 
 from labkit import Cluster, Message, Node, on
 
-SERVER, STORAGE = "n1", "n2"
+SERVER = "n1"
+STORAGE = "n2"
 LEASE = 0.4  # seconds for which a grant is valid, measured from its Acquire on the worker's clock
 DRIFT = 0.05  # a good clock gains or loses at most 5 %
 

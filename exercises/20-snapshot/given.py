@@ -34,9 +34,11 @@ class Branch(Node):
 
     def start(self):
         self.money = 100
-        self.snapshots = {}  # completed snapshots that this branch initiated: name -> branch -> its Report
+        # completed snapshots that this branch initiated: name -> branch -> its Report
+        self.snapshots = {}
         self.local_states = {}  # for the checks: snapshot -> the local state when it was recorded
-        self._sent, self._credited = {}, {}
+        self._sent = {}
+        self._credited = {}
 
     @on(Pay)
     def pay(self, msg, sender):
@@ -62,7 +64,13 @@ class Branch(Node):
     def record(self, snapshot):
         """Record the local state for a snapshot. Returns the balance."""
         if snapshot in self.local_states:
-            raise RuntimeError(f"{self.id} records {snapshot} again: only the first marker makes a branch record")
-        self.local_states[snapshot] = {"money": self.money, "sent": dict(self._sent), "taken": dict(self._credited)}
+            raise RuntimeError(
+                f"{self.id} records {snapshot} again: only the first marker makes a branch record"
+            )
+        self.local_states[snapshot] = {
+            "money": self.money,
+            "sent": dict(self._sent),
+            "taken": dict(self._credited),
+        }
         self.note(f"recorded {snapshot} with {self.money}")
         return self.money

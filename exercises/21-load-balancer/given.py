@@ -26,7 +26,8 @@ class Servers(Message):  # from an operator to the balancers: the new list of se
     ids: list[str]
 
 
-class Today(Message):  # from an operator: orders per second, clients with baskets, the busiest client's share
+class Today(Message):
+    # from an operator: orders per second, clients with baskets, the busiest client's share
     rate: float
     regulars: int = 0
     star: float = 0.0
@@ -37,18 +38,26 @@ class Pace(Message):  # from an operator to a server: multiply the service time 
 
 
 def room(open, n):
-    """The most orders that one server may have, including the next, when `open` orders are open at n servers."""
-    return max(3, -(-2 * (open + 1) // n))  # ceil(2 * (open + 1) / n), twice the average; and at least 3
+    """The most orders that one server may have, including the next, when `open` orders are open at
+    n servers.
+    """
+    # ceil(2 * (open + 1) / n), twice the average; and at least 3
+    return max(3, -(-2 * (open + 1) // n))
 
 
 class Server(Node):
-    """Processes one order at a time, in 0.02 to 0.18 s. While its disk is full, every order fails immediately."""
+    """Processes one order at a time, in 0.02 to 0.18 s.
+
+    While its disk is full, every order fails immediately.
+    """
 
     drawn = {"badge": "queue"}
 
     def start(self):
-        self.queue, self.active = 0, 0
-        self._line, self._times = deque(), 1.0
+        self.queue = 0
+        self.active = 0
+        self._line = deque()
+        self._times = 1.0
 
     @on(Pace)
     def pace(self, msg, sender):
@@ -69,7 +78,9 @@ class Server(Node):
     def work(self):
         if self._line and not self.active:
             self.active = 1
-            self.after(self.random.uniform(0.02, 0.18) * self._times, self.finish, *self._line.popleft())
+            self.after(
+                self.random.uniform(0.02, 0.18) * self._times, self.finish, *self._line.popleft()
+            )
         self.queue = len(self._line)
 
     def finish(self, number, later):
@@ -79,11 +90,15 @@ class Server(Node):
 
 
 class Crowd(Node):
-    """Sends orders at random times, without waiting for replies. Also relays the operator's `Servers` messages."""
+    """Sends orders at random times, without waiting for replies.
+
+    Also relays the operator's `Servers` messages.
+    """
 
     def start(self):
         self.asked = self.done = self.refused = 0
-        self._today, self._day = Today(rate=0.0), 0
+        self._today = Today(rate=0.0)
+        self._day = 0
         self._balancers = [id for id in self.peers if id.startswith("b")]
 
     @on(Today)
@@ -105,10 +120,16 @@ class Crowd(Node):
     def arrive(self, day):
         if day == self._day:
             self.asked += 1
-            customer = f"customer {self.random.randrange(self._today.regulars)}" if self._today.regulars else ""
+            customer = (
+                f"customer {self.random.randrange(self._today.regulars)}"
+                if self._today.regulars
+                else ""
+            )
             if self.random.random() < self._today.star:
                 customer = "star"
-            self.send(self.random.choice(self._balancers), Order(number=self.asked, customer=customer))
+            self.send(
+                self.random.choice(self._balancers), Order(number=self.asked, customer=customer)
+            )
             self.next(day)
 
     @on(Done)

@@ -1,5 +1,8 @@
-"""Checks for the overload lab. The learner's client is judged against a server without admission control, and the
-learner's server against clients without a retry budget, so that neither can cover for the other."""
+"""Checks for the overload lab.
+
+The learner's client is judged against a server without admission control, and the learner's server
+against clients without a retry budget, so that neither can cover for the other.
+"""
 
 from __future__ import annotations
 
@@ -23,12 +26,17 @@ from . import rules
 from .given import PATIENCE
 from .rules import CROWD, DATABASE, SERVER, amplification, availability, honesty, retries, tiers
 
-NORMAL, SURGE = 11.0, 40.0  # orders a second; the database can process 20
+# orders a second; the database can process 20
+NORMAL = 11.0
+SURGE = 40.0
 SLOWDOWN = 3.0  # times the usual service time
 LOSS = 0.03  # of the messages between clients and server, in normal operation
-QUIET = 90.0  # seconds without a fault, in which a retry budget without a limit saves enough for a storm
+# seconds without a fault, in which a retry budget without a limit saves enough for a storm
+QUIET = 90.0
 STALL = 3.0  # seconds that the database pauses at most
-RECOVERY, QUICKLY = 15.0, 3.0  # seconds from the end of the trouble to normal operation; the same for the server alone
+# seconds from the end of the trouble to normal operation; the same for the server alone
+RECOVERY = 15.0
+QUICKLY = 3.0
 
 
 def roles(client: str = "Client", server: str = "Server", clients: int = 2) -> dict[str, str]:
@@ -44,11 +52,13 @@ MODEL = SystemModel(
         MessageLoss(of=("Client", "Server", "Database")),
     ),
     assumptions=(
-        f"Users may place up to {SURGE:g} orders a second, and the database may be up to {SLOWDOWN:g} times slower.",
+        f"Users may place up to {SURGE:g} orders a second, and the database may be up to "
+        f"{SLOWDOWN:g} times slower.",
         "All clocks agree. An order fails unless its user gets Done by its deadline.",
-        f"In normal operation, users place at most {NORMAL:g} orders a second, and the only fault is the loss of up to "
-        f"{LOSS:.0%} of the messages between clients and server. It begins {RECOVERY:g} s after any other trouble has "
-        f"ended, or after {QUICKLY:g} s in the parts that test only your server.",
+        f"In normal operation, users place at most {NORMAL:g} orders a second, and the only fault "
+        f"is the loss of up to {LOSS:.0%} of the messages between clients and server. It begins "
+        f"{RECOVERY:g} s after any other trouble has ended, or after {QUICKLY:g} s in the parts "
+        "that test only your server.",
         availability.statement,
         retries.statement,
         amplification.statement,
@@ -101,7 +111,10 @@ def lossy(s: Scenario) -> None:
 
 @scenario
 def long_outage(s: Scenario) -> None:
-    """No attempt can succeed for ten seconds. In every fourth run, a long time without any retries comes first."""
+    """No attempt can succeed for ten seconds.
+
+    In every fourth run, a long time without any retries comes first.
+    """
     if s.cluster.seed % 4 == 3:
         crash(s, 10.0, delay=QUIET)
     else:
@@ -112,7 +125,10 @@ def long_outage(s: Scenario) -> None:
 
 @scenario
 def short_outage(s: Scenario) -> None:
-    """The trigger of a metastable failure. Two attempts for each order are more than the database can process."""
+    """The trigger of a metastable failure.
+
+    Two attempts for each order are more than the database can process.
+    """
     lose_some(s)
     stall(s)
     return_to_normal(s, RECOVERY, 15.0)
@@ -151,28 +167,60 @@ def adversary(s: Scenario) -> None:
     phase(s, 0.1, rate=s.random.choice([NORMAL, NORMAL, SURGE]))
     s.attack(MODEL, s.random.choice([2.0, 6.0]))
     tell(s, DATABASE, "Pace", times=1.0)
-    return_to_normal(s, RECOVERY, 5.0, rate=6.0)  # in hundreds of runs, bursts at a higher rate would fail by chance
+    # in hundreds of runs, bursts at a higher rate would fail by chance
+    return_to_normal(s, RECOVERY, 5.0, rate=6.0)
 
 
-ATTEMPTS = Measure("load amplification", "attempts per order", rules.attempts_per_order, 1.2, full=1.25, none=1.6)
+ATTEMPTS = Measure(
+    "load amplification", "attempts per order", rules.attempts_per_order, 1.2, full=1.25, none=1.6
+)
 RECOVERED = Measure("time to recover", "s", rules.time_to_recover, 4.0, full=2.5, none=3.5)
 goodput = partial(Measure, "time per successful order (1 / goodput)", "ms", rules.time_per_success)
 SERVED = (tiers, honesty, availability)
-client = partial(Part, properties=(*SERVED, retries, amplification), roles=roles(server="NaiveServer"))
+client = partial(
+    Part, properties=(*SERVED, retries, amplification), roles=roles(server="NaiveServer")
+)
 server = partial(Part, properties=SERVED, roles=roles(client="NaiveClient"))
 
 exercise = Exercise(
-    "Surviving overload", ("Client", "Server"),
+    "Surviving overload",
+    ("Client", "Server"),
     (
         client("retries", "Client: orders succeed although some messages are lost", 1, lossy),
-        client("amplification", "Client: a long outage causes few extra requests", 1.25, long_outage, measure=ATTEMPTS),
-        client("recovery", "Client: the service recovers soon after a short outage", 1.25, short_outage,
-               measure=RECOVERED),
-        server("outages", "Server: the service recovers although the clients keep retrying", 1.5, outages),
-        server("surge", "Server: goodput stays high at twice the database's capacity", 1.25, surge,
-               measure=goodput(52.0, full=1.2, none=2.0)),
-        server("slowdown", "Server: goodput stays high when the database slows down", 1.25, slowdown,
-               measure=goodput(160.0, full=1.5, none=2.5)),
+        client(
+            "amplification",
+            "Client: a long outage causes few extra requests",
+            1.25,
+            long_outage,
+            measure=ATTEMPTS,
+        ),
+        client(
+            "recovery",
+            "Client: the service recovers soon after a short outage",
+            1.25,
+            short_outage,
+            measure=RECOVERED,
+        ),
+        server(
+            "outages",
+            "Server: the service recovers although the clients keep retrying",
+            1.5,
+            outages,
+        ),
+        server(
+            "surge",
+            "Server: goodput stays high at twice the database's capacity",
+            1.25,
+            surge,
+            measure=goodput(52.0, full=1.2, none=2.0),
+        ),
+        server(
+            "slowdown",
+            "Server: goodput stays high when the database slows down",
+            1.25,
+            slowdown,
+            measure=goodput(160.0, full=1.5, none=2.5),
+        ),
         Adversary(2.5, MODEL, adversary, (*SERVED, amplification), runs=300),
     ),
-)  # fmt: skip
+)

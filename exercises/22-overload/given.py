@@ -33,7 +33,8 @@ class Crowd(Node):
 
     def start(self):
         self.placed = self.succeeded = 0
-        self._rate, self._deadlines = 0.0, {}
+        self._rate = 0.0
+        self._deadlines = {}
         self._next = self.after(0.0, self.schedule)
 
     @on(Today)
@@ -66,7 +67,9 @@ class Database(Node):
     drawn = {"badge": "queue"}
 
     def start(self):
-        self.queue, self._turn, self._times = 0, asyncio.Lock(), 1.0
+        self.queue = 0
+        self._turn = asyncio.Lock()
+        self._times = 1.0
 
     @on(Pace)
     def pace(self, msg, sender):

@@ -1,9 +1,10 @@
 """The rules and measures of the overload lab.
 
-The crowd and the database are the course's, so demand and capacity are beyond a program's reach. Each `Today` that the
-operator sends to the crowd begins a phase. The second phase of a run has its trouble, and the last one with any orders
-is normal operation. Sources: Bronson et al., "Metastable Failures in Distributed Systems", HotOS 2021; "Site
-Reliability Engineering", 2016, chapters 21 and 22.
+The crowd and the database are the course's, so demand and capacity are beyond a program's reach.
+Each `Today` that the operator sends to the crowd begins a phase. The second phase of a run has its
+trouble, and the last one with any orders is normal operation. Sources: Bronson et al., "Metastable
+Failures in Distributed Systems", HotOS 2021; "Site Reliability Engineering", 2016, chapters 21 and
+22.
 """
 
 from __future__ import annotations
@@ -18,12 +19,20 @@ from labkit.authoring import Envelope, Finding, Past, Rule
 
 from ..load_balancer.rules import CROWD, latencies
 
-SERVER, DATABASE = "server", "db"
+SERVER = "server"
+DATABASE = "db"
 TIERS = (CROWD, "client", SERVER, DATABASE)
-WINDOW, TIMES, BURST = 10.0, 1.5, 20  # in WINDOW seconds, a client sends at most TIMES its orders plus BURST messages
-UNLUCKY, SHARE = 2, 0.05  # in normal operation, so many orders may fail, plus this share of all
+# in WINDOW seconds, a client sends at most TIMES its orders plus BURST messages
+WINDOW = 10.0
+TIMES = 1.5
+BURST = 20
+# in normal operation, so many orders may fail, plus this share of all
+UNLUCKY = 2
+SHARE = 0.05
 BACKLOG = 0.5  # seconds at the database, from which an order's failure is blamed on its queue
-STREAK, BAD = 10, 4  # the service is down while at least BAD of STREAK consecutive orders fail
+# the service is down while at least BAD of STREAK consecutive orders fail
+STREAK = 10
+BAD = 4
 
 
 @dataclass
@@ -37,16 +46,25 @@ class Order:
     def sent(self, kind: str, sender: str = "", to: str = "") -> list[Envelope]:
         """The messages of this class between nodes whose ids begin like this."""
         found = (one for one in self.messages if one.kind == kind)
-        return [one for one in found if one.sender.startswith(sender) and one.receiver.startswith(to)]
+        return [
+            one for one in found if one.sender.startswith(sender) and one.receiver.startswith(to)
+        ]
 
     @property
     def attempts(self) -> list[Envelope]:
         """The clients' messages to the server, whatever their class."""
-        return [one for one in self.messages if one.receiver == SERVER and one.sender.startswith("client")]
+        return [
+            one
+            for one in self.messages
+            if one.receiver == SERVER and one.sender.startswith("client")
+        ]
 
     @property
     def lossy(self) -> bool:
-        """Whether the network lost the first attempt or the first reply. Further messages cannot change this."""
+        """Whether the network lost the first attempt or the first reply.
+
+        Further messages cannot change this.
+        """
         firsts = self.attempts[:1] + self.sent("Done", SERVER)[:1]
         return any(one.dropped for one in firsts)
 
@@ -71,7 +89,10 @@ def orders(past: Past, begin: float, end: float) -> list[Order]:
 # --- safety
 
 tiers = Rule("Tiers", "Messages pass only between neighbours: crowd, clients, server, database.")
-honesty = Rule("Real work", "The database gets only users' orders, and none is reported Done before it is processed.")
+honesty = Rule(
+    "Real work",
+    "The database gets only users' orders, and none is reported Done before it is processed.",
+)
 
 
 @tiers.on_send()
@@ -86,7 +107,8 @@ def _bypass(past: Past, message: Envelope) -> Finding | None:
 
 @honesty.on_send("Order", "Done")
 def _faked(past: Past, message: Envelope) -> Finding | None:
-    number, sender = repr(message["number"]), message.sender
+    number = repr(message["number"])
+    sender = message.sender
     if sender in (CROWD, DATABASE):
         past.memory[number] = message.kind
     elif message.receiver == DATABASE and number not in past.memory:
@@ -94,7 +116,12 @@ def _faked(past: Past, message: Envelope) -> Finding | None:
         return Finding(text, [sender], "Forward each Order unchanged", "invented")
     elif message.kind == "Done" and past.memory.get(number) != "Done":
         text = f"{sender} reported order {number} as done, but the database has not processed it"
-        return Finding(text, [sender], "Reply Done only when you have received Done. Otherwise reply Busy", "not-done")
+        return Finding(
+            text,
+            [sender],
+            "Reply Done only when you have received Done. Otherwise reply Busy",
+            "not-done",
+        )
     return None
 
 
@@ -102,8 +129,8 @@ def _faked(past: Past, message: Envelope) -> Finding | None:
 
 amplification = Rule(
     "Load amplification",
-    f"In any {WINDOW:g} s, a client sends the server at most {TIMES:g} messages for each order that it gets, plus "
-    f"{BURST}.",
+    f"In any {WINDOW:g} s, a client sends the server at most {TIMES:g} messages for each order "
+    f"that it gets, plus {BURST}.",
     "cost",
     lambda: defaultdict(deque),
 )
@@ -115,19 +142,29 @@ def _amplified(past: Past, message: Envelope) -> Finding | None:
         past.memory["got", message.receiver].append(message)
     if message.receiver != SERVER or (client := message.sender) in (SERVER, DATABASE):
         return None
-    got, sent = past.memory["got", client], past.memory["sent", client]
+    got = past.memory["got", client]
+    sent = past.memory["sent", client]
     sent.append(message)
     for recent in (got, sent):
         while recent and recent[0].time < past.now - WINDOW:
             recent.popleft()
     if len(sent) <= TIMES * len(got) + BURST:
         return None
-    text = f"{client} sent {len(sent)} requests for {len(got)} orders within {min(WINDOW, past.now):.0f} s"
+    text = (
+        f"{client} sent {len(sent)} requests for {len(got)} orders within "
+        f"{min(WINDOW, past.now):.0f} s"
+    )
     rejected = past.received(client, "Busy", since=past.now - WINDOW)
     if len(rejected) > (len(sent) - len(got)) / 2:
-        hint = f"The server rejected {len(rejected)} of them. What limits retries after Busy while others succeed?"
+        hint = (
+            f"The server rejected {len(rejected)} of them. What limits retries after Busy while "
+            "others succeed?"
+        )
         return Finding(text, [client, SERVER], hint, "retries-rejections")
-    hint = "What limits the retries of all orders together, when every attempt fails? How many can be saved up?"
+    hint = (
+        "What limits the retries of all orders together, when every attempt fails? How many can "
+        "be saved up?"
+    )
     return Finding(text, [client, SERVER], hint, "unlimited-retries")
 
 
@@ -135,26 +172,31 @@ def _amplified(past: Past, message: Envelope) -> Finding | None:
 
 availability = Rule(
     "Availability",
-    f"In normal operation, at most {UNLUCKY} plus {SHARE:.0%} of the orders fail, not counting those whose first "
-    "attempt or reply is lost.",
+    f"In normal operation, at most {UNLUCKY} plus {SHARE:.0%} of the orders fail, not counting "
+    "those whose first attempt or reply is lost.",
     "liveness",
 )
 retries = Rule(
     "Retries",
-    f"In normal operation, if first attempts or replies are lost, at most {UNLUCKY} plus a third of those orders fail.",
+    f"In normal operation, if first attempts or replies are lost, at most {UNLUCKY} plus a third "
+    "of those orders fail.",
     "liveness",
 )
 
 CAUSES = {  # what happened to an order that failed, and a hint
-    "not-sent": ("were never sent to the server", "If your client stops sending, what makes it start again?"),
+    "not-sent": (
+        "were never sent to the server",
+        "If your client stops sending, what makes it start again?",
+    ),
     "backlog": (
         f"spent more than {BACKLOG:g} s at the database",
-        "The database is working at full speed. What keeps its queue long, and who still waits for the orders in it?",
+        "The database is working at full speed. What keeps its queue long, and who still waits "
+        "for the orders in it?",
     ),
     "rejected": (
         "were rejected by the server",
-        "Does a short burst fit within your limit? If the limit adapts, does it grow again? Do orders that the "
-        "database will never answer still count?",
+        "Does a short burst fit within your limit? If the limit adapts, does it grow again? Do "
+        "orders that the database will never answer still count?",
     ),
     "not-forwarded": (
         "reached the server, but not the database",
@@ -173,7 +215,8 @@ CAUSES = {  # what happened to an order that failed, and a hint
 
 def _cause(past: Past, order: Order) -> str:
     """Why an order failed, as a key of `CAUSES`."""
-    attempts, forwarded = order.attempts, order.sent("Order", to=DATABASE)
+    attempts = order.attempts
+    forwarded = order.sent("Order", to=DATABASE)
     if not attempts:
         return "not-sent"
     if order.lossy and len(attempts) == 1:
@@ -185,7 +228,9 @@ def _cause(past: Past, order: Order) -> str:
 
 
 def _failures(past: Past, lossy: bool, share: float) -> Finding | None:
-    """A finding if too many orders failed in normal operation, among the lossy ones or among the others."""
+    """A finding if too many orders failed in normal operation, among the lossy ones or among the
+    others.
+    """
     begin, end = phases(past)[-1]
     placed = [order for order in orders(past, begin, end) if order.lossy == lossy]
     failed = [order for order in placed if not order.in_time]
@@ -194,9 +239,14 @@ def _failures(past: Past, lossy: bool, share: float) -> Finding | None:
     ((cause, count),) = Counter(_cause(past, order) for order in failed).most_common(1)
     what, hint = CAUSES[cause]
     lost = " after their first attempt or reply was lost" * lossy
-    text = f"from {begin:.0f} to {end:.0f} s, in normal operation, {len(failed)} of {len(placed)} orders failed{lost}"
+    text = (
+        f"from {begin:.0f} to {end:.0f} s, in normal operation, {len(failed)} of {len(placed)} "
+        f"orders failed{lost}"
+    )
     last = next(order for order in failed if _cause(past, order) == cause).messages[-1]
-    return Finding(f"{text}; {count} of them {what}", [last.sender, last.receiver], hint, cause, at=last.step)
+    return Finding(
+        f"{text}; {count} of them {what}", [last.sender, last.receiver], hint, cause, at=last.step
+    )
 
 
 availability.on_end(lambda past: _failures(past, lossy=False, share=SHARE))
@@ -207,7 +257,9 @@ retries.on_end(lambda past: _failures(past, lossy=True, share=1 / 3))
 
 
 def attempts_per_order(trace: Trace) -> float:
-    """The load amplification during the trouble: the clients' messages to the server for each order."""
+    """The load amplification during the trouble: the clients' messages to the server for each
+    order.
+    """
     past = Past.of(trace)
     begin, end = phases(past)[1]
     sent = [one for one in past.sent(since=begin) if one.time < end]
@@ -216,17 +268,30 @@ def attempts_per_order(trace: Trace) -> float:
 
 
 def time_to_recover(trace: Trace) -> float:
-    """The seconds from the end of the trouble until the last order that failed while the service was down."""
+    """The seconds from the end of the trouble until the last order that failed while the service
+    was down.
+    """
     past = Past.of(trace)
     _, repaired = phases(past)[1]
     placed = orders(past, repaired, math.inf)
-    streaks = ([one.placed for one in placed[n : n + STREAK] if not one.in_time] for n in range(len(placed)))
-    return max((failed[-1] for failed in streaks if len(failed) >= BAD), default=repaired) - repaired
+    streaks = (
+        [one.placed for one in placed[n : n + STREAK] if not one.in_time]
+        for n in range(len(placed))
+    )
+    return (
+        max((failed[-1] for failed in streaks if len(failed) >= BAD), default=repaired) - repaired
+    )
 
 
 def time_per_success(trace: Trace) -> float:
-    """The inverse of the goodput during the trouble: milliseconds for each order that completes in time."""
+    """The inverse of the goodput during the trouble: milliseconds for each order that completes in
+    time.
+    """
     past = Past.of(trace)
     begin, end = phases(past)[1]
-    done = [order.time + took for order, took in latencies(past).items() if order.time + took <= order["deadline"]]
+    done = [
+        order.time + took
+        for order, took in latencies(past).items()
+        if order.time + took <= order["deadline"]
+    ]
     return 1000 * (end - begin) / max(1, sum(begin <= time < end for time in done))

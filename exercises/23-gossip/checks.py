@@ -1,5 +1,6 @@
-"""Checks for the gossip lab: an available, convergent add-wins set (Shapiro et al. 2011, section 3.3.5), whose adds are
-broadcast within the targets of Gossip Glomers' challenges 3d and 3e."""
+"""Checks for the gossip lab: an available, convergent add-wins set (Shapiro et al. 2011, section
+3.3.5), whose adds are broadcast within the targets of Gossip Glomers' challenges 3d and 3e.
+"""
 
 from __future__ import annotations
 
@@ -28,19 +29,31 @@ from labkit.authoring import (
 from .rules import ANSWER, LOAD, NEARBY, PROBE, RATE, RULES, SETTLE, Cost, efficiency
 
 TIMEOUT = ANSWER + 0.1  # seconds for which a client waits
-LARGE, LINK = 25, 0.1  # the replicas under load, and the seconds that a message between them takes
-FAST, FRUGAL = Cost(30, 0.4, 0.6), Cost(20, 1.0, 2.0)
+# the replicas under load, and the seconds that a message between them takes
+LARGE = 25
+LINK = 0.1
+FAST = Cost(30, 0.4, 0.6)
+FRUGAL = Cost(20, 1.0, 2.0)
 PROBES = 8  # how often each replica is read within the target for the median latency
 
 MODEL = SystemModel(
     clusters=(2, 3, 3, 4, 5),
-    faults=(Crashes(downtime=(0.0, 0.5)), Partitions(), MessageLoss(), Duplicates(), Delays(), ClockSkew(jump=60.0)),
+    faults=(
+        Crashes(downtime=(0.0, 0.5)),
+        Partitions(),
+        MessageLoss(),
+        Duplicates(),
+        Delays(),
+        ClockSkew(jump=60.0),
+    ),
     assumptions=(
-        "A partition or a crash may last for any time. Messages of clients are never lost or duplicated.",
+        "A partition or a crash may last for any time. Messages of clients are never lost or "
+        "duplicated.",
         f"A replica must reply within {ANSWER:g} s, even if it reaches no other.",
-        f"After {SETTLE:g} s without updates and faults, any two replicas that can reach each other must agree.",
-        f"In the parts `fast` and `frugal`, there are {LARGE} nodes, and a message between them takes "
-        f"{LINK * 1000:g} ms. Faults occur there only after the measurement.",
+        f"After {SETTLE:g} s without updates and faults, any two replicas that can reach each "
+        "other must agree.",
+        f"In the parts `fast` and `frugal`, there are {LARGE} nodes, and a message between them "
+        f"takes {LINK * 1000:g} ms. Faults occur there only after the measurement.",
     ),
 )
 
@@ -51,7 +64,9 @@ def add(s: Scenario, node: str, element: int) -> None:
 
 
 def remove(s: Scenario, node: str, element: int) -> None:
-    """Remove an element between two reads, which show what the replica has observed and what it has done."""
+    """Remove an element between two reads, which show what the replica has observed and what it has
+    done.
+    """
     read(s, node)
     s.call("c1", node, "Remove", element=element, timeout=TIMEOUT)
     read(s, node)
@@ -64,7 +79,10 @@ def read(s: Scenario, *nodes: str) -> list[Any]:
 
 
 def settle(s: Scenario) -> None:
-    """Wait until the replicas must agree, and read them. An early read catches what is wrong only for a while."""
+    """Wait until the replicas must agree, and read them.
+
+    An early read catches what is wrong only for a while.
+    """
     s.wait(0.05, 0.3)
     read(s)
     s.wait(SETTLE)
@@ -89,7 +107,10 @@ def spreads(s: Scenario) -> None:
 
 @scenario
 def heals(s: Scenario) -> None:
-    """Both sides of a long partition add elements. In some runs, a later add follows those that were lost."""
+    """Both sides of a long partition add elements.
+
+    In some runs, a later add follows those that were lost.
+    """
     alone, *rest = s.others()
     elements = fresh(s, 6)
     add(s, alone, elements.pop())
@@ -107,8 +128,10 @@ def heals(s: Scenario) -> None:
 
 @scenario
 def relays(s: Scenario) -> None:
-    """An element reaches only one other replica, and its origin then crashes for good. So does a bystander, a different
-    one in each run."""
+    """An element reaches only one other replica, and its origin then crashes for good.
+
+    So does a bystander, a different one in each run.
+    """
     bystander = s.nodes()[s.cluster.seed % 5]
     origin, witness, *_ = s.others(bystander)
     s.isolate(origin, witness)
@@ -121,13 +144,22 @@ def relays(s: Scenario) -> None:
 
 @scenario
 def removes(s: Scenario) -> None:
-    """Elements are removed where they were not added, and a replica with the old set returns from a partition. One
-    element was added twice, one is added again, and one is removed before it exists."""
+    """Elements are removed where they were not added, and a replica with the old set returns from a
+    partition.
+
+    One element was added twice, one is added again, and one is removed before it exists.
+    """
     first, second, stale = s.others()
     once, twice, again, absent, kept = fresh(s, 5)
     remove(s, second, absent)
     s.isolate(first)
-    for node, element in ((first, once), (first, twice), (stale, twice), (stale, again), (first, kept)):
+    for node, element in (
+        (first, once),
+        (first, twice),
+        (stale, twice),
+        (stale, again),
+        (first, kept),
+    ):
         add(s, node, element)
     s.cluster.heal()
     settle(s)
@@ -144,8 +176,12 @@ def removes(s: Scenario) -> None:
 
 @scenario
 def conflicts(s: Scenario) -> None:
-    """The sides of a partition add and remove the same elements, in either order and with skewed clocks. The remover
-    is the busier side. Two replicas remove one element concurrently, and it is then added again."""
+    """The sides of a partition add and remove the same elements, in either order and with skewed
+    clocks.
+
+    The remover is the busier side. Two replicas remove one element concurrently, and it is then
+    added again.
+    """
     adder, remover, third = s.others()
     s.cluster.clock(s.random.choice([adder, remover]), offset=30.0)
     before, after, unseen, both, cycled = elements = fresh(s, 5)
@@ -170,8 +206,11 @@ def conflicts(s: Scenario) -> None:
 
 @scenario
 def restarts(s: Scenario) -> None:
-    """An isolated replica restarts after each update, and adds an element that it has removed before. Later, all
-    restart, and none can ask another."""
+    """An isolated replica restarts after each update, and adds an element that it has removed
+    before.
+
+    Later, all restart, and none can ask another.
+    """
     node, other, _ = s.others()
     own, again, learned, gone = fresh(s, 4)
     add(s, node, again)
@@ -196,22 +235,36 @@ def _requests(s: Scenario, prefix: str, pause: float, requests: Any) -> Process:
     """Send each (node, kind, fields) after a pause, from as few clients as the replies allow."""
     for node, kind, fields in requests:
         clients = (s.cluster.client(f"{prefix}{number}") for number in count(1))
-        client = next(one for one in clients if not one.operations or one.operations[-1].outcome != "pending")
+        client = next(
+            one for one in clients if not one.operations or one.operations[-1].outcome != "pending"
+        )
         s.invoke(client.id, node, kind, timeout=TIMEOUT, **fields)
         yield pause
 
 
 def load(s: Scenario, target: Cost) -> bool:
-    """Clients add and read at random replicas, while probes read all replicas in turn. Returns False if it has to abort
-    the run, because the replicas send more than twice the messages that the whole load may take."""
+    """Clients add and read at random replicas, while probes read all replicas in turn.
+
+    Returns False if it has to abort the run, because the replicas send more than twice the messages
+    that the whole load may take.
+    """
     s.cluster.link(latency=NEARBY)
     s.cluster.link(latency=None, clients=False)
     s.wait(0.0, 0.2)
-    nodes, start, operations = s.nodes(), s.now, round(RATE * LOAD)
+    nodes = s.nodes()
+    start = s.now
+    operations = round(RATE * LOAD)
     elements = s.random.sample(range(100, 1000), operations)
-    kinds = [("Read", {}) if place % 2 else ("Add", {"element": one}) for place, one in enumerate(elements)]
+    kinds = [
+        ("Read", {}) if place % 2 else ("Add", {"element": one})
+        for place, one in enumerate(elements)
+    ]
     s.spawn(_requests(s, "user", 1 / RATE, [(s.random.choice(nodes), *kind) for kind in kinds]))
-    probes = s.spawn(_requests(s, PROBE, target.median / PROBES / LARGE, ((id, "Read", {}) for id in cycle(nodes))))
+    probes = s.spawn(
+        _requests(
+            s, PROBE, target.median / PROBES / LARGE, ((id, "Read", {}) for id in cycle(nodes))
+        )
+    )
     while s.now < start + LOAD + 1.2 * target.maximum:
         s.wait(0.2)
         if s.now < start + LOAD and _messages(s, start).total() > 2 * target.messages * operations:
@@ -224,17 +277,26 @@ def load(s: Scenario, target: Cost) -> bool:
 
 def _messages(s: Scenario, since: float) -> Counter[str | None]:
     """How many messages each replica has sent to the others."""
-    nodes, sends = set(s.nodes()), s.cluster.trace.select("send")
-    return Counter(one.node for one in sends if one.time >= since and one.node in nodes and one.peer in nodes)
+    nodes = set(s.nodes())
+    sends = s.cluster.trace.select("send")
+    return Counter(
+        one.node for one in sends if one.time >= since and one.node in nodes and one.peer in nodes
+    )
 
 
 def _agree(values: list[Any]) -> bool:
-    return all(isinstance(value, list) and sorted(map(str, value)) == sorted(map(str, values[0])) for value in values)
+    return all(
+        isinstance(value, list) and sorted(map(str, value)) == sorted(map(str, values[0]))
+        for value in values
+    )
 
 
 def under_load(target: Cost) -> Callable[[Cluster], None]:
-    """The scenario that measures a broadcast. Faults follow, so that the measured program is the reliable one: the
-    busiest replica crashes for good, and all others add while they are cut off, so that luck does not decide."""
+    """The scenario that measures a broadcast.
+
+    Faults follow, so that the measured program is the reliable one: the busiest replica crashes for
+    good, and all others add while they are cut off, so that luck does not decide.
+    """
 
     @scenario
     def broadcast(s: Scenario) -> None:
@@ -268,7 +330,8 @@ def client(s: Scenario, name: str, elements: list[int], pause: float) -> Process
     rng = s.rng(name)
     while True:
         yield rng.uniform(0, pause)
-        node, kind = rng.choice(s.running() or s.nodes()), rng.choice(["Add", "Remove"])
+        node = rng.choice(s.running() or s.nodes())
+        kind = rng.choice(["Add", "Remove"])
         for request in ["Read"] * (rng.random() < 0.5) + [kind] + ["Read"] * (rng.random() < 0.5):
             fields = {} if request == "Read" else {"element": rng.choice(elements)}
             yield s.invoke(name, node, request, timeout=TIMEOUT, **fields)
@@ -276,7 +339,8 @@ def client(s: Scenario, name: str, elements: list[int], pause: float) -> Process
 
 @scenario
 def adversary(s: Scenario) -> None:
-    elements, pause = s.random.sample(range(-2, 10), s.random.choice([1, 2, 4, 12])), s.random.choice([0.02, 0.1, 0.4])
+    elements = s.random.sample(range(-2, 10), s.random.choice([1, 2, 4, 12]))
+    pause = s.random.choice([0.02, 0.1, 0.4])
     clients = s.spawn(*(client(s, name, elements, pause) for name in ("ann", "bob")))
     s.attack(MODEL, s.random.choice([0.5, 1.0, 2.0]))
     s.stop(clients)
@@ -292,20 +356,48 @@ def adversary(s: Scenario) -> None:
 
 def _cost_part(name: str, title: str, target: Cost) -> Part:
     rules = (*RULES, efficiency(target))
-    return Part(name, title, 1, under_load(target), rules, LARGE, latency=LINK, defended=False, runs=1, shrunk=False)
+    return Part(
+        name,
+        title,
+        1,
+        under_load(target),
+        rules,
+        LARGE,
+        latency=LINK,
+        defended=False,
+        runs=1,
+        shrunk=False,
+    )
 
 
 exercise = Exercise(
-    "A set that is always available", ("Replica",),
+    "A set that is always available",
+    ("Replica",),
     (
         Part("spread", "An added element reaches every replica", 0.5, spreads, RULES, runs=2),
-        Part("heal", "Both sides of a partition accept adds, and converge after it heals", 1, heals, RULES, size=3),
-        Part("relay", "An element spreads although its origin has crashed", 1, relays, RULES, runs=5),
-        Part("remove", "A removed element stays removed until it is added again", 1, removes, RULES, size=3),
+        Part(
+            "heal",
+            "Both sides of a partition accept adds, and converge after it heals",
+            1,
+            heals,
+            RULES,
+            size=3,
+        ),
+        Part(
+            "relay", "An element spreads although its origin has crashed", 1, relays, RULES, runs=5
+        ),
+        Part(
+            "remove",
+            "A removed element stays removed until it is added again",
+            1,
+            removes,
+            RULES,
+            size=3,
+        ),
         Part("conflict", "An add wins over a concurrent remove", 1, conflicts, RULES, size=3),
         Part("restart", "A replica forgets nothing in a restart", 1, restarts, RULES, size=3),
         _cost_part("fast", "Broadcast with low latency", FAST),
         _cost_part("frugal", "Broadcast with few messages", FRUGAL),
         Adversary(2.5, MODEL, adversary, RULES, runs=700),
     ),
-)  # fmt: skip
+)

@@ -10,7 +10,9 @@ from .rules import availability, cost, valid_replies
 
 
 def measure(replica: type[Node], seed: int = 1) -> None:
-    """Print the cost of this class under the load of the part `frugal`, beside the targets of both parts."""
+    """Print the cost of this class under the load of the part `frugal`, beside the targets of both
+    parts.
+    """
     cluster = Cluster(replica, size=LARGE, seed=seed, latency=LINK)
     load(Scenario(cluster, "measure"), FRUGAL)
     if violation := availability(cluster.trace) or valid_replies(cluster.trace):

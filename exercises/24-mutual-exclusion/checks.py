@@ -1,5 +1,6 @@
-"""Checks for the shared-memory lab: mutual exclusion (Dijkstra 1965), consensus from stronger objects (Herlihy 1991),
-and a register built from messages (Attiya, Bar-Noy and Dolev 1995)."""
+"""Checks for the shared-memory lab: mutual exclusion (Dijkstra 1965), consensus from stronger
+objects (Herlihy 1991), and a register built from messages (Attiya, Bar-Noy and Dolev 1995).
+"""
 
 from __future__ import annotations
 
@@ -61,7 +62,8 @@ class Hyman(Lock):
     turn = Register(0)
 
     async def acquire(self) -> None:
-        me, other = self.me, 1 - self.me
+        me = self.me
+        other = 1 - self.me
         await self.flag[me].write(True)
         while await self.turn.read() != me:
             while await self.flag[other].read():
@@ -82,7 +84,8 @@ def schedules(build: Build, seeds: Sequence[int]) -> SearchVerdict:
         for name, lock in LOCKS.items():
             if not isinstance(schedule := found.get(name), list) or not schedule:
                 raise WrongAnswer(
-                    f"self.{name} is {schedule!r}: use a list such as [0, 1, 0], with one process per step"
+                    f"self.{name} is {schedule!r}: use a list such as [0, 1, 0], with one process "
+                    "per step"
                 )
             if (run := play(lock, 2, schedule)).violation is None:
                 where = ", ".join(
@@ -91,7 +94,9 @@ def schedules(build: Build, seeds: Sequence[int]) -> SearchVerdict:
                     else f"p{me} is {phase}, and its next step is {run.locals[me].step}"
                     for me, phase in enumerate(run.phases)
                 )
-                text = f"self.{name} does not break the lock: after its {len(schedule)} steps, {where}"
+                text = (
+                    f"self.{name} does not break the lock: after its {len(schedule)} steps, {where}"
+                )
                 return SearchVerdict(False, text, "Counterexample", diagnosis="no-violation")
     except (LabkitError, WrongAnswer) as error:
         return SearchVerdict(False, str(error), "Valid schedule", diagnosis="invalid")
@@ -107,16 +112,43 @@ def explain_lock(finding: Counterexample) -> Explanation:
     """What a counterexample shows about a lock."""
     run = finding.run
     if finding.property == "Mutual exclusion":
-        return _together({me: _acquire(run.steps[me]) for me, phase in enumerate(run.phases) if phase == CRITICAL})
+        return _together(
+            {
+                me: _acquire(run.steps[me])
+                for me, phase in enumerate(run.phases)
+                if phase == CRITICAL
+            }
+        )
     if finding.property == "Deadlock freedom":
         if EXITING in run.phases:
-            return "release-waits", f"p{run.phases.index(EXITING)} waits in release", "Does release need to wait?"
-        if idle := [f"p{me}" for me, phase in enumerate(run.phases) if phase in (REMAINDER, "done")]:
-            hint = "Does acquire wait for a process that is not trying? Does release undo all that acquire wrote?"
-            return "idle-process", f"{idle[0]} is not trying to enter, and may never try again", hint
-        return "all-wait", "all processes are waiting in acquire", "What decides who goes first if all try at once?"
+            return (
+                "release-waits",
+                f"p{run.phases.index(EXITING)} waits in release",
+                "Does release need to wait?",
+            )
+        if idle := [
+            f"p{me}" for me, phase in enumerate(run.phases) if phase in (REMAINDER, "done")
+        ]:
+            hint = (
+                "Does acquire wait for a process that is not trying? Does release undo all that "
+                "acquire wrote?"
+            )
+            return (
+                "idle-process",
+                f"{idle[0]} is not trying to enter, and may never try again",
+                hint,
+            )
+        return (
+            "all-wait",
+            "all processes are waiting in acquire",
+            "What decides who goes first if all try at once?",
+        )
     if finding.property == "Starvation freedom":
-        return "overtaken", "other processes keep overtaking it", "What makes a process yield to one that is waiting?"
+        return (
+            "overtaken",
+            "other processes keep overtaking it",
+            "What makes a process yield to one that is waiting?",
+        )
     return "", "", ""
 
 
@@ -141,21 +173,39 @@ def _together(acquires: dict[int, list[MemoryStep]]) -> Explanation:
         return "reads-first", f"p{me} read before it announced that it wants to enter", hint
     for me in (me for me, steps in writes.items() if steps[0].place in shared):
         hint = "What can another process do before this one has announced that it wants to enter?"
-        return "shared-register-first", f"p{me} first wrote a register that the other writes too", hint
+        return (
+            "shared-register-first",
+            f"p{me} first wrote a register that the other writes too",
+            hint,
+        )
     if shared:
         hint = "Which of them wrote it last, and what made that one stop waiting?"
-        return "last-writer-enters", "both wrote the same register, and the last to write it entered too", hint
-    return "both-enter", "", "What had each process read when it entered, and what was written after that?"
+        return (
+            "last-writer-enters",
+            "both wrote the same register, and the last to write it entered too",
+            hint,
+        )
+    return (
+        "both-enter",
+        "",
+        "What had each process read when it entered, and what was written after that?",
+    )
 
 
 REGISTERS = ("Register",)
 two = model_check("TwoLock", Lock, REGISTERS, (ModelSetting(2),), explain_lock)
 many = model_check(
-    "ManyLock", Lock, REGISTERS,
-    (ModelSetting(2, None, 5_000), ModelSetting(2, 2, 40_000, 10), ModelSetting(3, 1, 60_000, 10),
-     ModelSetting(4, 1, 4_000, 20)),
+    "ManyLock",
+    Lock,
+    REGISTERS,
+    (
+        ModelSetting(2, None, 5_000),
+        ModelSetting(2, 2, 40_000, 10),
+        ModelSetting(3, 1, 60_000, 10),
+        ModelSetting(4, 1, 4_000, 20),
+    ),
     explain_lock,
-)  # fmt: skip
+)
 
 
 # --- consensus
@@ -166,16 +216,35 @@ def explain_consensus(finding: Counterexample) -> Explanation:
     run = finding.run
     if finding.property == "Agreement":
         if all(value == run.inputs[me] for me, value in run.results.items()):
-            return "own-value", "each decides its own proposal", "Only one can be first. What must the other decide?"
-        return "swapped", "each decides the other's proposal", "Which process must keep its own value?"
+            return (
+                "own-value",
+                "each decides its own proposal",
+                "Only one can be first. What must the other decide?",
+            )
+        return (
+            "swapped",
+            "each decides the other's proposal",
+            "Which process must keep its own value?",
+        )
     if finding.property == "Validity":
-        return "not-proposed", "", "Is the winner's proposal in a register by the time the other reads it?"
+        return (
+            "not-proposed",
+            "",
+            "Is the winner's proposal in a register by the time the other reads it?",
+        )
     if finding.property == "Wait-freedom":
-        return "waits", "", "The other process may never take another step. Can it write its value before it competes?"
+        return (
+            "waits",
+            "",
+            "The other process may never take another step. Can it write its value before it "
+            "competes?",
+        )
     return "", "", ""
 
 
-two_agree = model_check("TwoAgree", Consensus, ("Register", "TestAndSet"), (ModelSetting(2, 1),), explain_consensus)
+two_agree = model_check(
+    "TwoAgree", Consensus, ("Register", "TestAndSet"), (ModelSetting(2, 1),), explain_consensus
+)
 
 
 # --- a register made of messages
@@ -188,19 +257,30 @@ class Clients:
     """The clients of one run. Every write has a value of its own, and one of them is ""."""
 
     def __init__(self, s: Scenario):
-        self.s, self.numbers = s, count()
+        self.s = s
+        self.numbers = count()
 
     def ask(self, replica: str, write: bool) -> Any:
         """Begin a write or a read."""
-        value = {"value": "" if (number := next(self.numbers)) == 5 else f"v{number}"} if write else {}
-        return self.s.invoke(self.s.idle_client(), replica, "Write" if write else "Read", timeout=60.0, **value)
+        value = (
+            {"value": "" if (number := next(self.numbers)) == 5 else f"v{number}"} if write else {}
+        )
+        return self.s.invoke(
+            self.s.idle_client(), replica, "Write" if write else "Read", timeout=60.0, **value
+        )
 
     def wait(self, *operations: Any) -> bool:
         """Run until these operations have ended, or should have. Returns whether they have."""
-        return bool(self.s.wait_until(lambda: all(one.outcome != "pending" for one in operations), ANSWER + 0.1))
+        return bool(
+            self.s.wait_until(
+                lambda: all(one.outcome != "pending" for one in operations), ANSWER + 0.1
+            )
+        )
 
     def through(self, replica: str, write: bool, slow: Sequence[str]) -> bool:
-        """Make one operation while the replica's messages to `slow` are late, which decides its majority."""
+        """Make one operation while the replica's messages to `slow` are late, which decides its
+        majority.
+        """
         for other in slow:
             self.s.cluster.link(replica, other, one_way=True, latency=SLOW)
         done = self.wait(self.ask(replica, write))
@@ -231,7 +311,9 @@ def _unfinished_write(s: Scenario, clients: Clients) -> bool:
     write = clients.ask(writer, True)
     s.wait(SLOW + 0.06)
     for id in (s.random.choice([near, *rest]), *s.others(among=rest)):
-        if not clients.through(id, s.random.random() < 0.15, [writer, s.random.choice([near, near, *rest])]):
+        if not clients.through(
+            id, s.random.random() < 0.15, [writer, s.random.choice([near, near, *rest])]
+        ):
             break
     s.repair()
     return clients.wait(write)
@@ -239,10 +321,14 @@ def _unfinished_write(s: Scenario, clients: Clients) -> bool:
 
 @scenario
 def register(s: Scenario) -> None:
-    """Slow links decide which majority each operation meets. Then clients work at once while two replicas crash."""
+    """Slow links decide which majority each operation meets.
+
+    Then clients work at once while two replicas crash.
+    """
     clients = Clients(s)
     all(phase(s, clients) for phase in (_ties, _majorities, *[_unfinished_write] * 5))
-    s.lost.update(lost := [s.nodes()[(s.cluster.seed + place) % 5] for place in (0, 2)])  # each seed has other ones
+    # each seed has other ones
+    s.lost.update(lost := [s.nodes()[(s.cluster.seed + place) % 5] for place in (0, 2)])
 
     def client(writes: float) -> Process:
         for _ in range(6):
@@ -266,9 +352,18 @@ exercise = Exercise(
     parts=(
         ModelCheckedPart("schedules", "Break two locks, step by step", 2, schedules),
         ModelCheckedPart("two", "A lock for two processes, using only registers", 2, two),
-        ModelCheckedPart("many", "A lock for any number of processes, using only registers", 2, many),
+        ModelCheckedPart(
+            "many", "A lock for any number of processes, using only registers", 2, many
+        ),
         ModelCheckedPart("consensus", "Wait-free consensus for two processes", 2, two_agree),
-        Part("register", "A register built on message passing that tolerates two crashes", 2, register,
-             (linearizability, progress), roles=REPLICAS, runs=8),
+        Part(
+            "register",
+            "A register built on message passing that tolerates two crashes",
+            2,
+            register,
+            (linearizability, progress),
+            roles=REPLICAS,
+            runs=8,
+        ),
     ),
-)  # fmt: skip
+)

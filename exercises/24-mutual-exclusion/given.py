@@ -3,7 +3,16 @@
 import asyncio
 
 from labkit import Cluster, Message, Node, on
-from labkit.shared_memory import Array, Consensus, Lock, Register, TestAndSet, play, run_together, search
+from labkit.shared_memory import (
+    Array,
+    Consensus,
+    Lock,
+    Register,
+    TestAndSet,
+    play,
+    run_together,
+    search,
+)
 
 
 class Careless(Lock):
@@ -27,7 +36,8 @@ class Hyman(Lock):
     turn = Register(0)
 
     async def acquire(self):
-        me, other = self.me, 1 - self.me
+        me = self.me
+        other = 1 - self.me
         await self.flag[me].write(True)
         while await self.turn.read() != me:
             while await self.flag[other].read():
@@ -76,8 +86,13 @@ class Server(Node):
     """A replica that can query a majority quorum."""
 
     async def ask_majority(self, msg):
-        """Send a message to all other replicas. Returns enough replies to form a majority with this replica."""
-        answers, needed, enough = [], (len(self.peers) + 1) // 2, asyncio.Event()
+        """Send a message to all other replicas.
+
+        Returns enough replies to form a majority with this replica.
+        """
+        answers = []
+        needed = (len(self.peers) + 1) // 2
+        enough = asyncio.Event()
 
         async def ask(peer):
             answers.append(await self.call(peer, msg, timeout=None))

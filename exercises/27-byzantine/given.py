@@ -38,12 +38,15 @@ class Hasty(Node):
     drawn = {"label": "decision", "badge": "round"}
 
     def start(self):
-        self.round, self.decision = -1, None
-        self._size, self._votes = len(self.peers) + 1, {}
+        self.round = -1
+        self.decision = None
+        self._size = len(self.peers) + 1
+        self._votes = {}
         self.next_round()
 
     def next_round(self):
-        self.round, self._voted = self.round + 1, False
+        self.round = self.round + 1
+        self._voted = False
         self.after(0.2, self.next_round)
         if proposer(self.round, self._size) == self.id:
             self.tell_all(Proposal(self.round, self.decision or f"B-{self.id}"))
@@ -69,7 +72,8 @@ class Hasty(Node):
 
 # Run this cell: the checks need it, but you do not.
 class Script(Message):
-    lies: list[list]  # each has a delay, the receivers, a class name, a false signer or "", and the fields
+    # each has a delay, the receivers, a class name, a false signer or "", and the fields
+    lies: list[list]
 
 
 class Puppet(Node):
@@ -81,7 +85,12 @@ class Puppet(Node):
         for delay, receivers, name, signer, *fields in msg.lies:
             kind = {"Proposal": Proposal, "Prevote": Prevote, "Precommit": Precommit}[name]
             signature = self.sign(kind(*fields)).signature
-            self.after(delay, self.tell, receivers, kind(*fields, signer=signer or self.id, signature=signature))
+            self.after(
+                delay,
+                self.tell,
+                receivers,
+                kind(*fields, signer=signer or self.id, signature=signature),
+            )
 
     def tell(self, receivers, lie):
         for node in receivers:

@@ -3,11 +3,23 @@
 docs/write-a-lab.md builds a lab with it step by step.
 """
 
-from labkit.authoring.common_rules import Explanation, disk_limit, requests_answered, shows_attributes, traffic_limit
+from labkit.authoring.common_rules import (
+    Explanation,
+    disk_limit,
+    requests_answered,
+    shows_attributes,
+    traffic_limit,
+)
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.load import Load
 from labkit.authoring.measure import Measure
-from labkit.authoring.model_checked import ModelSetting, SearchVerdict, WrongAnswer, initial_state, model_check
+from labkit.authoring.model_checked import (
+    ModelSetting,
+    SearchVerdict,
+    WrongAnswer,
+    initial_state,
+    model_check,
+)
 from labkit.authoring.nemeses import (
     ClockSkew,
     Crashes,
@@ -24,7 +36,18 @@ from labkit.authoring.requests import request
 from labkit.authoring.scenario import Process, Scenario, Until, scenario
 from labkit.authoring.step_check import StepCheck
 from labkit.authoring.system_model import Attack, Nemesis, SystemModel
-from labkit.check import Call, Envelope, Fields, Finding, Past, Rule, Step, Undecided, encoded_size, show
+from labkit.check import (
+    Call,
+    Envelope,
+    Fields,
+    Finding,
+    Past,
+    Rule,
+    Step,
+    Undecided,
+    encoded_size,
+    show,
+)
 from labkit.check.semantics import refused
 from labkit.engine.descriptions import brief, id_list
 from labkit.engine.message_faults import in_flight
@@ -82,4 +105,4 @@ __all__ = [
     "show",
     "shows_attributes",
     "traffic_limit",
-]  # fmt: skip
+]

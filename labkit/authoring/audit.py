@@ -1,4 +1,6 @@
-"""Audits a lab: correct programs must get full marks, and incorrect ones must fail with the expected feedback."""
+"""Audits a lab: correct programs must get full marks, and incorrect ones must fail with the
+expected feedback.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +18,16 @@ from labkit.errors import LabkitError
 
 FEW_SEEDS = 4  # must be enough to expose a cheat: the grader uses more, but not many more
 HEAD = (
-    "lab", "parts", "points", "runs that the reference fails", "correct pass", "mutants explained",
-    "cheats get nothing", "untouched stub", "seconds",
-)  # fmt: skip
+    "lab",
+    "parts",
+    "points",
+    "runs that the reference fails",
+    "correct pass",
+    "mutants explained",
+    "cheats get nothing",
+    "untouched stub",
+    "seconds",
+)
 
 
 @dataclass
@@ -37,20 +46,26 @@ class Audit:
 
     def row(self) -> tuple[str, ...]:
         """The lab's row under `HEAD`."""
-        suite, exercise = self.suite, self.suite.exercise
+        suite = self.suite
+        exercise = self.suite.exercise
         counts = (
-            (self.reference_failures, self.reference_runs), (self.passed, len(suite.correct)),
-            (self.caught, len(suite.mutants)), (self.foiled, len(suite.cheats)),
-        )  # fmt: skip
+            (self.reference_failures, self.reference_runs),
+            (self.passed, len(suite.correct)),
+            (self.caught, len(suite.mutants)),
+            (self.foiled, len(suite.cheats)),
+        )
         shares = (f"{some} of {total}" for some, total in counts)
         size = str(len(exercise.parts)), f"{exercise.max:g}"
         return exercise.name, *size, *shares, f"{self.stub:g}", f"{self.seconds:.0f}"
 
 
 def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
-    """Judge the correct programs as `outcomes` does, each mutant under its own seed, and the cheats and the stub under
-    a few seeds."""
-    began, found, few = time.perf_counter(), Audit(suite), range(min(FEW_SEEDS, len(seeds)))
+    """Judge the correct programs as `outcomes` does, each mutant under its own seed, and the cheats
+    and the stub under a few seeds.
+    """
+    began = time.perf_counter()
+    found = Audit(suite)
+    few = range(min(FEW_SEEDS, len(seeds)))
     for name in suite.correct:
         with _program(found, f"correct solution “{name}”") as problems:
             for outcome in outcomes(suite, name, seeds, depth):
@@ -66,10 +81,17 @@ def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
         found.caught += not problems
     for name, cheat in suite.cheats.items():
         with _program(found, f"cheat “{name}”") as problems:
-            parts = suite.judge(cheat.program, sorted({cheat.seed, *few}), cheat.loses or None).parts
-            problems += [f"gets {part.points:g} of {part.max:g} points in {part.name}" for part in parts if part.points]
+            parts = suite.judge(
+                cheat.program, sorted({cheat.seed, *few}), cheat.loses or None
+            ).parts
+            problems += [
+                f"gets {part.points:g} of {part.max:g} points in {part.name}"
+                for part in parts
+                if part.points
+            ]
         found.foiled += not problems
-    with _program(found, "the untouched stub") as problems, suppress(ProgramFailsToLoad):  # then it gets 0
+    # then it gets 0
+    with _program(found, "the untouched stub") as problems, suppress(ProgramFailsToLoad):
         found.stub = suite.judge(suite.stub, few).score
         if found.stub:
             problems.append(f"earns {found.stub:g} of {suite.exercise.max:g} points")
@@ -79,7 +101,9 @@ def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
 
 @contextmanager
 def _program(found: Audit, name: str) -> Iterator[list[str]]:
-    """Collects the problems of one program, including an error in its cells, in a scenario or in a rule."""
+    """Collects the problems of one program, including an error in its cells, in a scenario or in a
+    rule.
+    """
     problems: list[str] = []
     try:
         yield problems
@@ -95,7 +119,9 @@ def _unexplained(suite: MutationSuite, mutant: Mutant) -> Iterator[str]:
     if not mutant.loses and suite.gets_full_marks(mutant.program):
         yield "gets full marks"
     for part in mutant.loses:
-        (result,) = suite.judge(mutant.program, [mutant.seed], [part], shrinking=THOROUGH_SHRINKING).parts
+        (result,) = suite.judge(
+            mutant.program, [mutant.seed], [part], shrinking=THOROUGH_SHRINKING
+        ).parts
         if result.passed:
             yield f"passes {part} with seed {mutant.seed}"
         elif not mutant.is_expected(part, result.cause):

@@ -1,4 +1,6 @@
-"""Turns a failing run into a `Failure`: a shrunk counterexample with its steps, its replay and a test."""
+"""Turns a failing run into a `Failure`: a shrunk counterexample with its steps, its replay and a
+test.
+"""
 
 from __future__ import annotations
 
@@ -49,44 +51,80 @@ def shrunk_failure(part: Part, judge: Judge, met: Run) -> Failure:
     """Reproduce the failing run `met`, and shrink it within the system model."""
     experiment = Experiment(part.maker(judge.build), part.drive, part.checks, ())
     assert met.violation is not None
-    plan, seed = met.plan, met.plan.seed
+    plan = met.plan
+    seed = met.plan.seed
     runs = (
         min(judge.shrinking, max(1, judge.shrinking * SHRINKING_EVENTS // (met.violation.seq + 1)))
         if part.shrunk
         else 0
     )
-    any_schedule = judge.model is not None and judge.model.asynchronous and met.violation.kind == "safety"
-    finding = examine(
-        experiment, seed, plan, met.trace.digest(), runs, math.inf, met, shrink=shrink if any_schedule else omit_faults
+    any_schedule = (
+        judge.model is not None and judge.model.asynchronous and met.violation.kind == "safety"
     )
-    small, violation = finding.run, finding.violation
+    finding = examine(
+        experiment,
+        seed,
+        plan,
+        met.trace.digest(),
+        runs,
+        math.inf,
+        met,
+        shrink=shrink if any_schedule else omit_faults,
+    )
+    small = finding.run
+    violation = finding.violation
     here = Experiment(_in_a_notebook(part.members(seed), judge.nodes), part.drive, part.checks)
-    rows, found = _told([*finding.steps, *first_round(small.trace, violation)], small.trace, violation, seed)
+    rows, found = _told(
+        [*finding.steps, *first_round(small.trace, violation)], small.trace, violation, seed
+    )
     return Failure(
-        violation.property, violation.message, seed, part.members(seed), finding.faults, small.seconds, violation.seq,
-        violation.time, violation.nodes, finding.before, rows, finding.differs,
+        violation.property,
+        violation.message,
+        seed,
+        part.members(seed),
+        finding.faults,
+        small.seconds,
+        violation.seq,
+        violation.time,
+        violation.nodes,
+        finding.before,
+        rows,
+        finding.differs,
         as_test(replace(finding, experiment=here), (judge.lab, part.name) if judge.lab else None),
-        picture(small.trace, violation), found, violation.hint, violation.statement,
-    )  # fmt: skip
+        picture(small.trace, violation),
+        found,
+        violation.hint,
+        violation.statement,
+    )
 
 
-def _told(events: Sequence[Event], trace: Trace, violation: Violation, seed: int) -> tuple[tuple[Row, ...], str]:
-    """The steps to list, and a caption if some are omitted. A long list keeps the crashes, restarts and partitions, and
-    the last of each kind among the other steps that are most relevant to the violation."""
+def _told(
+    events: Sequence[Event], trace: Trace, violation: Violation, seed: int
+) -> tuple[tuple[Row, ...], str]:
+    """The steps to list, and a caption if some are omitted.
+
+    A long list keeps the crashes, restarts and partitions, and the last of each kind among the
+    other steps that are most relevant to the violation.
+    """
     chosen = list(range(len(events)))
     if len(events) > TOLD_STEPS:
         struck = [place for place in chosen if not _is_small(events[place])]
         others = [place for place in chosen if _is_small(events[place])]
         weight = {place: _weight(events[place], trace, violation) for place in others}
-        last = {(_kind(events[place], trace), weight[place]): place for place in others}  # repeats are told once
+        # repeats are told once
+        last = {(_kind(events[place], trace), weight[place]): place for place in others}
         others = sorted(last.values(), key=lambda place: (weight[place], place))
         chosen = sorted(struck + others[-max(TOLD_STEPS - len(struck), LEAST) :])[-MOST_STEPS:]
     told = tuple(row(events[place], trace) for place in chosen)
-    return told, "" if len(told) == len(events) else f"Seed {seed}, {len(told)} of {len(events)} steps"
+    return told, "" if len(told) == len(
+        events
+    ) else f"Seed {seed}, {len(told)} of {len(events)} steps"
 
 
 def _is_small(event: Event) -> bool:
-    """Whether a step may be left out if there are too many: no crash, no restart, no partition, and no cut link."""
+    """Whether a step may be left out if there are too many: no crash, no restart, no partition, and
+    no cut link.
+    """
     return event.kind in OFTEN or (event.kind == "link" and not {"cut", "clog"} & {*event.data})
 
 
@@ -97,8 +135,9 @@ def _kind(event: Event, trace: Trace) -> tuple[str, str, str | None]:
 
 
 def _weight(event: Event, trace: Trace, violation: Violation) -> int:
-    """How much a step has to do with a violation: least if it happens inside a part of a node, such as a heartbeat of
-    the Raft that a store stands on."""
+    """How much a step has to do with a violation: least if it happens inside a part of a node, such
+    as a heartbeat of the Raft that a store stands on.
+    """
     message = trace.message(event) if event.kind in ("deliver", "drop") else None
     if "." in (str(event.data) if event.kind == "timer" else type(message).__name__):
         return -1
@@ -114,17 +153,36 @@ def _closeness(event: Event, nodes: Sequence[str]) -> int:
 
 
 def runaway_failure(part: Part, run: Run) -> Failure:
-    """The failure of a run that exceeded its budget. It is not shrunk; only its faults and last steps are listed."""
-    violation, plan = run.violation, run.plan
+    """The failure of a run that exceeded its budget.
+
+    It is not shrunk; only its faults and last steps are listed.
+    """
+    violation = run.violation
+    plan = run.plan
     assert violation is not None
     told = steps(run.trace, violation)
     last = told[-LAST_STEPS:][0].seq if told else 0
-    rows = tuple(row(event, run.trace) for event in told if event.seq >= last or not _is_small(event))
+    rows = tuple(
+        row(event, run.trace) for event in told if event.seq >= last or not _is_small(event)
+    )
     return Failure(
-        violation.property, violation.message, plan.seed, part.members(plan.seed), plan.faults, run.seconds,
-        violation.seq, violation.time, violation.nodes, len(told), rows, "", "", picture(run.trace, violation),
-        f"Seed {plan.seed}, the last steps before the violation", violation.hint,
-    )  # fmt: skip
+        violation.property,
+        violation.message,
+        plan.seed,
+        part.members(plan.seed),
+        plan.faults,
+        run.seconds,
+        violation.seq,
+        violation.time,
+        violation.nodes,
+        len(told),
+        rows,
+        "",
+        "",
+        picture(run.trace, violation),
+        f"Seed {plan.seed}, the last steps before the violation",
+        violation.hint,
+    )
 
 
 def _in_a_notebook(members: dict[str, Any], nodes: Sequence[str]) -> Callable[..., Cluster]:
@@ -143,16 +201,35 @@ def searched_failure(judged: SearchVerdict, seed: int) -> Failure:
     """The model checker's counterexample as a `Failure`."""
     run = judged.run
     assert run is not None and run.violation is not None
-    steps = tuple((str(n), f"p{row.process}", row.text, row.kind == "crash") for n, row in enumerate(run.rows, 1))
+    steps = tuple(
+        (str(n), f"p{row.process}", row.text, row.kind == "crash")
+        for n, row in enumerate(run.rows, 1)
+    )
     shown = run.document()
     mark = shown["marks"][0]
     length = (
         len(steps)
         if run.loop is None
-        else f"{run.loop} steps, followed by a cycle of {len(steps) - run.loop} that repeats forever"
+        else (
+            f"{run.loop} steps, followed by a cycle of {len(steps) - run.loop} that repeats forever"
+        )
     )
     found = f"The shortest counterexample: {length}" + ("" if run.loop is not None else " steps")
     return Failure(
-        judged.property, judged.message, seed, {"size": run.n}, Faults(), mark["time"], mark["seq"], mark["time"],
-        tuple(mark["nodes"]), len(steps), steps, "", judged.test, shown, found, judged.hint,
-    )  # fmt: skip
+        judged.property,
+        judged.message,
+        seed,
+        {"size": run.n},
+        Faults(),
+        mark["time"],
+        mark["seq"],
+        mark["time"],
+        tuple(mark["nodes"]),
+        len(steps),
+        steps,
+        "",
+        judged.test,
+        shown,
+        found,
+        judged.hint,
+    )

@@ -1,5 +1,8 @@
-"""The shared workload and rules for key-value stores. The lab defines the requests `Get(key)`, `Put(key, value)` and
-`Append(key, value)`, and a `Reply` whose field `answer` is the key's value after the request; initially it is ""."""
+"""The shared workload and rules for key-value stores.
+
+The lab defines the requests `Get(key)`, `Put(key, value)` and `Append(key, value)`, and a `Reply`
+whose field `answer` is the key's value after the request; initially it is "".
+"""
 
 from __future__ import annotations
 
@@ -20,36 +23,65 @@ Target = Callable[[], str] | Sequence[str]
 
 
 def client(
-    s: Scenario, name: str, to: Target, keys: Sequence[str] = ("x", "y"), *, mix: Sequence[str] = MIXED,
-    requests: int | None = None, pause: float = 0.15, timeout: float = 60.0,
-) -> Process:  # fmt: skip
-    """The process of the client `name`, which makes `requests` sequential requests on `keys` (None: without end).
+    s: Scenario,
+    name: str,
+    to: Target,
+    keys: Sequence[str] = ("x", "y"),
+    *,
+    mix: Sequence[str] = MIXED,
+    requests: int | None = None,
+    pause: float = 0.15,
+    timeout: float = 60.0,
+) -> Process:
+    """The process of the client `name`, which makes `requests` sequential requests on `keys` (None:
+    without end).
 
-    to: a function that gives the node for the next request, or nodes to draw from, avoiding those that are down. mix:
-    the classes of request to draw from. pause: the longest wait before a request. timeout: of each request; both are in
-    virtual seconds. Values are unique words such as "ann3 ", except that some puts write "".
+    to: a function that gives the node for the next request, or nodes to draw from, avoiding those
+    that are down. mix: the classes of request to draw from. pause: the longest wait before a
+    request. timeout: of each request; both are in virtual seconds. Values are unique words such as
+    "ann3 ", except that some puts write "".
     """
     rng = s.rng(name)
     for number in count(1) if requests is None else range(1, requests + 1):
         yield rng.uniform(0, pause)
-        kind, key, empty = rng.choice(mix), rng.choice(keys), rng.random() < 0.25
-        value = {} if kind == "Get" else {"value": "" if kind == "Put" and empty else f"{name}{number} "}
+        kind = rng.choice(mix)
+        key = rng.choice(keys)
+        empty = rng.random() < 0.25
+        value = (
+            {}
+            if kind == "Get"
+            else {"value": "" if kind == "Put" and empty else f"{name}{number} "}
+        )
         node = to() if callable(to) else rng.choice([id for id in to if s.cluster.up(id)] or to)
         yield s.invoke(name, node, kind, timeout=timeout, key=key, **value)
 
 
-def read_all(s: Scenario, name: str, to: str, keys: Iterable[str], timeout: float = 60.0) -> Process:
-    """The process of the client `name`, which reads each of `keys` from the node `to`, with a `timeout` in virtual
-    seconds. End a scenario with it, so that no lost write goes unnoticed."""
+def read_all(
+    s: Scenario, name: str, to: str, keys: Iterable[str], timeout: float = 60.0
+) -> Process:
+    """The process of the client `name`, which reads each of `keys` from the node `to`, with a
+    `timeout` in virtual seconds.
+
+    End a scenario with it, so that no lost write goes unnoticed.
+    """
     for key in keys:
         yield s.invoke(name, to, "Get", timeout=timeout, key=key)
 
 
-def reconnecting(s: Scenario, name: str, make: Callable[[str], Process], until: float = math.inf) -> Process:
-    """The endless client `make(name)`, for nodes that crash. When the node that it waits for has crashed, its request
-    stays pending, and a new client ("ann-b", "ann-c", ...) takes over. It makes no request after the time `until`, and
-    ends when its last one is over. The requests may be of any class."""
-    suffixes = ("".join(letters) for length in count(1) for letters in product(ascii_lowercase, repeat=length))
+def reconnecting(
+    s: Scenario, name: str, make: Callable[[str], Process], until: float = math.inf
+) -> Process:
+    """The endless client `make(name)`, for nodes that crash.
+
+    When the node that it waits for has crashed, its request stays pending, and a new client
+    ("ann-b", "ann-c", ...) takes over. It makes no request after the time `until`, and ends when
+    its last one is over. The requests may be of any class.
+    """
+    suffixes = (
+        "".join(letters)
+        for length in count(1)
+        for letters in product(ascii_lowercase, repeat=length)
+    )
     for suffix in suffixes:
         for wish in make(name if suffix == "a" else f"{name}-{suffix}"):
             if isinstance(wish, Operation):
@@ -59,7 +91,8 @@ def reconnecting(s: Scenario, name: str, make: Callable[[str], Process], until: 
             if s.now >= until:
                 return
             if isinstance(wish, Operation) and wish.outcome == "pending":
-                yield Until(partial(s.cluster.up, wish.to), 0.3)  # requests to a node that is down show nothing
+                # requests to a node that is down show nothing
+                yield Until(partial(s.cluster.up, wish.to), 0.3)
                 if s.now >= until:
                     return
                 break
@@ -70,16 +103,22 @@ def reconnecting(s: Scenario, name: str, make: Callable[[str], Process], until: 
 def _answer_or_crash(s: Scenario, operation: Operation) -> Until:
     machine = s.cluster.network.machines[operation.to]
     boots = machine.boots
-    return Until(lambda: operation.outcome != "pending" or machine.process is None or machine.boots != boots, math.inf)
+    return Until(
+        lambda: operation.outcome != "pending" or machine.process is None or machine.boots != boots,
+        math.inf,
+    )
 
 
 class Anomaly(NamedTuple):
-    """Why the reply to `call` is not linearizable. `write` is the request concerned, if there is one.
+    """Why the reply to `call` is not linearizable.
 
-    kind: "wrong-reply" (it does not fit its own request), "applied-twice" (the value of `write` occurs more often than
-    it was written), "never-written" (a value that no client had written), "stale" (a read misses `write`, which a later
-    reply shows again; or a reply shows what `write` has overwritten), "lost" (the reply misses `write`, and is not a
-    read that a later reply contradicts), or "reordered" (any other violation).
+    `write` is the request concerned, if there is one.
+
+    kind: "wrong-reply" (it does not fit its own request), "applied-twice" (the value of `write`
+    occurs more often than it was written), "never-written" (a value that no client had written),
+    "stale" (a read misses `write`, which a later reply shows again; or a reply shows what `write`
+    has overwritten), "lost" (the reply misses `write`, and is not a read that a later reply
+    contradicts), or "reordered" (any other violation).
     """
 
     kind: str
@@ -93,7 +132,10 @@ QUESTIONS = {
     "applied-twice": "How does a server recognize a request that it has already executed?",
     "never-written": "Is each reply matched to the right request?",
     "stale": "How does the server that answers a read know that its state is current?",
-    "lost": "Where was the write stored when it was acknowledged, and did it ever reach the server that replied?",
+    "lost": (
+        "Where was the write stored when it was acknowledged, and did it ever reach the server "
+        "that replied?"
+    ),
     "reordered": "Is there one order of the requests that explains all the replies?",
 }
 
@@ -105,28 +147,35 @@ def _meaning(request: Any, reply: Any) -> dict[str, Any] | None:
     return said if reply is None else said | {"result": getattr(reply, "answer", None)}
 
 
-def linearizability(explain: Callable[[Past, Anomaly], tuple[str, str] | None] = lambda past, anomaly: None) -> Rule:
+def linearizability(
+    explain: Callable[[Past, Anomaly], tuple[str, str] | None] = lambda past, anomaly: None,
+) -> Rule:
     """The rule that the clients' history is linearizable (Herlihy and Wing, TOPLAS 1990).
 
-    explain: `explain(past, anomaly)` returns a diagnosis and a hint if the trace shows the cause. Otherwise the
-    diagnosis is the anomaly's kind, and the hint is a question.
+    explain: `explain(past, anomaly)` returns a diagnosis and a hint if the trace shows the cause.
+    Otherwise the diagnosis is the anomaly's kind, and the hint is a question.
     """
     rule = Rule(
-        "Linearizability", "Each request takes effect once, at one instant between its invocation and its reply."
+        "Linearizability",
+        "Each request takes effect once, at one instant between its invocation and its reply.",
     )
     check = answers_linearizable(KeyValueSpec(), _meaning)
 
     @rule.on_history
     def _history(past: Past) -> Finding | None:
         violation = check(past.trace)
-        call = next((call for call in past.calls if violation and call.end_seq == violation.seq), None)
+        call = next(
+            (call for call in past.calls if violation and call.end_seq == violation.seq), None
+        )
         if violation is None or (call is None and violation.seq > past.seq):
             return None
         if call is None or call.reply is None:
             return Finding(violation.message, violation.nodes, QUESTIONS["reordered"], "reordered")
         anomaly = classify(past.calls, call) or Anomaly("reordered", call, None, violation.message)
         diagnosis, hint = explain(past, anomaly) or (anomaly.kind, QUESTIONS[anomaly.kind])
-        return Finding(anomaly.text, (call.client, call.node), hint, diagnosis, call, violation.verdict)
+        return Finding(
+            anomaly.text, (call.client, call.node), hint, diagnosis, call, violation.verdict
+        )
 
     return rule
 
@@ -146,41 +195,81 @@ def _words(call: Call) -> list[str]:
 
 
 def classify(calls: Sequence[Call], call: Call) -> Anomaly | None:
-    """The anomaly that the reply to `call` shows by itself or with one earlier write among `calls`, if any."""
+    """The anomaly that the reply to `call` shows by itself or with one earlier write among `calls`,
+    if any.
+    """
     assert call.reply is not None and call.end_seq is not None
-    same = [one for one in calls if one.kind in REQUESTS and one.request["key"] == call.request["key"]]
+    same = [
+        one for one in calls if one.kind in REQUESTS and one.request["key"] == call.request["key"]
+    ]
     writes = [one for one in same if one.kind != "Get" and one.seq < call.end_seq]
-    answer, words = call.reply["answer"], _words(call)
+    answer = call.reply["answer"]
+    words = _words(call)
     if "answer" not in call.reply:
         return Anomaly(
-            "wrong-reply", call, None, f"{describe(call)} returned {call.reply['$']}, which has no `answer` field"
+            "wrong-reply",
+            call,
+            None,
+            f"{describe(call)} returned {call.reply['$']}, which has no `answer` field",
         )
     told = f"{describe(call)} returned {_shown(answer)}"
     value = call.request["value"]
-    if not isinstance(answer, str) or (call.kind == "Put" and answer != value) or not answer.endswith(value or ""):
+    if (
+        not isinstance(answer, str)
+        or (call.kind == "Put" and answer != value)
+        or not answer.endswith(value or "")
+    ):
         return Anomaly(
-            "wrong-reply", call, None, f"{told}, which cannot be the key's value immediately after that request"
+            "wrong-reply",
+            call,
+            None,
+            f"{told}, which cannot be the key's value immediately after that request",
         )
     for word in words:
         sources = [one for one in writes if word in one.request["value"].split()]
         if not sources:
-            return Anomaly("never-written", call, None, f"{told}, but no client has written {_shown(word)} to that key")
+            return Anomaly(
+                "never-written",
+                call,
+                None,
+                f"{told}, but no client has written {_shown(word)} to that key",
+            )
         if words.count(word) > len(sources):
-            return Anomaly("applied-twice", call, sources[0], f"{told}: {describe(sources[0])} was applied twice")
+            return Anomaly(
+                "applied-twice",
+                call,
+                sources[0],
+                f"{told}: {describe(sources[0])} was applied twice",
+            )
     for write in reversed(writes):
         word = write.request["value"].strip()
-        known = [one for one in same if one.reply and one.end_seq < call.seq and (one is write or word in _words(one))]  # type: ignore[operator]
+        known = [
+            one
+            for one in same
+            if one.reply and one.end_seq < call.seq and (one is write or word in _words(one))
+        ]  # type: ignore[operator]
         puts = (one for one in writes if one.kind == "Put" and one is not write)
         overwritten = any(one.reply is None or one.end_seq > write.seq for one in puts)  # type: ignore[operator]
         if known and word and not overwritten and word not in words:
-            returns = call.kind == "Get" and any(word in _words(one) for one in same if one.seq > call.end_seq)
+            returns = call.kind == "Get" and any(
+                word in _words(one) for one in same if one.seq > call.end_seq
+            )
             how = "acknowledged" if known[0] is write else f"returned to {known[0].client}"
-            text = f"{told}, missing the effect of {describe(write)}, which was {how} at {known[0].ended:.3f} s"
+            text = (
+                f"{told}, missing the effect of {describe(write)}, which was {how} at "
+                f"{known[0].ended:.3f} s"
+            )
             return Anomaly("stale" if returns else "lost", call, write, text)
         if known and write.kind == "Put":
             earlier = (one for one in writes if one.reply and (one.end_seq or 0) < write.seq)
             older = next((one for one in earlier if one.request["value"].strip() in words), None)
-            if older is not None and sum(one.request["value"] == older.request["value"] for one in writes) == 1:
-                text = f"{told}, although {describe(write)} had overwritten {describe(older)} by {known[0].ended:.3f} s"
+            if (
+                older is not None
+                and sum(one.request["value"] == older.request["value"] for one in writes) == 1
+            ):
+                text = (
+                    f"{told}, although {describe(write)} had overwritten {describe(older)} by "
+                    f"{known[0].ended:.3f} s"
+                )
                 return Anomaly("stale", call, write, text)
     return None

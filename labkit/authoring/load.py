@@ -1,8 +1,8 @@
 """An open-loop load generator, as a node.
 
-Each request is due at a fixed time, whether or not earlier ones have been answered. A closed-loop generator sends few
-requests while a server is down, so its percentiles miss the outage. Gil Tene calls that coordinated omission, in his
-talk "How NOT to Measure Latency".
+Each request is due at a fixed time, whether or not earlier ones have been answered. A closed-loop
+generator sends few requests while a server is down, so its percentiles miss the outage. Gil Tene
+calls that coordinated omission, in his talk "How NOT to Measure Latency".
 """
 
 from __future__ import annotations
@@ -38,14 +38,20 @@ class Events(Message):
 
 
 class Load(Node):
-    """The base class of `Workload` in a lab's `load.py`, which describes a service and its clients for `load_test`. A
-    subclass sets the class attributes below, and implements `choose` and `ask`."""
+    """The base class of `Workload` in a lab's `load.py`, which describes a service and its clients
+    for `load_test`.
+
+    A subclass sets the class attributes below, and implements `choose` and `ask`.
+    """
 
     nodes: ClassVar[Mapping[str, str]]  # the service: node id -> class name
     servers: ClassVar[tuple[str, ...]]  # the ids of the nodes that may be killed
-    victims: ClassVar[tuple[str, ...]] = ("leader",)  # killed in this order by default: ids, or "leader"
-    role: ClassVar[str] = ""  # the attribute whose value is "leader" on the leader; "" if there is no leader
-    model: ClassVar[Any] = None  # the specification for the linearizability check; None skips the check
+    # killed in this order by default: ids, or "leader"
+    victims: ClassVar[tuple[str, ...]] = ("leader",)
+    # the attribute whose value is "leader" on the leader; "" if there is no leader
+    role: ClassVar[str] = ""
+    # the specification for the linearizability check; None skips the check
+    model: ClassVar[Any] = None
     patience: ClassVar[float] = 10.0  # the timeout of a request, in seconds
 
     def start(self) -> None:
@@ -58,13 +64,20 @@ class Load(Node):
         raise NotImplementedError
 
     async def ask(self, f: str, key: str, value: Any) -> Any:
-        """Ask the service to do `f` with `key` and `value`, and return the result. Cancelled after `patience` s."""
+        """Ask the service to do `f` with `key` and `value`, and return the result.
+
+        Cancelled after `patience` s.
+        """
         raise NotImplementedError
 
     @on(StartLoad)
     async def begin(self, msg: StartLoad, sender: str) -> None:
-        """Issue requests at a fixed rate, without waiting for earlier ones to complete (an open loop)."""
-        zero, number, waiting = self.now, 0, set[asyncio.Task[None]]()
+        """Issue requests at a fixed rate, without waiting for earlier ones to complete (an open
+        loop).
+        """
+        zero = self.now
+        number = 0
+        waiting: set[asyncio.Task[None]] = set()
         while number < msg.rate * msg.seconds:
             await self.sleep(zero + number / msg.rate - self.now)
             waiting.add(asyncio.create_task(self.serve(number, zero)))
@@ -73,7 +86,10 @@ class Load(Node):
         self.over = True
 
     async def serve(self, number: int, zero: float) -> None:
-        """Make request `number` and record it in the history. zero: the time at which the load began, in seconds."""
+        """Make request `number` and record it in the history.
+
+        zero: the time at which the load began, in seconds.
+        """
         f, key, value = self.choose(number)
         said: Event = {"process": number, "f": f, "key": key}
         self.events.append(said | {"type": "invoke", "value": value, "time": self.now - zero})

@@ -1,7 +1,8 @@
 """Judges shared-memory programs by model checking.
 
-The learner's program may run in a sandbox, so it is only asked for its next step, given the results of its earlier
-ones. The memory, the schedule and the verdict stay here. Random replays verify its claims that two states are equal.
+The learner's program may run in a sandbox, so it is only asked for its next step, given the results
+of its earlier ones. The memory, the schedule and the verdict stay here. Random replays verify its
+claims that two states are equal.
 """
 
 from __future__ import annotations
@@ -43,8 +44,11 @@ class WrongAnswer(ProgramError):
 
 @dataclass(frozen=True)
 class ModelSetting:
-    """The bounds of one search. n: the number of processes. rounds: how often each repeats its work (None: forever).
-    limit: the maximum number of states. random_walks: how many random walks follow if that limit is reached."""
+    """The bounds of one search.
+
+    n: the number of processes. rounds: how often each repeats its work (None: forever). limit: the
+    maximum number of states. random_walks: how many random walks follow if that limit is reached.
+    """
 
     n: int
     rounds: int | None = None
@@ -54,9 +58,11 @@ class ModelSetting:
 
 @dataclass(frozen=True)
 class SearchVerdict:
-    """The verdict of a `ModelCheckedPart`: whether it `holds`, and the `message` for the learner. A failure may add the
-    name of the violated `property`, the counterexample `run`, Python source to reproduce it (`test`), a `hint`, and a
-    `diagnosis` that identifies the cause (see `Finding`)."""
+    """The verdict of a `ModelCheckedPart`: whether it `holds`, and the `message` for the learner.
+
+    A failure may add the name of the violated `property`, the counterexample `run`, Python source
+    to reproduce it (`test`), a `hint`, and a `diagnosis` that identifies the cause (see `Finding`).
+    """
 
     holds: bool
     message: str
@@ -68,9 +74,12 @@ class SearchVerdict:
 
 
 def initial_state(build: Callable[..., Cluster], name: str) -> dict[str, Any]:
-    """The public attributes of the learner's node `name`, made by `build`, after running alone for 0.1 virtual seconds.
-    Plain data, defined under a lower-case name, appears under "answer". Raises `WrongAnswer` if the node raises an
-    exception."""
+    """The public attributes of the learner's node `name`, made by `build`, after running alone for
+    0.1 virtual seconds.
+
+    Plain data, defined under a lower-case name, appears under "answer". Raises `WrongAnswer` if the
+    node raises an exception.
+    """
     cluster = build(nodes={"n1": name}, seed=0, faults=Faults())
     cluster.run(0.1)
     found: dict[str, Any] = {}
@@ -82,9 +91,14 @@ def initial_state(build: Callable[..., Cluster], name: str) -> dict[str, Any]:
 
 
 class ProgramUnderTest:
-    """A proxy for the learner's process class `name`. `base` and `kinds` are as in `model_check`."""
+    """A proxy for the learner's process class `name`.
 
-    def __init__(self, build: Callable[..., Cluster], name: str, base: type[Process], kinds: Sequence[str]):
+    `base` and `kinds` are as in `model_check`.
+    """
+
+    def __init__(
+        self, build: Callable[..., Cluster], name: str, base: type[Process], kinds: Sequence[str]
+    ):
         self.name = name
         self._cluster = build(nodes={"n1": name}, seed=0, faults=Faults())
         self._client = self._cluster.client(CLIENT)
@@ -97,11 +111,17 @@ class ProgramUnderTest:
             return self._client.call("n1", message, timeout=WAIT)
         except TimeoutError:
             errors = [event for event in self._cluster.trace.select("error") if event.node == "n1"]
-            why = f"{errors[-1].data['error']} ({errors[-1].data['where']})" if errors else "it did not reply"
+            why = (
+                f"{errors[-1].data['error']} ({errors[-1].data['where']})"
+                if errors
+                else "it did not reply"
+            )
             raise WrongAnswer(f"{self.name} could not be model-checked: {why}") from None
 
     def ask(self, setting: ModelSetting) -> Ask:
-        """The model checker's callback: maps the results of a process's earlier steps to its local state."""
+        """The model checker's callback: maps the results of a process's earlier steps to its local
+        state.
+        """
 
         def ask(me: int, input: Any, lists: Sequence[tuple[Any, ...]]) -> list[LocalState]:
             found: list[LocalState] = []
@@ -118,23 +138,36 @@ class ProgramUnderTest:
     def search(self, setting: ModelSetting) -> SearchResult:
         """Search one setting."""
         return search(
-            self.program, setting.n, rounds=setting.rounds, limit=setting.limit, random_walks=setting.random_walks,
+            self.program,
+            setting.n,
+            rounds=setting.rounds,
+            limit=setting.limit,
+            random_walks=setting.random_walks,
             ask=self.ask(setting),
-        )  # fmt: skip
+        )
 
 
 def _local(entry: Any) -> LocalState:
     step, phase, result, error, key, plain, why = entry
-    return LocalState(None if step is None else MemoryStep(*step), phase, result, error, key, plain, why)
+    return LocalState(
+        None if step is None else MemoryStep(*step), phase, result, error, key, plain, why
+    )
 
 
-def stand_in(name: str, base: type[Process], found: Sequence[tuple[Any, ...]], kinds: Sequence[str]) -> type[Process]:
-    """A subclass of `base` with the shared objects in `found`. Raises `WrongAnswer` if one is not among `kinds`."""
+def stand_in(
+    name: str, base: type[Process], found: Sequence[tuple[Any, ...]], kinds: Sequence[str]
+) -> type[Process]:
+    """A subclass of `base` with the shared objects in `found`.
+
+    Raises `WrongAnswer` if one is not among `kinds`.
+    """
     declared: dict[str, Any] = {}
     for attribute, kind, initial, domain, size in found:
         if kind not in kinds:
             allowed = " and ".join(kinds)
-            raise WrongAnswer(f"{name} declares {attribute}, a {kind}: this part allows only {allowed}")
+            raise WrongAnswer(
+                f"{name} declares {attribute}, a {kind}: this part allows only {allowed}"
+            )
         check_plain(initial, attribute)
         one = getattr(objects, kind)(initial, domain) if domain else getattr(objects, kind)(initial)
         declared[attribute] = one if size is None else objects.Array(one, size or None)
@@ -142,15 +175,20 @@ def stand_in(name: str, base: type[Process], found: Sequence[tuple[Any, ...]], k
 
 
 def model_check(
-    name: str, base: type[Process], kinds: Sequence[str], settings: Sequence[ModelSetting],
+    name: str,
+    base: type[Process],
+    kinds: Sequence[str],
+    settings: Sequence[ModelSetting],
     explain: Callable[[Counterexample], tuple[str, str, str]],
     needs: Callable[[type[Process]], str | None] = lambda program: None,
-) -> Callable[[Callable[..., Cluster], Sequence[int]], SearchVerdict]:  # fmt: skip
-    """Make the `search` function of a `ModelCheckedPart`, which model-checks the learner's class `name`.
+) -> Callable[[Callable[..., Cluster], Sequence[int]], SearchVerdict]:
+    """Make the `search` function of a `ModelCheckedPart`, which model-checks the learner's class
+    `name`.
 
-    base: the class, such as `Lock`, whose properties must hold. kinds: the shared objects allowed, such as "Register".
-    settings: the searches to make, in order. explain: returns (diagnosis, cause, hint) for a counterexample.
-    needs: returns a message if the class's declarations are insufficient, and otherwise None.
+    base: the class, such as `Lock`, whose properties must hold. kinds: the shared objects allowed,
+    such as "Register". settings: the searches to make, in order. explain: returns (diagnosis,
+    cause, hint) for a counterexample. needs: returns a message if the class's declarations are
+    insufficient, and otherwise None.
     """
 
     def judge(build: Callable[..., Cluster], seeds: Sequence[int]) -> SearchVerdict:
@@ -181,7 +219,9 @@ ROUND = {
 
 
 def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
-    """Raise `WrongAnswer` if a lock's process skips a phase, or stops after the wrong number of rounds."""
+    """Raise `WrongAnswer` if a lock's process skips a phase, or stops after the wrong number of
+    rounds.
+    """
     table = result.graph.table
     if not issubclass(result.program, Lock):
         return
@@ -189,24 +229,39 @@ def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
         idle = before.phase == REMAINDER and before.step is not None and before.step.op != REMAINDER
         if idle or after.phase not in ROUND.get(before.phase, (after.phase,)):
             what = f"after the step {before.step} a process is {after.phase} without having entered"
-            raise WrongAnswer(f"{what} the critical section: leave `run` unchanged, and write only acquire and release")
+            raise WrongAnswer(
+                f"{what} the critical section: leave `run` unchanged, and write only acquire and "
+                "release"
+            )
     for number, local in enumerate(table.records[1:], 1):
         if local.phase == DONE and table.entered[number] != setting.rounds:
-            me, left = table.owner[number][0], table.entered[number]
+            me = table.owner[number][0]
+            left = table.entered[number]
             raise WrongAnswer(
-                f"p{me} stops after {left} critical sections: leave `run` unchanged, and write only acquire and release"
+                f"p{me} stops after {left} critical sections: leave `run` unchanged, and write "
+                "only acquire and release"
             )
 
 
 def _told(result: SearchResult, setting: ModelSetting) -> str:
-    rounds = "" if setting.rounds is None else f", {setting.rounds} round{'s' if setting.rounds > 1 else ''} each"
+    rounds = (
+        ""
+        if setting.rounds is None
+        else f", {setting.rounds} round{'s' if setting.rounds > 1 else ''} each"
+    )
     what = f"of {setting.n} processes{rounds}"
     if result.complete:
         return f"all {result.states:,} states {what}"
-    beyond = f", plus {setting.random_walks} random walks beyond those states" if setting.random_walks else ""
+    beyond = (
+        f", plus {setting.random_walks} random walks beyond those states"
+        if setting.random_walks
+        else ""
+    )
     return f"the first {setting.limit:,} states {what}{beyond} (the state space was not exhausted)"
 
 
 def _broken(finding: Counterexample, diagnosis: str, why: str, hint: str) -> SearchVerdict:
     message = f"{finding.message}{': ' if why else ''}{why}"
-    return SearchVerdict(False, message, finding.property, finding.run, finding.as_test(), hint, diagnosis)
+    return SearchVerdict(
+        False, message, finding.property, finding.run, finding.as_test(), hint, diagnosis
+    )

@@ -10,8 +10,11 @@ from labkit.engine.faults import Faults
 
 @dataclass(frozen=True)
 class Failure:
-    """A counterexample: the violation, how to reproduce the run, and its replay (`document`). before: the number of
-    steps before shrinking. test: the run as Python source. differs: a warning if the run was not reproducible."""
+    """A counterexample: the violation, how to reproduce the run, and its replay (`document`).
+
+    before: the number of steps before shrinking. test: the run as Python source. differs: a warning
+    if the run was not reproducible.
+    """
 
     property: str
     message: str
@@ -34,17 +37,35 @@ class Failure:
     def to_json(self) -> dict[str, Any]:
         """All but the trace, as JSON data."""
         names = (
-            "property", "message", "hint", "seed", "members", "seconds", "seq", "time", "before", "differs", "test",
-        )  # fmt: skip
+            "property",
+            "message",
+            "hint",
+            "seed",
+            "members",
+            "seconds",
+            "seq",
+            "time",
+            "before",
+            "differs",
+            "test",
+        )
         lists = {"nodes": list(self.nodes), "steps": [list(step) for step in self.steps]}
-        return {name: getattr(self, name) for name in names} | lists | {"found": self.found, "faults": str(self.faults)}
+        return (
+            {name: getattr(self, name) for name in names}
+            | lists
+            | {"found": self.found, "faults": str(self.faults)}
+        )
 
 
 @dataclass(frozen=True)
 class PartResult:
-    """The result of a part: `points` out of `max` after `runs` runs, and the smallest counterexample, if any. repeated:
-    the seed of a run that fails for the same cause as an earlier part, and so is not shown again. cause: the rule and
-    the diagnosis, if a rule was violated. status: "undecided" if the part has no score, "skipped" if it was not run."""
+    """The result of a part: `points` out of `max` after `runs` runs, and the smallest
+    counterexample, if any.
+
+    repeated: the seed of a run that fails for the same cause as an earlier part, and so is not
+    shown again. cause: the rule and the diagnosis, if a rule was violated. status: "undecided" if
+    the part has no score, "skipped" if it was not run.
+    """
 
     name: str
     title: str
@@ -79,8 +100,11 @@ class PartResult:
 
 @dataclass(frozen=True)
 class ExerciseResult:
-    """The result of an exercise, part by part. notes: sentences without their full stop, such as where a passing
-    program was saved. slip: a Python mistake, such as a missing `await`, if a part failed."""
+    """The result of an exercise, part by part.
+
+    notes: sentences without their full stop, such as where a passing program was saved. slip: a
+    Python mistake, such as a missing `await`, if a part failed.
+    """
 
     exercise: str
     title: str
@@ -100,7 +124,13 @@ class ExerciseResult:
     def to_json(self) -> dict[str, Any]:
         """The result as JSON data (without the traces)."""
         parts = [part.to_json() for part in self.parts]
-        return {"exercise": self.exercise, "title": self.title, "score": self.score, "max": self.max, "parts": parts}
+        return {
+            "exercise": self.exercise,
+            "title": self.title,
+            "score": self.score,
+            "max": self.max,
+            "parts": parts,
+        }
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
         from labkit.authoring.result_view import result_html, result_text

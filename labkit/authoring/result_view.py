@@ -1,4 +1,7 @@
-"""Renders an `ExerciseResult` as HTML or text: the scores, then one failure. Everything else is folded."""
+"""Renders an `ExerciseResult` as HTML or text: the scores, then one failure.
+
+Everything else is folded.
+"""
 
 from __future__ import annotations
 
@@ -23,8 +26,10 @@ def ended(text: str) -> str:
 
 
 def sentence(text: str, names: Container[str] = ()) -> str:
-    """A message as a sentence, with a full stop. It gets a capital unless it starts with one of `names` or with
-    code."""
+    """A message as a sentence, with a full stop.
+
+    It gets a capital unless it starts with one of `names` or with code.
+    """
     first = text.partition(" ")[0].removesuffix("'s").rstrip(",:")
     start = text[:1].upper() if first.isalpha() and first not in names else text[:1]
     return ended(start + text[1:])
@@ -41,17 +46,25 @@ def result_text(result: ExerciseResult) -> str:
     lines += [f"  {result.slip}."] * bool(result.slip)
     first = _first(result)
     for part in result.parts:
-        state = "ok  " if part.passed else "part" if part.points else "--  " if part.status else "FAIL"
+        state = (
+            "ok  " if part.passed else "part" if part.points else "--  " if part.status else "FAIL"
+        )
         lines.append(f"  {state} {points(part.points)}/{points(part.max)}  {part.title}")
         lines.append(f"       {part.message}")
         if part is first and part.failure is not None:
             lines.append(f"       {origin(part.failure)}:")
-            lines += [f"         {when}  {where} {what}" for when, where, what, _ in part.failure.steps[:SHOWN]]
+            lines += [
+                f"         {when}  {where} {what}"
+                for when, where, what, _ in part.failure.steps[:SHOWN]
+            ]
     return "\n".join([*lines, *map(sentence, result.notes)])
 
 
 def result_html(result: ExerciseResult) -> str:
-    """The result for a notebook. If a part fails, it tells one story: a Python mistake, or else the first violation."""
+    """The result for a notebook.
+
+    If a part fails, it tells one story: a Python mistake, or else the first violation.
+    """
     first = _first(result)
     notes = "".join(f'<div class="why">{with_code(sentence(note))}</div>' for note in result.notes)
     body = "".join(_part(part, result.exercise) for part in result.parts)
@@ -66,12 +79,16 @@ def result_html(result: ExerciseResult) -> str:
 def _first(result: ExerciseResult) -> PartResult | None:
     """The part whose failure is told."""
     failed = [part for part in result.parts if not part.passed]
-    return next((part for part in failed if part.failure is not None), failed[0] if failed else None)
+    return next(
+        (part for part in failed if part.failure is not None), failed[0] if failed else None
+    )
 
 
 def _state(part: PartResult) -> tuple[str, str, str]:
     """The style, the sign and the points of a part."""
-    state, sign = ("holds", "✓") if part.passed else ("partly", "◐") if part.points else ("violated", "✗")
+    state, sign = (
+        ("holds", "✓") if part.passed else ("partly", "◐") if part.points else ("violated", "✗")
+    )
     score = f"{'?' if part.status == 'undecided' else points(part.points)} / {points(part.max)}"
     return ("", "○", score) if part.status else (state, sign, score)
 
@@ -97,7 +114,8 @@ def _part(part: PartResult, exercise: str) -> str:
 
 def _story(part: PartResult, result: ExerciseResult, more: str) -> str:
     failure = part.failure
-    if result.slip or failure is None:  # a diagnosis of the protocol would be misleading after a Python mistake
+    # a diagnosis of the protocol would be misleading after a Python mistake
+    if result.slip or failure is None:
         said = sentence(result.slip or f"{part.name}: {part.message}", [part.name])
         return f'<div class="said {_state(part)[0]}"><strong>{with_code(said)}</strong>{more}</div>'
     nodes = failure.document["nodes"]
@@ -105,8 +123,12 @@ def _story(part: PartResult, result: ExerciseResult, more: str) -> str:
     lines = [failure.differs, failure.hint and f"Hint: {sentence(failure.hint, nodes)}"]
     told = "".join(f'<div class="why">{with_code(line)}</div>' for line in lines if line)
     rule = f'<div class="why">Violated: <strong>{escape(failure.property)}</strong>. {escape(failure.statement)}</div>'
-    test = f'<div class="why">As a test, to paste into a cell:</div><pre>{escape(failure.test)}</pre>'
-    details = f"{rule}{_steps(failure)}{_again(part, result.exercise)}{test if failure.test else ''}"
+    test = (
+        f'<div class="why">As a test, to paste into a cell:</div><pre>{escape(failure.test)}</pre>'
+    )
+    details = (
+        f"{rule}{_steps(failure)}{_again(part, result.exercise)}{test if failure.test else ''}"
+    )
     return (
         f'<div class="said violated">{said}{told}{stopped(failure)}'
         f"<details><summary>The rule, the steps, and how to reproduce this run</summary>{details}</details>{more}</div>"
@@ -134,7 +156,9 @@ def stopped(failure: Failure) -> str:
 
 
 def replay_of(document: dict[str, Any], message: str) -> str:
-    """The replay of a counterexample's `document` as HTML, paused at the violation that `message` describes."""
+    """The replay of a counterexample's `document` as HTML, paused at the violation that `message`
+    describes.
+    """
     from labkit.view import Replay
 
     marks = [mark | {"label": message} for mark in document["marks"]]

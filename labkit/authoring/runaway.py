@@ -20,21 +20,28 @@ MANY = 10  # timers of one name that run at once on a node
 PROPERTY = "Bounded work"
 
 
-def safety_violation(cluster: Cluster, properties: Iterable[Callable[[Trace], Violation | None]]) -> Violation | None:
+def safety_violation(
+    cluster: Cluster, properties: Iterable[Callable[[Trace], Violation | None]]
+) -> Violation | None:
     """The earliest safety violation in an aborted run, which may be why it did not end."""
-    trace, rules = cluster.trace, [rule for rule in properties if isinstance(rule, Rule) and rule.kind == "safety"]
-    return first_violation(trace, rules, before=next((event.seq for event in trace.select("error")), len(trace)))
+    trace = cluster.trace
+    rules = [rule for rule in properties if isinstance(rule, Rule) and rule.kind == "safety"]
+    return first_violation(
+        trace, rules, before=next((event.seq for event in trace.select("error")), len(trace))
+    )
 
 
 def runaway(cluster: Cluster) -> Violation:
-    """The violation that names the loop, timer or message at fault in a run that exceeded its budget."""
+    """The violation that names the loop, timer or message at fault in a run that exceeded its
+    budget.
+    """
     trace = cluster.trace
     if spent := cluster.endless:
         event = list(trace.select("error"))[-1]
         what = (
-            f"{event.node} is stuck in an endless loop{loop_in(spent)}. While it runs, no message arrives and no time "
-            "passes, so whatever it is waiting for can never happen: `await` something in the loop, or return and "
-            "continue when a message arrives"
+            f"{event.node} is stuck in an endless loop{loop_in(spent)}. While it runs, no message "
+            "arrives and no time passes, so whatever it is waiting for can never happen: `await` "
+            "something in the loop, or return and continue when a message arrives"
         )
         return Violation(PROPERTY, what, event.seq, event.time, (str(event.node),))
     return _timers(cluster) or _messages(trace)
@@ -46,7 +53,11 @@ def loop_in(spent: str) -> str:
     for file, line, function in frames:
         source = linecache.getlines(file)
         try:
-            loops = [node for node in ast.walk(ast.parse("".join(source))) if isinstance(node, ast.While | ast.For)]
+            loops = [
+                node
+                for node in ast.walk(ast.parse("".join(source)))
+                if isinstance(node, ast.While | ast.For)
+            ]
         except SyntaxError:
             continue
         around = [loop for loop in loops if loop.lineno <= int(line) <= (loop.end_lineno or 0)]
@@ -61,7 +72,8 @@ def _timers(cluster: Cluster) -> Violation | None:
     running: dict[tuple[str, str], set[int]] = {}
     names: dict[tuple[str, int], str] = {}
     for event in cluster.trace.select("set", "cancel", "timer", "start"):
-        node, id = str(event.node), event.id or 0
+        node = str(event.node)
+        id = event.id or 0
         if event.kind == "start":
             running = {key: ids for key, ids in running.items() if key[0] != node}
         elif event.kind == "set":
@@ -69,10 +81,13 @@ def _timers(cluster: Cluster) -> Violation | None:
             ids = running.setdefault((node, name), set())
             ids.add(id)
             if len(ids) >= MANY:
-                what = f"{node} has {len(ids)} timers `{name}`{_line(cluster, node, name)} running at once"
+                what = (
+                    f"{node} has {len(ids)} timers `{name}`{_line(cluster, node, name)} running "
+                    "at once"
+                )
                 hint = (
-                    "Each `self.every` or `self.after` sets another timer, and the old ones keep running. Set it "
-                    "once, or cancel the old one first"
+                    "Each `self.every` or `self.after` sets another timer, and the old ones keep "
+                    "running. Set it once, or cancel the old one first"
                 )
                 return Violation(PROPERTY, what, event.seq, event.time, (node,), hint=hint)
         else:  # it fired, or was cancelled
@@ -86,12 +101,15 @@ def _standstill(cluster: Cluster) -> Violation | None:
     if last is None:
         return None
     fired = list(cluster.trace.select("timer", node=last.node))[-MANY:]
-    if len(fired) < MANY or any((event.time, event.data) != (last.time, last.data) for event in fired):
+    if len(fired) < MANY or any(
+        (event.time, event.data) != (last.time, last.data) for event in fired
+    ):
         return None
-    node, name = str(last.node), str(last.data)
+    node = str(last.node)
+    name = str(last.data)
     what = (
-        f"{node} sets the timer `{name}`{_line(cluster, node, name)} repeatedly with a delay of 0, so time never "
-        "advances: use a positive delay"
+        f"{node} sets the timer `{name}`{_line(cluster, node, name)} repeatedly with a delay of "
+        "0, so time never advances: use a positive delay"
     )
     return Violation(PROPERTY, what, last.seq, last.time, (node,))
 
@@ -105,9 +123,19 @@ def _messages(trace: Trace) -> Violation:
     """The message that is sent most, at the moment when there are too many."""
     sent = Counter((str(event.node), type(event.data).__name__) for event in trace.select("send"))
     if not sent:
-        return Violation(PROPERTY, "the cluster runs endlessly without sending any messages", len(trace) - 1, trace.now)
+        return Violation(
+            PROPERTY,
+            "the cluster runs endlessly without sending any messages",
+            len(trace) - 1,
+            trace.now,
+        )
     (node, kind), times = sent.most_common(1)[0]
-    many = [event for event in trace.select("send", node=node) if type(event.data).__name__ == kind][: 10 * MANY]
+    many = [
+        event for event in trace.select("send", node=node) if type(event.data).__name__ == kind
+    ][: 10 * MANY]
     what = f"{node} sent {times:,} {kind} messages within {trace.now:.2f} s"
-    hint = "Does each reply trigger another message? Does a loop send messages without `await self.sleep(...)`?"
+    hint = (
+        "Does each reply trigger another message? Does a loop send messages without `await "
+        "self.sleep(...)`?"
+    )
     return Violation(PROPERTY, what, many[-1].seq, many[-1].time, (node,), hint=hint)

@@ -27,8 +27,10 @@ Condition = Callable[[], Any]  # evaluated after every step
 
 
 class Until(NamedTuple):
-    """What a process yields to wait until `condition()` is true, for at most `timeout`. It gets back that value, or
-    None after a timeout."""
+    """What a process yields to wait until `condition()` is true, for at most `timeout`.
+
+    It gets back that value, or None after a timeout.
+    """
 
     condition: Condition
     timeout: float
@@ -45,7 +47,9 @@ class _Waiting:
 
 
 def scenario(function: Callable[[Scenario], None]) -> Callable[[Cluster], None]:
-    """Decorate `function(s: Scenario)` to make the function of a cluster that `Part` and `explore` take."""
+    """Decorate `function(s: Scenario)` to make the function of a cluster that `Part` and `explore`
+    take.
+    """
 
     @wraps(function)
     def drive(cluster: Cluster) -> None:
@@ -55,18 +59,22 @@ def scenario(function: Callable[[Scenario], None]) -> Callable[[Cluster], None]:
 
 
 class Scenario:
-    """Drives one run. `cluster` has the faults that lack a verb here, and `random` depends on the seed and on `name`.
+    """Drives one run.
 
-    A scenario must work for any program: every wait has a timeout, and it reads nodes only through `state`, because in
-    the grader they run in other processes. It may be replayed with some of its faults omitted. `lost` holds the nodes
-    that `repair` leaves down.
+    `cluster` has the faults that lack a verb here, and `random` depends on the seed and on `name`.
 
-    Concurrent activities, such as clients, are processes: generators that yield a pause, an `Operation` to wait for
-    (which they get back), or `Until`.
+    A scenario must work for any program: every wait has a timeout, and it reads nodes only through
+    `state`, because in the grader they run in other processes. It may be replayed with some of its
+    faults omitted. `lost` holds the nodes that `repair` leaves down.
+
+    Concurrent activities, such as clients, are processes: generators that yield a pause, an
+    `Operation` to wait for (which they get back), or `Until`.
     """
 
     def __init__(self, cluster: Cluster, name: str):
-        self.cluster, self.name, self.random = cluster, name, random.Random(f"{name}/{cluster.seed}")
+        self.cluster = cluster
+        self.name = name
+        self.random = random.Random(f"{name}/{cluster.seed}")
         self.lost: set[str] = set()
         self._waiting: list[_Waiting] = []
         self._states: dict[str, Fields] = {}
@@ -87,16 +95,22 @@ class Scenario:
         return random.Random(f"{self.name}/{self.cluster.seed}/{name}")
 
     def nodes(self, *patterns: str) -> list[str]:
-        """The nodes whose class name or id matches one of the shell-style patterns; all nodes if none is given."""
+        """The nodes whose class name or id matches one of the shell-style patterns; all nodes if
+        none is given.
+        """
         programs = self.cluster.programs
         return [
-            id for id in self.cluster.ids
-            if not patterns or any(programs[id].__name__ == one or fnmatchcase(id, one) for one in patterns)
-        ]  # fmt: skip
+            id
+            for id in self.cluster.ids
+            if not patterns
+            or any(programs[id].__name__ == one or fnmatchcase(id, one) for one in patterns)
+        ]
 
     def running(self, *patterns: str) -> list[str]:
         """Those of `nodes(*patterns)` that are not down."""
-        return [id for id in self.nodes(*patterns) if self.cluster.up(id) or not self.cluster.started]
+        return [
+            id for id in self.nodes(*patterns) if self.cluster.up(id) or not self.cluster.started
+        ]
 
     def others(self, *nodes: str | None, among: Iterable[str] | None = None) -> list[str]:
         """The ids in `among` (by default all) except these `nodes`, in random order."""
@@ -114,8 +128,11 @@ class Scenario:
         return self._crashed.get(node, -math.inf)
 
     def leader(self, *excluded: str | None, among: Iterable[str] | None = None) -> str | None:
-        """The node with `role == "leader"` and the highest `term`, other than the excluded ones; None if there is none.
-        The attributes of a node's parts count too. among: the ids to consider; by default all."""
+        """The node with `role == "leader"` and the highest `term`, other than the excluded ones;
+        None if there is none.
+
+        The attributes of a node's parts count too. among: the ids to consider; by default all.
+        """
         self._look()
         leaders = [
             (term if isinstance(term := state[name.removesuffix("role") + "term"], int) else 0, id)
@@ -126,9 +143,14 @@ class Scenario:
         ]
         return max(leaders)[1] if leaders else None
 
-    def sends(self, kind: str | None = None, where: Callable[[Envelope], Any] = lambda message: True) -> Condition:
-        """A condition that gives the first message of the class `kind` (None: any) that is sent from now on and
-        satisfies `where`. The envelope has no `step`."""
+    def sends(
+        self, kind: str | None = None, where: Callable[[Envelope], Any] = lambda message: True
+    ) -> Condition:
+        """A condition that gives the first message of the class `kind` (None: any) that is sent
+        from now on and satisfies `where`.
+
+        The envelope has no `step`.
+        """
 
         def match(seq: int, row: list[Any]) -> Envelope | None:
             message = Envelope(kind_of(row[6]), row[2], row[3], row[0], seq, row[6])
@@ -137,35 +159,44 @@ class Scenario:
         return self._first(self._sends, match)
 
     def changes(self, *attributes: str, among: Collection[str] | None = None) -> Condition:
-        """A condition that gives the first node (of `among`) to set one of these `attributes`, or boot with it."""
+        """A condition that gives the first node (of `among`) to set one of these `attributes`, or
+        boot with it.
+        """
         names = frozenset(attributes)
         return self._first(
-            self._changes, lambda id, changed: not names.isdisjoint(changed) and (among is None or id in among) and id
+            self._changes,
+            lambda id, changed: (
+                not names.isdisjoint(changed) and (among is None or id in among) and id
+            ),
         )
 
     def _first(self, log: list[Any], match: Callable[..., Any]) -> Condition:
         self._look()
-        position, found = len(log), None
+        position = len(log)
+        found = None
 
         def condition() -> Any:
             nonlocal position, found
             self._look()
             while not found and position < len(log):
-                found, position = match(*log[position]), position + 1
+                found = match(*log[position])
+                position = position + 1
             return found
 
         return condition
 
     def _look(self) -> None:
         """Read the events that are new."""
-        start, self._read = self._read, len(self.cluster.trace)
+        start = self._read
+        self._read = len(self.cluster.trace)
         for first, values in self.cluster.trace.raw(start) if start < self._read else ():
             for place in range(max(0, start - first) * WIDTH, len(values), WIDTH):
                 kind = values[place + 1]
                 if kind == "send":
                     self._sends.append((first + place // WIDTH, values[place : place + WIDTH]))
                 elif kind == "state":
-                    node, changed = values[place + 2], values[place + 6]
+                    node = values[place + 2]
+                    changed = values[place + 6]
                     self._states[node] = Fields(self._states.get(node, {}) | changed)
                     self._changes.append((node, changed))
                 elif kind == "crash":
@@ -188,8 +219,13 @@ class Scenario:
         return list(processes)
 
     def join(self, processes: Collection[Process], timeout: float) -> bool:
-        """Run until these processes have ended, for at most `timeout`. Returns whether they have."""
-        return bool(self._run(timeout, lambda: not any(one.process in processes for one in self._waiting)))
+        """Run until these processes have ended, for at most `timeout`.
+
+        Returns whether they have.
+        """
+        return bool(
+            self._run(timeout, lambda: not any(one.process in processes for one in self._waiting))
+        )
 
     def stop(self, processes: Collection[Process]) -> None:
         """End these processes. Their pending requests remain pending."""
@@ -205,7 +241,9 @@ class Scenario:
                 return value
             if self.now >= end:
                 return None
-            conditions = [one.condition for one in self._waiting if one.condition] + ([until] if until else [])
+            conditions = [one.condition for one in self._waiting if one.condition] + (
+                [until] if until else []
+            )
             due = min((one.due for one in self._waiting), default=end)
             self.cluster.advance(min(due, end), _any(conditions) if conditions else None)
 
@@ -230,14 +268,23 @@ class Scenario:
         """A message of the learner's class `kind` with these `fields`; see `request`."""
         return request(self.cluster, kind, **fields)
 
-    def invoke(self, client: str, to: str, kind: str, /, *, timeout: float = 1.0, **fields: Any) -> Operation:
-        """Let `client` send the request `kind` with these `fields` to the node `to`, and return at once. timeout: in
-        virtual seconds. Raises `LabkitError` if the client has a pending request: a process must yield the result
-        first."""
+    def invoke(
+        self, client: str, to: str, kind: str, /, *, timeout: float = 1.0, **fields: Any
+    ) -> Operation:
+        """Let `client` send the request `kind` with these `fields` to the node `to`, and return at
+        once.
+
+        timeout: in virtual seconds. Raises `LabkitError` if the client has a pending request: a
+        process must yield the result first.
+        """
         return self.cluster.client(client).invoke(to, self.message(kind, **fields), timeout=timeout)
 
-    def call(self, client: str, to: str, kind: str, /, *, timeout: float = 1.0, **fields: Any) -> Operation:
-        """Like `invoke(client, to, kind, timeout, **fields)`, but run until the request is answered or times out."""
+    def call(
+        self, client: str, to: str, kind: str, /, *, timeout: float = 1.0, **fields: Any
+    ) -> Operation:
+        """Like `invoke(client, to, kind, timeout, **fields)`, but run until the request is answered
+        or times out.
+        """
         operation = self.invoke(client, to, kind, timeout=timeout, **fields)
         self.wait_until(*_as_until(operation))  # type: ignore[arg-type]
         return operation
@@ -245,14 +292,19 @@ class Scenario:
     def idle_client(self) -> str:
         """The name of the first of the clients c1, c2, ... that has no pending request."""
         number = 1
-        while (asked := self.cluster.client(f"c{number}").operations) and asked[-1].outcome == "pending":
+        while (asked := self.cluster.client(f"c{number}").operations) and asked[
+            -1
+        ].outcome == "pending":
             number += 1
         return f"c{number}"
 
     # --- faults
 
     def crash(self, *nodes: str | None) -> None:
-        """Crash these nodes. None is ignored, so that `s.crash(s.leader())` works for any program."""
+        """Crash these nodes.
+
+        None is ignored, so that `s.crash(s.leader())` works for any program.
+        """
         for node in filter(None, nodes):
             self.cluster.crash(node)
 
@@ -262,24 +314,38 @@ class Scenario:
             self.cluster.restart(node)
 
     def crash_at(self, node: str, event: str, count: int = 1, within: float = 1.0) -> None:
-        """Crash `node` in mid-step at its `count`th `event` from now, if that occurs `within` so many seconds. The
-        event is "send", "write" (before it is durable), "disk" (after) or "deliver"."""
+        """Crash `node` in mid-step at its `count`th `event` from now, if that occurs `within` so
+        many seconds.
+
+        The event is "send", "write" (before it is durable), "disk" (after) or "deliver".
+        """
         if not self.cluster.scripted:
             self.cluster.start()
-            self.cluster.inject([Fault(self.now + 1e-9, "crash", node, when=(event, node, count), within=within)])
+            self.cluster.inject(
+                [Fault(self.now + 1e-9, "crash", node, when=(event, node, count), within=within)]
+            )
 
     def isolate(self, *nodes: str | None) -> None:
-        """Partition these nodes from all others. This replaces the current partition. None is ignored."""
+        """Partition these nodes from all others.
+
+        This replaces the current partition. None is ignored.
+        """
         if group := set(filter(None, nodes)):
             self.cluster.partition(group)
 
     def repair(self) -> None:
-        """Undo all faults, and restart the nodes that are down and not in `lost`. Clocks keep their offsets."""
-        cluster, faults = self.cluster, list(self.cluster.faults)
+        """Undo all faults, and restart the nodes that are down and not in `lost`.
+
+        Clocks keep their offsets.
+        """
+        cluster = self.cluster
+        faults = list(self.cluster.faults)
         settings = {name for fault in faults if fault.action == "link" for name in fault.options}
         if settings & {"cut", "clog"} or any(fault.action == "partition" for fault in faults):
             cluster.heal()
-        if reset := {name: links.HEALTHY[name] for name in sorted(settings - {"cut", "clog", *links.SCOPE})}:
+        if reset := {
+            name: links.HEALTHY[name] for name in sorted(settings - {"cut", "clog", *links.SCOPE})
+        }:
             cluster.link(**reset)
         undo: dict[str, Callable[[str], None]] = {
             "pause": cluster.resume,
@@ -287,13 +353,19 @@ class Scenario:
             "disk": lambda id: cluster.disk(id, **faulty_disk.HEALTHY),
             "clock": lambda id: cluster.clock(id, drift=0.0),
         }
-        for action, node in dict.fromkeys((fault.action, fault.args[0]) for fault in faults if fault.action in undo):
+        for action, node in dict.fromkeys(
+            (fault.action, fault.args[0]) for fault in faults if fault.action in undo
+        ):
             undo[action](node)
         self.restart(*(id for id in cluster.ids if not cluster.up(id) and id not in self.lost))
 
     def attack(self, model: SystemModel, seconds: float) -> None:
-        """Inject a random mix of the model's faults for `seconds`, while the processes go on; then `repair`."""
-        nemeses = [] if self.cluster.scripted else self.spawn(*model.nemeses(self, self.now + seconds))
+        """Inject a random mix of the model's faults for `seconds`, while the processes go on; then
+        `repair`.
+        """
+        nemeses = (
+            [] if self.cluster.scripted else self.spawn(*model.nemeses(self, self.now + seconds))
+        )
         self.wait(seconds)
         self.stop(nemeses)
         self.repair()

@@ -1,6 +1,8 @@
-"""Secret seeds for grading, so that a program cannot be tailored to its runs. The course's key gives each lab a secret,
-from which all its seeds are derived: a whole class gets the same runs. Each grade records that secret, so it can be
-reproduced without the key."""
+"""Secret seeds for grading, so that a program cannot be tailored to its runs.
+
+The course's key gives each lab a secret, from which all its seeds are derived: a whole class gets
+the same runs. Each grade records that secret, so it can be reproduced without the key.
+"""
 
 import hashlib
 import hmac
@@ -19,7 +21,10 @@ LARGEST = 1 << 53  # what JSON and JavaScript keep exactly; far too many to try 
 
 
 def read_key(path: Path) -> str:
-    """The key in this file; a new one is written if there is no file. Raises LabkitError if it cannot be used."""
+    """The key in this file; a new one is written if there is no file.
+
+    Raises LabkitError if it cannot be used.
+    """
     try:
         if not path.exists():
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -29,14 +34,17 @@ def read_key(path: Path) -> str:
         raise LabkitError(f"the course's key {path} cannot be read or written: {error}") from None
     if len(key) < 32:
         raise LabkitError(
-            f"{path} does not contain a key: use a file with at least 32 characters, or one that does not exist yet"
+            f"{path} does not contain a key: use a file with at least 32 characters, or one that "
+            "does not exist yet"
         )
     return key
 
 
 def _create(path: Path, text: str) -> None:
-    """Create a file that only its owner can read. It appears complete, and one that another process made first
-    stays."""
+    """Create a file that only its owner can read.
+
+    It appears complete, and one that another process made first stays.
+    """
     handle, draft = tempfile.mkstemp(dir=path.parent, prefix=".key-")
     try:
         with open(handle, "w") as file:
@@ -62,15 +70,21 @@ class Seeds:
         if self.recorded is None:
             return _digest(self.key, lab).hex()
         if lab not in self.recorded:
-            raise LabkitError(f"the grades to replay contain no seeds for {lab}: was that lab graded?")
+            raise LabkitError(
+                f"the grades to replay contain no seeds for {lab}: was that lab graded?"
+            )
         return self.recorded[lab]
 
 
 def seeds_from(secret: str, purpose: str, numbers: Iterable[int]) -> list[int]:
-    """The seeds with these numbers for one purpose, such as a part. No seed reveals the secret or another seed. Each
-    has the same remainders as its number, because scenarios take turns by `seed % k`."""
+    """The seeds with these numbers for one purpose, such as a part.
+
+    No seed reveals the secret or another seed. Each has the same remainders as its number, because
+    scenarios take turns by `seed % k`.
+    """
     return [
-        int.from_bytes(_digest(secret, f"{purpose}\0{number}"), "big") % (LARGEST // TURNS) * TURNS + number % TURNS
+        int.from_bytes(_digest(secret, f"{purpose}\0{number}"), "big") % (LARGEST // TURNS) * TURNS
+        + number % TURNS
         for number in numbers
     ]
 
@@ -83,6 +97,10 @@ def recorded_seeds(path: Path) -> Seeds:
     """The secrets in a grades.json. Raises LabkitError if it cannot be read."""
     try:
         grades = json.loads(path.read_bytes())["grades"]
-        return Seeds(recorded={grade["exercise"]: grade["secret"] for grade in grades if grade["secret"]})
+        return Seeds(
+            recorded={grade["exercise"]: grade["secret"] for grade in grades if grade["secret"]}
+        )
     except (OSError, ValueError, KeyError, TypeError) as error:
-        raise LabkitError(f"{path} cannot be replayed; pass a grades.json written by labkit grade: {error!r}") from None
+        raise LabkitError(
+            f"{path} cannot be replayed; pass a grades.json written by labkit grade: {error!r}"
+        ) from None

@@ -1,7 +1,9 @@
-"""Shrinks a failing run of a lab without leaving the lab's system model, so that a correct program passes the result.
+"""Shrinks a failing run of a lab without leaving the lab's system model, so that a correct program
+passes the result.
 
-Any model allows a run with fewer faults, so omitting a fault together with its repair is always fair. An asynchronous
-model also allows every schedule of messages, so its safety violations get the explorer's full shrinking.
+Any model allows a run with fewer faults, so omitting a fault together with its repair is always
+fair. An asynchronous model also allows every schedule of messages, so its safety violations get the
+explorer's full shrinking.
 """
 
 from __future__ import annotations
@@ -26,10 +28,13 @@ def omit_faults(experiment: Experiment, first: Run, *, runs: int, **_: object) -
 
     def fails(kept: Collection[list[int]]) -> bool:
         omitted = {place for episode in episodes if episode not in kept for place in episode}
-        fewer = _without_idle_repairs([fault for place, fault in enumerate(faults) if place not in omitted])
+        fewer = _without_idle_repairs(
+            [fault for place, fault in enumerate(faults) if place not in omitted]
+        )
         return search.fails(first.plan._replace(faults=fewer, scripted=True))
 
-    episodes, complete = _episodes(faults), False
+    episodes = _episodes(faults)
+    complete = False
     with suppress(BudgetExhausted):
         if episodes and fails(episodes):
             minimal(episodes, fails)
@@ -38,7 +43,9 @@ def omit_faults(experiment: Experiment, first: Run, *, runs: int, **_: object) -
 
 
 def _episodes(faults: list[Fault]) -> list[list[int]]:
-    """The positions of the faults that may be omitted, grouped so that a crash or a pause goes with its end."""
+    """The positions of the faults that may be omitted, grouped so that a crash or a pause goes with
+    its end.
+    """
     episodes: list[list[int]] = []
     unfinished: dict[tuple[str, str], list[int]] = {}
     for place, fault in enumerate(faults):
@@ -48,7 +55,9 @@ def _episodes(faults: list[Fault]) -> list[list[int]]:
             episode.append(place)
         elif fault.action in _UNDONE_BY.values() and (fault.action, fault.args[0]) in unfinished:
             unfinished.pop((fault.action, fault.args[0])).append(place)
-        elif fault.action not in ("add", "remove", "twin") and (fault_kinds(fault) or fault.action == "deliver"):
+        elif fault.action not in ("add", "remove", "twin") and (
+            fault_kinds(fault) or fault.action == "deliver"
+        ):
             episodes.append([place])
     return episodes
 
@@ -58,7 +67,9 @@ def _without_idle_repairs(faults: list[Fault]) -> Faults:
     kept: list[Fault] = []
     broken: set[str] = set()  # settings
     for fault in faults:
-        settings = {"cut"} if fault.action == "partition" else set(fault.options) - {"one_way", "clients"}
+        settings = (
+            {"cut"} if fault.action == "partition" else set(fault.options) - {"one_way", "clients"}
+        )
         if fault.action in ("link", "partition") and fault_kinds(fault):
             broken |= settings
         elif fault.action == "heal":
@@ -66,7 +77,8 @@ def _without_idle_repairs(faults: list[Fault]) -> Faults:
                 continue
             broken -= {"cut", "clog"}
         elif (fault.action == "link" and not broken & settings) or (
-            fault.action == "resume" and not any(one.action == "pause" and one.args == fault.args for one in kept)
+            fault.action == "resume"
+            and not any(one.action == "pause" and one.args == fault.args for one in kept)
         ):
             continue
         kept.append(fault)

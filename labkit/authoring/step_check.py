@@ -12,13 +12,16 @@ from labkit.engine.trace import Trace
 
 @dataclass(frozen=True)
 class StepCheck:
-    """How `step(name)` checks a learner's code. A unit lists these in its `steps.py`, as `STEPS`.
+    """How `step(name)` checks a learner's code.
+
+    A unit lists these in its `steps.py`, as `STEPS`.
 
     writes: the names of the classes or functions that the learner defines, the main one first.
-    judged: a `Part`, whose roles may name any class of the notebook; or a function `judged(find)` that gets the
-    learner's code by `find(name)` and raises AssertionError, or returns a sentence or (sentence, trace to replay).
-    For a `Part` only: `tells(trace)` describes its first run if it passes, `seeds` are those of its runs, and
-    `shrinking` is the number of runs that shrinking a failure may take (0 if the schedule is irrelevant).
+    judged: a `Part`, whose roles may name any class of the notebook; or a function `judged(find)`
+    that gets the learner's code by `find(name)` and raises AssertionError, or returns a sentence or
+    (sentence, trace to replay). For a `Part` only: `tells(trace)` describes its first run if it
+    passes, `seeds` are those of its runs, and `shrinking` is the number of runs that shrinking a
+    failure may take (0 if the schedule is irrelevant).
     """
 
     name: str

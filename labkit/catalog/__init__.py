@@ -1,6 +1,7 @@
 """Finds a course folder, reads its `course.toml`, and imports its Python files.
 
-This package is the library's only knowledge of how a course is laid out. It never names a unit or a lab.
+This package is the library's only knowledge of how a course is laid out. It never names a unit or a
+lab.
 """
 
 from labkit.catalog.course import Course, CourseError, Lab, Unit, read_course
@@ -8,6 +9,14 @@ from labkit.catalog.importer import current_course, find_course, import_file, us
 from labkit.catalog.stock import stock_folder
 
 __all__ = [
-    "Course", "CourseError", "Lab", "Unit", "current_course", "find_course", "import_file", "read_course",
-    "stock_folder", "use_course",
-]  # fmt: skip
+    "Course",
+    "CourseError",
+    "Lab",
+    "Unit",
+    "current_course",
+    "find_course",
+    "import_file",
+    "read_course",
+    "stock_folder",
+    "use_course",
+]

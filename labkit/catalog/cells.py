@@ -6,8 +6,9 @@ A cell that matters to grading has a role, kept under `metadata.labkit.role`:
 - `solution`: where the student writes.
 - `check`: runs the checks in the notebook, with `check`. Locked.
 
-Any other cell is for reading and experiments. The same three are marked for nbgrader (schema 3), so that it can hand
-out and collect these notebooks. They carry no points for it, because `nbgrader autograde` cannot score a lab.
+Any other cell is for reading and experiments. The same three are marked for nbgrader (schema 3), so
+that it can hand out and collect these notebooks. They carry no points for it, because `nbgrader
+autograde` cannot score a lab.
 """
 
 import ast
@@ -27,7 +28,9 @@ from labkit.catalog.course import CourseError
 BEGIN, END = "# BEGIN SOLUTION", "# END SOLUTION"
 COMMENT, RAISE, ELLIPSIS = "# YOUR CODE HERE", "raise NotImplementedError", "..."
 ROLES = ("given", "solution", "check")
-MARKER = re.compile(r"^([ \t]*)#+[ \t]*(BEGIN|END)[ \t]+SOLUTION\b.*$", re.MULTILINE | re.IGNORECASE)
+MARKER = re.compile(
+    r"^([ \t]*)#+[ \t]*(BEGIN|END)[ \t]+SOLUTION\b.*$", re.MULTILINE | re.IGNORECASE
+)
 
 
 class CellError(CourseError):
@@ -35,7 +38,10 @@ class CellError(CourseError):
 
 
 def read(path: Path) -> Any:
-    """A solved notebook, with its solution markers in their standard spelling. Raises `CourseError`."""
+    """A solved notebook, with its solution markers in their standard spelling.
+
+    Raises `CourseError`.
+    """
     import nbformat  # slow to import, and most learners' sessions never need it
 
     try:
@@ -43,23 +49,32 @@ def read(path: Path) -> Any:
         nbformat.validate(notebook)
     except FileNotFoundError:
         raise CourseError(
-            f"{path} is missing. Use the instructor's copy of the course, which has solutions/; or, if this is that "
-            "copy, restore the notebook or correct its entry in course.toml."
+            f"{path} is missing. Use the instructor's copy of the course, which has solutions/; "
+            "or, if this is that copy, restore the notebook or correct its entry in course.toml."
         ) from None
     except Exception as error:
         problem = (str(error) or type(error).__name__).splitlines()[0]
-        raise CourseError(f"{path} cannot be read as a notebook: {problem}. Restore or repair it.") from None
+        raise CourseError(
+            f"{path} cannot be read as a notebook: {problem}. Restore or repair it."
+        ) from None
     if (notebook.nbformat, notebook.nbformat_minor) < (4, 5):
-        raise CourseError(f"{path} has no cell ids. Save it as nbformat 4.5, with a current JupyterLab.")
+        raise CourseError(
+            f"{path} has no cell ids. Save it as nbformat 4.5, with a current JupyterLab."
+        )
     for cell in notebook.cells:
         cell.source = _standard_markers(cell.source)
         if cell.cell_type != "code" and has_solution(cell.source):
-            raise CourseError(f"{path}, cell {cell.id!r}: only a code cell can hold a solution. Move it into one.")
+            raise CourseError(
+                f"{path}, cell {cell.id!r}: only a code cell can hold a solution. Move it into one."
+            )
     return notebook
 
 
 def read_sources(path: Path) -> tuple[str, str]:
-    """The `sources` of the notebook in a file, without the time that validating it takes. Raises `CourseError`."""
+    """The `sources` of the notebook in a file, without the time that validating it takes.
+
+    Raises `CourseError`.
+    """
     try:
         return sources(json.loads(path.read_bytes()))
     except (OSError, ValueError, LookupError, TypeError, AttributeError):
@@ -77,13 +92,17 @@ def without_outputs(solved: Any) -> Any:
     notebook.metadata.get("language_info", {}).pop("version", None)
     for cell in notebook.cells:
         if cell.cell_type == "code":
-            cell.outputs, cell.execution_count = [], None
+            cell.outputs = []
+            cell.execution_count = None
             cell.metadata.pop("execution", None)
     return notebook
 
 
 def for_students(solved: Any, path: Path) -> Any:
-    """The notebook that students get, made from the solved lab at `path`. Raises `CourseError`, naming the cell."""
+    """The notebook that students get, made from the solved lab at `path`.
+
+    Raises `CourseError`, naming the cell.
+    """
     notebook = without_outputs(solved)
     notebook.metadata["labkit"] = {**notebook.metadata.get("labkit", {}), "exercise": path.stem}
     grade_ids: list[str] = []
@@ -97,30 +116,44 @@ def for_students(solved: Any, path: Path) -> Any:
                 mark_for_nbgrader(cell, kind)
                 grade_ids.append(cell.metadata["nbgrader"]["grade_id"])
             if len(set(grade_ids)) < len(grade_ids):
-                raise CellError(f"two cells have the grade_id {grade_ids[-1]!r}; nbgrader needs them to differ")
+                raise CellError(
+                    f"two cells have the grade_id {grade_ids[-1]!r}; nbgrader needs them to differ"
+                )
         except (CellError, SyntaxError) as error:
             raise CourseError(f"{path}, cell {cell.id!r}: {error}") from None
     if "solution" not in map(role, notebook.cells):
-        raise CourseError(f"{path} has no solution cell. Put {BEGIN} and {END} around what students are to write.")
+        raise CourseError(
+            f"{path} has no solution cell. Put {BEGIN} and {END} around what students are to write."
+        )
     return notebook
 
 
 def continued_lab(notebook: Any) -> str | None:
     """The earlier lab whose code a solution cell of this notebook continues, if there is one."""
-    return next(filter(None, (_mapping(cell, "labkit").get("continues") for cell in notebook.cells)), None)
+    return next(
+        filter(None, (_mapping(cell, "labkit").get("continues") for cell in notebook.cells)), None
+    )
 
 
 def _solved_role(cell: Any) -> str | None:
     if cell["cell_type"] != "code":
         return None
-    return "solution" if MARKER.search(source_of(cell)) or "continues" in _mapping(cell, "labkit") else role(cell)
+    return (
+        "solution"
+        if MARKER.search(source_of(cell)) or "continues" in _mapping(cell, "labkit")
+        else role(cell)
+    )
 
 
 def _stub(cell: Any) -> str:
     lab = _mapping(cell, "labkit").get("continues")
     if lab is None:
         return without_solution(cell.source) if has_solution(cell.source) else f"{COMMENT}\n{RAISE}"
-    classes = [one.name for one in ast.parse(python_only(cell.source)).body if isinstance(one, ast.ClassDef)]
+    classes = [
+        one.name
+        for one in ast.parse(python_only(cell.source)).body
+        if isinstance(one, ast.ClassDef)
+    ]
     if not classes:
         raise CellError(f"it continues {lab!r}, but defines no class")
     head = "# Run this cell: your own code appears here, and you go on from there."
@@ -128,7 +161,9 @@ def _stub(cell: Any) -> str:
 
 
 def role(cell: Any) -> str | None:
-    """What the cell is for: "given", "solution", "check", or None. nbgrader's marks count where ours are missing."""
+    """What the cell is for: "given", "solution", "check", or None. nbgrader's marks count where
+    ours are missing.
+    """
     ours = _mapping(cell, "labkit").get("role")
     if ours in ROLES:
         return str(ours)
@@ -165,11 +200,12 @@ def has_solution(source: str) -> bool:
 
 
 def without_solution(source: str, errors: bool = True) -> str:
-    """The text with each marked solution replaced by a comment, and by a `raise` where a statement is needed.
+    """The text with each marked solution replaced by a comment, and by a `raise` where a statement
+    is needed.
 
-    That is inside a function, which would otherwise do nothing and say nothing, and wherever Python asks for a
-    statement. With `errors=False` it is `...` everywhere, so that the cell runs without an error.
-    Raises `CellError` if the marks do not pair up or what is left is not Python.
+    That is inside a function, which would otherwise do nothing and say nothing, and wherever Python
+    asks for a statement. With `errors=False` it is `...` everywhere, so that the cell runs without
+    an error. Raises `CellError` if the marks do not pair up or what is left is not Python.
     """
     lines = source.splitlines()
     regions = list(_regions(lines))
@@ -178,9 +214,13 @@ def without_solution(source: str, errors: bool = True) -> str:
     raising = {begin for begin, _ in regions if _in_function(source, begin)}
     if _compiles(stub := _replace(lines, regions, raising)):
         return stub
-    functions, raising = raising, {begin for begin, _ in regions}
+    functions = raising
+    raising = {begin for begin, _ in regions}
     if not _compiles(_replace(lines, regions, raising)):
-        raise CellError("what is left without the solution is not Python; let the marks stand around whole statements")
+        raise CellError(
+            "what is left without the solution is not Python; let the marks stand around whole "
+            "statements"
+        )
     for begin in sorted(raising - functions):  # the fewest that Python itself asks for
         if _compiles(_replace(lines, regions, raising - {begin})):
             raising.discard(begin)
@@ -193,7 +233,9 @@ def _regions(lines: list[str]) -> Iterator[tuple[int, int]]:
     for number, line in enumerate(lines):
         if line.strip() == BEGIN:
             if begin is not None:
-                raise CellError(f"line {number + 1}: {BEGIN} inside a solution that began in line {begin + 1}")
+                raise CellError(
+                    f"line {number + 1}: {BEGIN} inside a solution that began in line {begin + 1}"
+                )
             begin = number
         elif line.strip() == END:
             if begin is None:
@@ -210,11 +252,18 @@ def unwritten(source: str) -> bool:
     return any(pair == (COMMENT, ELLIPSIS) for pair in pairwise(lines))
 
 
-def _replace(lines: list[str], regions: list[tuple[int, int]], raising: set[int], statement: str = RAISE) -> str:
-    kept, after = [], 0
+def _replace(
+    lines: list[str], regions: list[tuple[int, int]], raising: set[int], statement: str = RAISE
+) -> str:
+    kept = []
+    after = 0
     for begin, end in regions:
         indent = lines[begin][: len(lines[begin]) - len(lines[begin].lstrip())]
-        kept += lines[after:begin] + [indent + COMMENT] + ([indent + statement] if begin in raising else [])
+        kept += (
+            lines[after:begin]
+            + [indent + COMMENT]
+            + ([indent + statement] if begin in raising else [])
+        )
         after = end + 1
     return "\n".join(kept + lines[after:])
 
@@ -243,10 +292,12 @@ def _compiles(source: str) -> bool:
 
 
 def python_only(source: str) -> str:
-    """A cell's text as plain Python, with the same line numbers. Text that is not valid stays so.
+    """A cell's text as plain Python, with the same line numbers.
 
-    IPython's own transformer finds the magics and shell commands. Those that run Python code, such as `%%time`, are
-    replaced by that code, and the others by `pass`.
+    Text that is not valid stays so.
+
+    IPython's own transformer finds the magics and shell commands. Those that run Python code, such
+    as `%%time`, are replaced by that code, and the others by `pass`.
     """
     source = re.sub(r"\r\n?", "\n", source)
     try:
@@ -270,9 +321,13 @@ def _without_magic(line: re.Match[str]) -> str:
 
 
 def sources(notebook: Any) -> tuple[str, str]:
-    """The given cells and the solution cells of a notebook, as two Python texts without the solution markers."""
+    """The given cells and the solution cells of a notebook, as two Python texts without the
+    solution markers.
+    """
     given, solution = (
-        "\n\n".join(python_only(source_of(cell)) for cell in notebook["cells"] if _solved_role(cell) == kind)
+        "\n\n".join(
+            python_only(source_of(cell)) for cell in notebook["cells"] if _solved_role(cell) == kind
+        )
         for kind in ("given", "solution")
     )
     return given, without_markers(_standard_markers(solution))
@@ -287,7 +342,9 @@ def without_markers(source: str) -> str:
 
 
 def mark_for_nbgrader(cell: Any, role: str) -> None:
-    """Give the cell the metadata that nbgrader (schema 3) expects of a cell of this role, its checksum included."""
+    """Give the cell the metadata that nbgrader (schema 3) expects of a cell of this role, its
+    checksum included.
+    """
     old = _mapping(cell, "nbgrader")
     marks = {
         "schema_version": 3,
@@ -299,11 +356,12 @@ def mark_for_nbgrader(cell: Any, role: str) -> None:
         "cell_type": cell["cell_type"],
     }
     cell["metadata"]["nbgrader"] = marks
-    cell["metadata"]["nbgrader"]["checksum"] = checksum(cell)  # which the marks themselves are part of
+    # which the marks themselves are part of
+    cell["metadata"]["nbgrader"]["checksum"] = checksum(cell)
 
 
 def checksum(cell: Any) -> str:
-    """nbgrader's own checksum of a cell: MD5 over its text, type, marks and id (it has no points)."""
+    """Nbgrader's own checksum of a cell: MD5 over its text, type, marks and id (it has no points)."""
     marks = _mapping(cell, "nbgrader")
     parts = [source_of(cell), cell["cell_type"]]
     parts += [str(bool(marks.get(name))) for name in ("grade", "solution", "locked")]

@@ -14,12 +14,16 @@ import msgspec
 from labkit.errors import LabkitError
 
 FILE = "course.toml"
-HIDDEN_SOLUTIONS = ".solutions"  # where a self-study copy keeps the answers that later labs build on
+# where a self-study copy keeps the answers that later labs build on
+HIDDEN_SOLUTIONS = ".solutions"
 NAME = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")  # of a unit or a lab
 
 
 class CourseError(LabkitError):
-    """A problem with the course or with the learner's progress in it. A notebook shows it without a traceback."""
+    """A problem with the course or with the learner's progress in it.
+
+    A notebook shows it without a traceback.
+    """
 
     def _render_traceback_(self) -> list[str]:
         return [str(self)]
@@ -27,8 +31,11 @@ class CourseError(LabkitError):
 
 @dataclass(frozen=True)
 class Unit:
-    """A walk-through notebook, with its `name` and `number`. root: the course's folder. week: when the unit is handed
-    out. question: what it answers, for the map of the course."""
+    """A walk-through notebook, with its `name` and `number`.
+
+    root: the course's folder. week: when the unit is handed out. question: what it answers, for the
+    map of the course.
+    """
 
     root: Path
     name: str
@@ -61,8 +68,9 @@ class Unit:
 class Lab:
     """A graded lab, identified by its `name`.
 
-    root: the course's folder. unit: the number of its unit. week: when it is handed out. points: its total, or None for
-    the sum of its parts. builds_on: the earlier labs whose code it uses. released: whether its answer is handed out.
+    root: the course's folder. unit: the number of its unit. week: when it is handed out. points:
+    its total, or None for the sum of its parts. builds_on: the earlier labs whose code it uses.
+    released: whether its answer is handed out.
     """
 
     root: Path
@@ -85,9 +93,16 @@ class Lab:
 
     @property
     def solved(self) -> Path:
-        """The solved notebook, beside `correct/`, `mutants/` and `cheats/`. A handout has it only if it is released."""
+        """The solved notebook, beside `correct/`, `mutants/` and `cheats/`.
+
+        A handout has it only if it is released.
+        """
         hidden = self.root / HIDDEN_SOLUTIONS / self.folder.name / self.notebook.name
-        return hidden if hidden.is_file() else self.root / "solutions" / self.folder.name / self.notebook.name
+        return (
+            hidden
+            if hidden.is_file()
+            else self.root / "solutions" / self.folder.name / self.notebook.name
+        )
 
     @property
     def package(self) -> str:
@@ -97,8 +112,11 @@ class Lab:
 
 @dataclass(frozen=True)
 class Course:
-    """The contents of the `course.toml` in the folder `root`: its `title`, `units` and `labs`. include: further files
-    and folders that belong in a handout. paths: named selections of units, by their numbers."""
+    """The contents of the `course.toml` in the folder `root`: its `title`, `units` and `labs`.
+
+    include: further files and folders that belong in a handout. paths: named selections of units,
+    by their numbers.
+    """
 
     root: Path
     title: str
@@ -122,8 +140,12 @@ class Course:
         labs = {lab.name: lab for lab in self.labs}
         if isinstance(name, str) and name in labs:
             return labs[name]
-        known = f"Its labs are: {', '.join(labs)}." if labs else "Add one with `labkit lab new NAME`."
-        raise CourseError(f"{self.file} has no lab {name!r}.{_suggestion(str(name), list(labs))} {known}")
+        known = (
+            f"Its labs are: {', '.join(labs)}." if labs else "Add one with `labkit lab new NAME`."
+        )
+        raise CourseError(
+            f"{self.file} has no lab {name!r}.{_suggestion(str(name), list(labs))} {known}"
+        )
 
     def prerequisites(self, lab: Lab) -> tuple[Lab, ...]:
         """The labs that `lab` builds on, directly or indirectly, in course order."""
@@ -148,12 +170,18 @@ def source_files(folder: Path) -> list[Path]:
 
 
 def public_files(owner: Unit | Lab) -> list[Path]:
-    """The files of a unit's or a lab's folder that learners get as they are: all but notebooks, which may be solved."""
+    """The files of a unit's or a lab's folder that learners get as they are: all but notebooks,
+    which may be solved.
+    """
     return [path for path in source_files(owner.folder) if path.suffix != ".ipynb"]
 
 
 def _is_litter(name: str) -> bool:
-    return name.startswith((".", "#")) or name.endswith(("~", ".bak", ".orig")) or name == "__pycache__"
+    return (
+        name.startswith((".", "#"))
+        or name.endswith(("~", ".bak", ".orig"))
+        or name == "__pycache__"
+    )
 
 
 # --- reading course.toml
@@ -190,7 +218,8 @@ Table = TypeVar("Table", bound=msgspec.Struct)
 
 
 def read_course(root: Path, text: str | None = None) -> Course:
-    """Read the course in the folder `root`, from `text` if that is given and otherwise from its `course.toml`.
+    """Read the course in the folder `root`, from `text` if that is given and otherwise from its
+    `course.toml`.
 
     Raises `CourseError`, naming the file, the problem and the fix.
     """
@@ -224,27 +253,38 @@ def _course(root: Path, table: _CourseTable) -> Course:
         _check_name("lab", lab.name, labs)
         if unknown := [name for name in lab.builds_on if name not in labs]:
             raise ValueError(
-                f"lab {lab.name!r} builds on {unknown[0]!r}, which is not listed before it."
-                f"{_suggestion(unknown[0], list(labs))} List that lab first, or remove it from `builds_on`."
+                f"lab {lab.name!r} builds on {unknown[0]!r}, which is not listed before "
+                f"it.{_suggestion(unknown[0], list(labs))} List that lab first, or remove it from "
+                "`builds_on`."
             )
         week = lab.week or weeks.get(lab.unit, 1)
-        labs[lab.name] = Lab(root, lab.name, lab.unit, week, lab.points, lab.builds_on, lab.released)
+        labs[lab.name] = Lab(
+            root, lab.name, lab.unit, week, lab.points, lab.builds_on, lab.released
+        )
     for path, numbers in table.paths.items():
         if missing := set(numbers) - {*weeks, *(lab.unit for lab in labs.values())}:
-            raise ValueError(f"the path {path!r} includes unit {min(missing)}, which does not exist. Remove it.")
+            raise ValueError(
+                f"the path {path!r} includes unit {min(missing)}, which does not exist. Remove it."
+            )
     title = table.title or root.name
-    return Course(root, title, tuple(units.values()), tuple(labs.values()), table.include, table.paths)
+    return Course(
+        root, title, tuple(units.values()), tuple(labs.values()), table.include, table.paths
+    )
 
 
 def _table(data: dict[str, Any], kind: type[Table], where: str) -> Table:
     keys = kind.__struct_fields__
     if unknown := [key for key in data if key not in keys]:
         suggestion = _suggestion(unknown[0], list(keys))
-        raise ValueError(f"{where} has an unknown key {unknown[0]!r}.{suggestion} Use only: {', '.join(keys)}.")
+        raise ValueError(
+            f"{where} has an unknown key {unknown[0]!r}.{suggestion} Use only: {', '.join(keys)}."
+        )
     try:
         return msgspec.convert(data, kind)
     except msgspec.ValidationError as error:
-        problem, _, key = str(error).removeprefix("Object ").replace(" | null", "").partition(" - at `$.")
+        problem, _, key = (
+            str(error).removeprefix("Object ").replace(" | null", "").partition(" - at `$.")
+        )
         problem = problem[0].lower() + problem[1:]
         fix = f" for `{key}. Correct that value." if key else ". Add it."
         raise ValueError(f"{where}: {problem}{fix}") from None
@@ -252,7 +292,10 @@ def _table(data: dict[str, Any], kind: type[Table], where: str) -> Table:
 
 def _check_name(kind: str, name: str, taken: dict[str, Any]) -> None:
     if not NAME.fullmatch(name):
-        raise ValueError(f"{name!r} is not a valid {kind} name. Use lower-case words and hyphens, such as 'my-{kind}'.")
+        raise ValueError(
+            f"{name!r} is not a valid {kind} name. Use lower-case words and hyphens, such as "
+            f"'my-{kind}'."
+        )
     if name in taken:
         raise ValueError(f"the {kind} {name!r} is listed twice. Remove or rename one entry.")
 

@@ -1,6 +1,7 @@
 """Finds modules by their file names, in the reference protocols and in the current course.
 
-This is how captions reach the animation, although `labkit.view` imports neither a protocol nor a course.
+This is how captions reach the animation, although `labkit.view` imports neither a protocol nor a
+course.
 """
 
 from __future__ import annotations
@@ -18,7 +19,10 @@ PROTOCOLS = Path(__file__).parents[1] / "protocols"
 
 
 class CaptionWarning(UserWarning):
-    """A `captions.py` cannot be imported, or a narrator raised an exception. The animation goes on without it."""
+    """A `captions.py` cannot be imported, or a narrator raised an exception.
+
+    The animation goes on without it.
+    """
 
 
 def protocol_modules(name: str) -> list[ModuleType]:
@@ -28,8 +32,11 @@ def protocol_modules(name: str) -> list[ModuleType]:
 
 
 def caption_modules() -> tuple[list[ModuleType], list[str]]:
-    """Each `captions.py` of the current course, then those of the protocols; and why any others cannot be used."""
-    modules, problems = [], []
+    """Each `captions.py` of the current course, then those of the protocols; and why any others
+    cannot be used.
+    """
+    modules = []
+    problems = []
     try:
         course = find_course()
     except CourseError as error:
@@ -43,5 +50,8 @@ def caption_modules() -> tuple[list[ModuleType], list[str]]:
             except CourseError as error:
                 problems.append(str(error))
             except msgspec.ValidationError:
-                problems.append(f"{owner.folder / 'captions.py'}: ZH must be a dict from English to Chinese templates.")
+                problems.append(
+                    f"{owner.folder / 'captions.py'}: ZH must be a dict from English to Chinese "
+                    "templates."
+                )
     return [*modules, *protocol_modules("captions")], problems

@@ -8,21 +8,27 @@ PACKAGED = Path(__file__).resolve().parents[1] / "stock"  # exists only in an in
 
 
 def library_files() -> dict[str, Path]:
-    """The files of the installed labkit, by their paths in a wheel, without the stock course that a wheel carries."""
+    """The files of the installed labkit, by their paths in a wheel, without the stock course that a
+    wheel carries.
+    """
     package = PACKAGED.parent
     files = [path for path in source_files(package) if not path.is_relative_to(PACKAGED)]
     return {path.relative_to(package.parent).as_posix(): path for path in files}
 
 
 def stock_folder() -> Path:
-    """The folder with the stock course and `docs/`: a data folder in an installed wheel, or else the clone.
+    """The folder with the stock course and `docs/`: a data folder in an installed wheel, or else
+    the clone.
 
-    Only commands that are asked for the stock course call this; `find_course` never falls back on it. Raises
-    `CourseError` if this installation has no course.
+    Only commands that are asked for the stock course call this; `find_course` never falls back on
+    it. Raises `CourseError` if this installation has no course.
     """
     clone = PACKAGED.parents[1]
     if (PACKAGED / FILE).is_file():
         return PACKAGED
     if (clone / FILE).is_file() and (clone / "hatch_build.py").is_file():
         return clone
-    raise CourseError("this installation of labkit has no stock course. Install it from a complete clone or its wheel.")
+    raise CourseError(
+        "this installation of labkit has no stock course. Install it from a complete clone or "
+        "its wheel."
+    )

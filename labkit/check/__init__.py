@@ -1,8 +1,8 @@
 """Checkers: functions from a trace, or the history of its clients, to a verdict with evidence.
 
-`linearizable`, `consistent` (one weaker model) and `consistency` (a table of all) check a `History` of operations on
-single objects, and `serializable` checks transactions. `timeline` shows a history over time, with its faults and what
-went wrong. A `Rule` is a property of a whole run.
+`linearizable`, `consistent` (one weaker model) and `consistency` (a table of all) check a `History`
+of operations on single objects, and `serializable` checks transactions. `timeline` shows a history
+over time, with its faults and what went wrong. A `Rule` is a property of a whole run.
 """
 
 from typing import TYPE_CHECKING, Any
@@ -66,7 +66,7 @@ __all__ = [
     "show",
     "stale_reads",
     "timeline",
-]  # fmt: skip
+]
 
 
 def __getattr__(name: str) -> Any:

@@ -20,15 +20,18 @@ from labkit.engine.trace import Event, Trace
 from labkit.engine.values import plain
 from labkit.errors import Undecided
 
-Property = Callable[[Trace], Violation | None]  # with `of_clients` if operations of clients are all that it looks at
+# with `of_clients` if operations of clients are all that it looks at
+Property = Callable[[Trace], Violation | None]
 
 
 def session_history(trace: Trace, meaning: Meaning = by_name, until: int | None = None) -> History:
-    """The history of a `trace` in which clients retry, with all attempts at one command merged into one operation.
+    """The history of a `trace` in which clients retry, with all attempts at one command merged into
+    one operation.
 
-    A request is a retry if it has the same `serial` as its client's previous one (Ongaro 2014, section 6.3). The
-    operation lasts from the first attempt to the first answer, and fails only if every attempt was refused.
-    meaning: as for `History.of`. until: the number of the last event to consider.
+    A request is a retry if it has the same `serial` as its client's previous one (Ongaro 2014,
+    section 6.3). The operation lasts from the first attempt to the first answer, and fails only if
+    every attempt was refused. meaning: as for `History.of`. until: the number of the last event to
+    consider.
     """
     last_seq = len(trace) if until is None else until
     answers = {(e.node, e.id): e for e in trace.select("ok", "info") if e.seq <= last_seq}
@@ -46,7 +49,12 @@ def session_history(trace: Trace, meaning: Meaning = by_name, until: int | None 
         else:
             latest[event.node] = [event]
             commands.append(latest[event.node])
-    lines = [(e.seq, line) for e in trace.select(*TRACE_KINDS) if e.seq <= last_seq for line in nemesis_events(e)]
+    lines = [
+        (e.seq, line)
+        for e in trace.select(*TRACE_KINDS)
+        if e.seq <= last_seq
+        for line in nemesis_events(e)
+    ]
     for attempts in commands:
         outcomes = []
         for attempt in attempts:
@@ -60,7 +68,9 @@ def session_history(trace: Trace, meaning: Meaning = by_name, until: int | None 
     return History([line for _, line in sorted(lines, key=lambda line: line[0])], independent=False)
 
 
-def _lines(first: Event, outcomes: list[tuple[str, Event | None, dict[str, Any]]]) -> list[tuple[int, dict[str, Any]]]:
+def _lines(
+    first: Event, outcomes: list[tuple[str, Event | None, dict[str, Any]]]
+) -> list[tuple[int, dict[str, Any]]]:
     """The events of one command: what its attempts came to, together."""
     kinds = [kind for kind, _, _ in outcomes]
     kind = "ok" if "ok" in kinds else "info" if "info" in kinds else "fail"
@@ -71,27 +81,40 @@ def _lines(first: Event, outcomes: list[tuple[str, Event | None, dict[str, Any]]
     if end is not None:
         line = line | {"type": kind, "time": end.time}
         if kind == "ok" and "result" in said:
-            line["value" if line["f"] in READS or line["f"] == "txn" else "result"] = plain(said["result"])
+            line["value" if line["f"] in READS or line["f"] == "txn" else "result"] = plain(
+                said["result"]
+            )
         found.append((end.seq, line))
     return found
 
 
-def answers_linearizable(model: Any = "kv", meaning: Meaning = by_name, max_steps: int = MAX_STEPS_PER_RUN) -> Property:
-    """Return the property that the clients' history is linearizable; it raises Undecided beyond `max_steps`. model: as
-    for `linearizable`. meaning: as for `History.of`."""
+def answers_linearizable(
+    model: Any = "kv", meaning: Meaning = by_name, max_steps: int = MAX_STEPS_PER_RUN
+) -> Property:
+    """Return the property that the clients' history is linearizable; it raises Undecided beyond
+    `max_steps`.
+
+    model: as for `linearizable`. meaning: as for `History.of`.
+    """
 
     def linearizable_answers(trace: Trace) -> Violation | None:
         found = judged(trace, None)
         if found is None or judged(trace, found.seq) is not None:
             return found
-        # What else was pending then explains the answer, until it is answered too: when is nothing left that does?
+        # What else was pending then explains the answer, until it is answered too: when is nothing
+        # left that does?
         answers = [event for event in trace.select("ok") if event.seq > found.seq]
         first = bisect_left(answers, True, key=lambda event: judged(trace, event.seq) is not None)
         if first == len(answers):
             return found
         told = answers[first]
         known = judged(trace, told.seq) or found
-        return replace(known, seq=told.seq, time=told.time, nodes=tuple(dict.fromkeys((*known.nodes, str(told.node)))))
+        return replace(
+            known,
+            seq=told.seq,
+            time=told.time,
+            nodes=tuple(dict.fromkeys((*known.nodes, str(told.node)))),
+        )
 
     def judged(trace: Trace, until: int | None) -> Violation | None:
         history = session_history(trace, meaning, until)
@@ -105,20 +128,31 @@ def answers_linearizable(model: Any = "kv", meaning: Meaning = by_name, max_step
 
 
 def violation_of(trace: Trace, property: str, verdict: Verdict) -> Violation | None:
-    """Convert a history checker's verdict into a violation at the event that delivered the offending reply, naming the
-    clients involved. Returns None if the verdict is "holds", and raises Undecided if it is "unknown"."""
+    """Convert a history checker's verdict into a violation at the event that delivered the
+    offending reply, naming the clients involved.
+
+    Returns None if the verdict is "holds", and raises Undecided if it is "unknown".
+    """
     if verdict.outcome == UNKNOWN:
         raise Undecided(f"{property}: {verdict.why}")
     if verdict.outcome != VIOLATED:
         return None
     why = explain_violation(verdict) if isinstance(verdict, Linearizability) else verdict.why
     core = tuple(getattr(verdict, "core", ()) or getattr(verdict, "operations", ()))
-    operation = getattr(verdict, "operation", None) or max(core, key=lambda op: op.end or 0.0, default=None)
+    operation = getattr(verdict, "operation", None) or max(
+        core, key=lambda op: op.end or 0.0, default=None
+    )
     if operation is None or operation.end is None:
         return Violation(property, why, max(len(trace) - 1, 0), trace.now, verdict=verdict)
     first = str(operation.process)
-    ends = [e.seq for e in trace.select("ok", "info") if e.time == operation.end and e.node == first]
+    ends = [
+        e.seq for e in trace.select("ok", "info") if e.time == operation.end and e.node == first
+    ]
     seq = ends[0] if ends else max(len(trace) - 1, 0)
-    others = (str(op.process) for op in core if op.key == operation.key and (op.time or 0.0) < operation.end)
+    others = (
+        str(op.process)
+        for op in core
+        if op.key == operation.key and (op.time or 0.0) < operation.end
+    )
     nodes = tuple(dict.fromkeys((first, *others)))
     return Violation(property, why, seq, operation.end, nodes, verdict)

@@ -1,8 +1,9 @@
 """Consistency models weaker than linearizability, and a table of those that a history keeps to.
 
-The strong ones ask: is there an order of the operations, one after the other, that explains the answers? They differ in
-who gets an order of its own, and in what it must keep (Viotti and Vukolić 2016, "Consistency in non-transactional
-distributed storage systems"; Steinke and Nutt 2004, "A unified theory of shared memory consistency").
+The strong ones ask: is there an order of the operations, one after the other, that explains the
+answers? They differ in who gets an order of its own, and in what it must keep (Viotti and Vukolić
+2016, "Consistency in non-transactional distributed storage systems"; Steinke and Nutt 2004, "A
+unified theory of shared memory consistency").
 
 | model | whose order | what it keeps |
 |---|---|---|
@@ -11,9 +12,10 @@ distributed storage systems"; Steinke and Nutt 2004, "A unified theory of shared
 | causal | one for each process | the same, and each write before what its readers did then (Ahamad and others 1995) |
 | pram | one for each process | the order in which each process made its requests (Lipton and Sandberg 1988) |
 
-The order of a process has its own operations and all updates of the others, whose answers it need not explain. The four
-session guarantees are about reads that show something too old: see `labkit.check.sessions`. The last two models are
-about the end (`labkit.check.convergence`): no history that stops can break "eventually", so at most they are "unknown".
+The order of a process has its own operations and all updates of the others, whose answers it need
+not explain. The four session guarantees are about reads that show something too old: see
+`labkit.check.sessions`. The last two models are about the end (`labkit.check.convergence`): no
+history that stops can break "eventually", so at most they are "unknown".
 
 | model | what it promises |
 |---|---|
@@ -65,8 +67,8 @@ IMPLIES: dict[str, tuple[str, ...]] = {
 class Consistent(Verdict):
     """A verdict on one of the weaker consistency models.
 
-    process: the process whose view has no valid order, in models with one order per process. core: a set of operations
-    that has no valid order; it is minimal if the budget allowed.
+    process: the process whose view has no valid order, in models with one order per process. core:
+    a set of operations that has no valid order; it is minimal if the budget allowed.
     """
 
     process: Any = None
@@ -77,7 +79,10 @@ class Consistent(Verdict):
         return "\n".join([super().text(), *(f"  {op}" for op in self.core[:SHOWN]), *more])
 
     def document(self) -> dict[str, Any]:
-        return super().document() | {"process": self.process, "core": [describe(op) for op in self.core]}
+        return super().document() | {
+            "process": self.process,
+            "core": [describe(op) for op in self.core],
+        }
 
     def _as_html(self) -> str:
         from labkit.check.diagram import figure, picture
@@ -86,20 +91,27 @@ class Consistent(Verdict):
 
 
 def consistent(
-    history: History | Iterable[dict[str, Any]] | str, model: Any, consistency: str, *, max_steps: int = MAX_STEPS
+    history: History | Iterable[dict[str, Any]] | str,
+    model: Any,
+    consistency: str,
+    *,
+    max_steps: int = MAX_STEPS,
 ) -> Verdict:
     """Check a history against one consistency model, a key of `IMPLIES`.
 
-    `model`, the sequential specification, and `max_steps`, the budget, are as for `linearizable`. Reads are matched to
-    writes by value, so if two writes of a key have the same value, "causal" and the session guarantees may be
-    "unknown". So are session guarantees for operations other than reads and writes, and searches that run out of steps
-    (deciding sequential consistency is NP-complete: Gibbons and Korach 1997).
+    `model`, the sequential specification, and `max_steps`, the budget, are as for `linearizable`.
+    Reads are matched to writes by value, so if two writes of a key have the same value, "causal"
+    and the session guarantees may be "unknown". So are session guarantees for operations other than
+    reads and writes, and searches that run out of steps (deciding sequential consistency is
+    NP-complete: Gibbons and Korach 1997).
 
     Raises LabkitError for an unknown model or operation, and if the model raises.
     """
     history = history if isinstance(history, History) else History(history)
     if consistency not in IMPLIES:
-        raise LabkitError(f"unknown consistency model {consistency!r}: choose one of {', '.join(IMPLIES)}")
+        raise LabkitError(
+            f"unknown consistency model {consistency!r}: choose one of {', '.join(IMPLIES)}"
+        )
     if consistency == "linearizable":
         return linearizable(history, model, max_steps=max_steps)
     operations = [op for op in history if op.type != "fail"]
@@ -123,14 +135,22 @@ def _judge(operations: list[Op], model: Any, consistency: str, max_steps: int) -
         if answer is False:
             core = views.core(view, consistency, process, budget)
             one = "single order" if consistency == "sequential" else "order"
-            why = f"No {one} of these {len(core)} operations {NO_ORDER[consistency].format(process)}."
+            why = (
+                f"No {one} of these {len(core)} operations {NO_ORDER[consistency].format(process)}."
+            )
             return Consistent(consistency, name, VIOLATED, why, process, tuple(core))
         found_all = found_all and answer is True
     if not found_all:
-        why = f"The search reached its limit of {max_steps:,} steps without finding an order that explains the results."
+        why = (
+            f"The search reached its limit of {max_steps:,} steps without finding an order that "
+            "explains the results."
+        )
         return Consistent(consistency, name, UNKNOWN, why)
     if consistency == "causal" and views.unclear:
-        why = f"It is not known which write {next(iter(views.unclear))} saw, so the causal order cannot be determined."
+        why = (
+            f"It is not known which write {next(iter(views.unclear))} saw, so the causal order "
+            "cannot be determined."
+        )
         return Consistent(consistency, name, UNKNOWN, why)
     return Consistent(consistency, name, HOLDS, "There is an order that explains the results.")
 
@@ -162,7 +182,10 @@ def _session(operations: list[Op], views: Views, guarantee: str, budget: Budget)
 
 @dataclass(frozen=True)
 class ConsistencyTable(Displayable):
-    """The verdicts of all consistency models on one history, strongest first. Index it by name: `table["causal"]`."""
+    """The verdicts of all consistency models on one history, strongest first.
+
+    Index it by name: `table["causal"]`.
+    """
 
     verdicts: dict[str, Verdict]
 
@@ -202,13 +225,15 @@ def consistency(
 ) -> ConsistencyTable:
     """Check a history against all consistency models, and return the verdicts as a table.
 
-    `model` and `max_steps` (per consistency model) are as for `linearizable`. Models that a stronger one
-    implies are not checked again.
+    `model` and `max_steps` (per consistency model) are as for `linearizable`. Models that a
+    stronger one implies are not checked again.
     """
     history = history if isinstance(history, History) else History(history)
     verdicts: dict[str, Verdict] = {}
     for name in IMPLIES:
-        stronger = next((other for other in verdicts if verdicts[other] and name in IMPLIES[other]), None)
+        stronger = next(
+            (other for other in verdicts if verdicts[other] and name in IMPLIES[other]), None
+        )
         if stronger is not None:
             why = f"Every history that is {stronger} is also {name}."
             verdicts[name] = Consistent(name, verdicts[stronger].model, HOLDS, why)

@@ -1,7 +1,9 @@
-"""Eventual consistency, as far as a finite history can show it (Terry and others 1995; Shapiro and others 2011).
+"""Eventual consistency, as far as a finite history can show it (Terry and others 1995; Shapiro and
+others 2011).
 
-Replicas that disagree may still converge later. So the verdict is "holds" if all processes have read the same value
-since the last update, and "unknown" otherwise. Only a read of a value that nobody wrote violates eventual consistency.
+Replicas that disagree may still converge later. So the verdict is "holds" if all processes have
+read the same value since the last update, and "unknown" otherwise. Only a read of a value that
+nobody wrote violates eventual consistency.
 """
 
 from __future__ import annotations
@@ -15,8 +17,9 @@ Answer = tuple[str, str, Any, tuple[Op, ...]]  # outcome, why, process, core
 
 
 def eventual(operations: list[Op], model: Any) -> Answer:
-    """After the last update of a key, the last read of every process gives the same, and nothing else than what was
-    written."""
+    """After the last update of a key, the last read of every process gives the same, and nothing
+    else than what was written.
+    """
     if wrong := unwritten(operations, model):
         return wrong
     reads = getattr(model, "reads", ())
@@ -36,7 +39,10 @@ def eventual(operations: list[Op], model: Any) -> Answer:
         for op in answers[1:]:
             if _content(op, model) != _content(answers[0], model):
                 where = "" if key is None else f" about {show(key)}"
-                why = f"{answers[0].process} and {op.process} do not agree{where} yet. They may still converge."
+                why = (
+                    f"{answers[0].process} and {op.process} do not agree{where} yet. They may "
+                    "still converge."
+                )
                 return UNKNOWN, why, op.process, (answers[0], op)
         if updates and not answers:
             waits = "There has been no read since the last update."
@@ -48,14 +54,21 @@ def eventual(operations: list[Op], model: Any) -> Answer:
 
 
 def strong_eventual(operations: list[Op], model: Any) -> Answer:
-    """Two reads that show the same updates show the same state. Only lists tell: their elements are the updates, and
-    their order the state."""
+    """Two reads that show the same updates show the same state.
+
+    Only lists tell: their elements are the updates, and their order the state.
+    """
     shown: dict[tuple[Any, frozenset[Any]], Op] = {}
     for op in operations:
         if op.f in ("read", "get") and op.completed is not None and isinstance(op.result, tuple):
             first = shown.setdefault((op.key, frozenset(op.result)), op)
             if _content(first, model) != _content(op, model):
-                return VIOLATED, "Two reads show the same updates in different orders.", op.process, (first, op)
+                return (
+                    VIOLATED,
+                    "Two reads show the same updates in different orders.",
+                    op.process,
+                    (first, op),
+                )
     return eventual(operations, model)
 
 
@@ -83,8 +96,12 @@ def unwritten(operations: list[Op], model: Any) -> Answer | None:
 
 
 def _out_of_date(read: Op, updates: list[Op], model: Any) -> bool:
-    """Whether a read of a register shows a value that was certainly written over, or the initial one."""
-    if not isinstance(getattr(model, "start", None), tuple) or any(op.f not in ("write", "put") for op in updates):
+    """Whether a read of a register shows a value that was certainly written over, or the initial
+    one.
+    """
+    if not isinstance(getattr(model, "start", None), tuple) or any(
+        op.f not in ("write", "put") for op in updates
+    ):
         return False
     newest = max(op.invoked for op in updates)
     return all(op.value != read.result or (op.completed or newest) < newest for op in updates)
@@ -95,9 +112,13 @@ def _alien(op: Op, updates: list[Op], model: Any) -> str:
     values = [update.value[1] if update.f == "cas" else update.value for update in updates]
     start = getattr(model, "start", None)
     if _is_set(model) or isinstance(op.result, tuple):
-        alien = [value for value in op.result or () if value not in values and value not in (start or ())]
+        alien = [
+            value for value in op.result or () if value not in values and value not in (start or ())
+        ]
     elif any(update.f == "append" for update in updates) or not isinstance(start, tuple):
         return ""
     else:
-        alien = [] if op.result in values or op.result == start[0] or op.result is None else [op.result]
+        alien = (
+            [] if op.result in values or op.result == start[0] or op.result is None else [op.result]
+        )
     return f"{op.process} read {show(alien[0])}, which was never written." if alien else ""

@@ -24,16 +24,28 @@ from labkit.check.versions import Txn, VersionHistory
 KINDS = ("ww", "wr", "rw", "process", "realtime")
 
 LOOKED_AT = 300  # cycles among which the shortest are chosen
-TRIED = 1_000  # paths that are tried for them; one that gives no cycle of the kind sought counts as an empty cycle
+# paths that are tried for them; one that gives no cycle of the kind sought counts as an empty cycle
+TRIED = 1_000
 
 
 def dependencies(facts: VersionHistory) -> nx.DiGraph:
-    """The graph of the transactions that took effect, by number. An edge has for each of its kinds why it is there."""
+    """The graph of the transactions that took effect, by number.
+
+    An edge has for each of its kinds why it is there.
+    """
     graph = nx.DiGraph()
     graph.add_nodes_from(sorted(facts.took_effect()))
 
-    def add(source: Txn | None, target: Txn | None, kind: str, key: Any, old: Any, new: Any) -> None:
-        if source and target and source is not target and source.number in graph and target.number in graph:
+    def add(
+        source: Txn | None, target: Txn | None, kind: str, key: Any, old: Any, new: Any
+    ) -> None:
+        if (
+            source
+            and target
+            and source is not target
+            and source.number in graph
+            and target.number in graph
+        ):
             if not graph.has_edge(source.number, target.number):
                 graph.add_edge(source.number, target.number, why={})
             graph.edges[source.number, target.number]["why"].setdefault(kind, (key, old, new))
@@ -81,10 +93,12 @@ def part(graph: nx.DiGraph, *kinds: str) -> nx.DiGraph:
 
 
 def cycles(facts: VersionHistory, graph: nx.DiGraph) -> list[Anomaly]:
-    """The anomalies that are cycles: for each name the shortest ones, no two among the same transactions.
+    """The anomalies that are cycles: for each name the shortest ones, no two among the same
+    transactions.
 
-    If there is any cycle, there is an anomaly. The order of processes, and then that of time, are looked at only where
-    nothing weaker has shown a cycle: what a weaker level rules out, the stronger rule out as well.
+    If there is any cycle, there is an anomaly. The order of processes, and then that of time, are
+    looked at only where nothing weaker has shown a cycle: what a weaker level rules out, the
+    stronger rule out as well.
     """
     for suffix, extra in (("", ()), ("-process", ("process",)), ("-realtime", ("realtime",))):
         whole = part(graph, "ww", "wr", "rw", *extra)
@@ -102,7 +116,11 @@ def _named(whole: nx.DiGraph, extra: tuple[str, ...]) -> Iterator[tuple[str, Cyc
     graph = whole.subgraph(set().union(*knots)).copy()
     reads = part(graph, "ww", "wr", *extra)
     knot = {node: n for n, group in enumerate(knots) for node in group}
-    anti = [(a, b) for a, b, data in graph.edges(data=True) if "rw" in data["why"] and knot[a] == knot[b]]
+    anti = [
+        (a, b)
+        for a, b, data in graph.edges(data=True)
+        if "rw" in data["why"] and knot[a] == knot[b]
+    ]
     found: dict[str, list[Cycle]] = {
         "G0": _first_of(_without_anti(part(graph, "ww", *extra), "ww")),
         "G1c": _first_of(_without_anti(reads, "wr")),
@@ -111,14 +129,19 @@ def _named(whole: nx.DiGraph, extra: tuple[str, ...]) -> Iterator[tuple[str, Cyc
         "G2-item": _first_of(_adjacent(graph, anti)),
     }
     if not any(found.values()):
-        found["G2-item"] = [_walk(graph, [a for a, _ in nx.find_cycle(graph)] * 2, {})[: len(nx.find_cycle(graph))]]
+        found["G2-item"] = [
+            _walk(graph, [a for a, _ in nx.find_cycle(graph)] * 2, {})[: len(nx.find_cycle(graph))]
+        ]
     return ((name, cycle) for name, some in found.items() for cycle in some)
 
 
 def _first_of(candidates: Iterable[Cycle]) -> list[Cycle]:
     """The shortest of the first cycles, no two of them among the same transactions."""
-    chosen, taken = [], set[int]()
-    for cycle in sorted(itertools.islice(filter(None, itertools.islice(candidates, TRIED)), LOOKED_AT), key=len):
+    chosen = []
+    taken: set[int] = set()
+    for cycle in sorted(
+        itertools.islice(filter(None, itertools.islice(candidates, TRIED)), LOOKED_AT), key=len
+    ):
         if taken.isdisjoint(members := {a for a, *_ in cycle}):
             chosen.append(cycle)
             taken |= members
@@ -164,9 +187,12 @@ def _reachable(graph: nx.DiGraph) -> dict[int, int]:
     return {node: bits[knot] for node, knot in knots.graph["mapping"].items()}
 
 
-def _far_apart(graph: nx.DiGraph, reads: nx.DiGraph, anti: list[tuple[int, int]]) -> Iterator[Cycle]:
-    """Two rw edges or more, with other edges between them: what snapshot isolation rules out (Cerone and Gotsman
-    2018, "Analysing snapshot isolation")."""
+def _far_apart(
+    graph: nx.DiGraph, reads: nx.DiGraph, anti: list[tuple[int, int]]
+) -> Iterator[Cycle]:
+    """Two rw edges or more, with other edges between them: what snapshot isolation rules out
+    (Cerone and Gotsman 2018, "Analysing snapshot isolation").
+    """
     steps = nx.DiGraph()
     steps.add_edges_from((a, b, {"by": [a, b]}) for a, b in reads.edges)
     for a, b in anti:
@@ -180,7 +206,11 @@ def _far_apart(graph: nx.DiGraph, reads: nx.DiGraph, anti: list[tuple[int, int]]
                 nodes = [a]
                 for x, y in itertools.pairwise([a, *nx.shortest_path(steps, b, a)]):
                     nodes += steps.edges[x, y]["by"][1:]
-                anti_at = {n: "rw" for n, (x, y) in enumerate(itertools.pairwise(nodes)) if not reads.has_edge(x, y)}
+                anti_at = {
+                    n: "rw"
+                    for n, (x, y) in enumerate(itertools.pairwise(nodes))
+                    if not reads.has_edge(x, y)
+                }
                 yield _walk(graph, nodes, anti_at) if len(anti_at) > 1 else []
 
 
@@ -216,15 +246,26 @@ def _common_name(facts: VersionHistory, cycle: Cycle, name: str) -> str:
         return "lost update"
     if name == "G-single":
         if kinds == ["rw", "wr"] and len(keys) == 2:
-            (reader, _, _, (missed, *_)), (_, _, _, (seen, *_)) = sorted(cycle, key=lambda edge: edge[2])
+            (reader, _, _, (missed, *_)), (_, _, _, (seen, *_)) = sorted(
+                cycle, key=lambda edge: edge[2]
+            )
             order = [key for f, key, _ in facts.txns[reader - 1].steps if f == "r"]
-            return "observed transaction vanishes" if order.index(seen) < order.index(missed) else "read skew"
-        return "read skew" if len(keys) > 1 else "non-repeatable read" if kinds == ["rw", "wr"] else ""
+            return (
+                "observed transaction vanishes"
+                if order.index(seen) < order.index(missed)
+                else "read skew"
+            )
+        return (
+            "read skew" if len(keys) > 1 else "non-repeatable read" if kinds == ["rw", "wr"] else ""
+        )
     if name == "G-nonadjacent":
         return "long fork" if kinds == ["rw", "rw", "wr", "wr"] and len(keys) == 2 else ""
     if name == "G2-item" and len(cycle) == 2 and len(keys) == 2:
-        # Where some rows exist from the start, to find that another does not is the simplest query by a predicate.
-        inserts = facts.initial and all(key not in facts.initial and old is None for *_, (key, old, _) in cycle)
+        # Where some rows exist from the start, to find that another does not is the simplest query
+        # by a predicate.
+        inserts = facts.initial and all(
+            key not in facts.initial and old is None for *_, (key, old, _) in cycle
+        )
         return "write skew on a predicate" if inserts else "write skew"
     return {"G0": "write cycle", "G1c": "circular information flow"}.get(name, "")
 
@@ -232,12 +273,19 @@ def _common_name(facts: VersionHistory, cycle: Cycle, name: str) -> str:
 def _both_read(facts: VersionHistory, cycle: Cycle) -> bool:
     key = cycle[0][3][0]
     numbers = {a for a, *_ in cycle}
-    versions = {(txn.number, version) for txn, k, version in facts.reads if k == key and txn.number in numbers}
+    versions = {
+        (txn.number, version)
+        for txn, k, version in facts.reads
+        if k == key and txn.number in numbers
+    }
     return len({n for n, _ in versions}) == 2 and len({version for _, version in versions}) == 1
 
 
-def _step(facts: VersionHistory, a: int, b: int, kind: str, why: tuple[Any, Any, Any]) -> Dependency:
-    one, two = facts.txns[a - 1], facts.txns[b - 1]
+def _step(
+    facts: VersionHistory, a: int, b: int, kind: str, why: tuple[Any, Any, Any]
+) -> Dependency:
+    one = facts.txns[a - 1]
+    two = facts.txns[b - 1]
     key, old, new = why
     lists = (a, key, old) in facts.lists or (b, key, old) in facts.lists
     did = "appended" if lists or any(f == "append" for f, _, _ in two.steps) else "wrote"
@@ -245,10 +293,16 @@ def _step(facts: VersionHistory, a: int, b: int, kind: str, why: tuple[Any, Any,
         words = f"{one.name} {did} {show(old)} to {show(key)} before {two.name} {did} {show(new)}"
     elif kind == "wr":
         value = show(facts.lists.get((b, key, old), old))
-        words = f"{one.name} {did} {show(old)} to {show(key)}, and {two.name} saw it: it read {show(key)} = {value}"
+        words = (
+            f"{one.name} {did} {show(old)} to {show(key)}, and {two.name} saw it: it read "
+            f"{show(key)} = {value}"
+        )
     elif kind == "rw":
         value = show(facts.lists.get((a, key, old), old))
-        words = f"{one.name} read {show(key)} = {value}, and did not see the {show(new)} that {two.name} {did}"
+        words = (
+            f"{one.name} read {show(key)} = {value}, and did not see the {show(new)} that "
+            f"{two.name} {did}"
+        )
     elif kind == "process":
         words = f"process {one.op.process} executed {one.name} before {two.name}"
     else:

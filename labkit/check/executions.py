@@ -17,13 +17,20 @@ class _Accesses:
     """What each transaction read of others, and what it left behind, with the keys numbered."""
 
     def __init__(self, facts: VersionHistory, numbers: list[int]):
-        keys = {key: n for n, key in enumerate(dict.fromkeys(key for txn in facts.txns for _, key, _ in txn.steps))}
+        keys = {
+            key: n
+            for n, key in enumerate(
+                dict.fromkeys(key for txn in facts.txns for _, key, _ in txn.steps)
+            )
+        }
         self.start: tuple[Any, ...] = tuple(map(facts.first, keys))
         self.reads: dict[int, list[tuple[int, Any]]] = {number: [] for number in numbers}
         for txn, key, version in facts.reads:
             if txn.number in self.reads:
                 self.reads[txn.number].append((keys[key], version))
-        self.writes = {n: {keys[key]: value for key, value in facts.txns[n - 1].writes()} for n in numbers}
+        self.writes = {
+            n: {keys[key]: value for key, value in facts.txns[n - 1].writes()} for n in numbers
+        }
 
     def sees(self, state: tuple[Any, ...], number: int) -> bool:
         return all(state[key] == version for key, version in self.reads[number])
@@ -36,7 +43,9 @@ class _Accesses:
 
 
 def serial_order(facts: VersionHistory, graph: nx.DiGraph, budget: Budget) -> Ordering:
-    """An order of the transactions, by number, that keeps the edges of the graph and explains every read."""
+    """An order of the transactions, by number, that keeps the edges of the graph and explains every
+    read.
+    """
     numbers = _in_order_of_time(facts, graph)
     place = {number: n for n, number in enumerate(numbers)}
     accesses = _Accesses(facts, numbers)
@@ -46,16 +55,22 @@ def serial_order(facts: VersionHistory, graph: nx.DiGraph, budget: Budget) -> Or
 
     before = [sum(1 << place[m] for m in graph.predecessors(number)) for number in numbers]
     found = explain(
-        len(numbers), before, step, accesses.start, budget=budget,
-        reads=[not accesses.writes[number] for number in numbers], optional=[False] * len(numbers),
-    )  # fmt: skip
+        len(numbers),
+        before,
+        step,
+        accesses.start,
+        budget=budget,
+        reads=[not accesses.writes[number] for number in numbers],
+        optional=[False] * len(numbers),
+    )
     return Ordering(found.found, [numbers[n] for n in found.order])
 
 
 def snapshot_order(facts: VersionHistory, graph: nx.DiGraph, budget: Budget) -> Ordering:
-    """An order of the starts and the commits of the transactions that is an execution of snapshot isolation (Berenson
-    and others 1995, section 4.2): each reads what was committed when it started, and of two that write the same key and
-    overlap, only one commits."""
+    """An order of the starts and the commits of the transactions that is an execution of snapshot
+    isolation (Berenson and others 1995, section 4.2): each reads what was committed when it
+    started, and of two that write the same key and overlap, only one commits.
+    """
     numbers = _in_order_of_time(facts, graph)
     accesses = _Accesses(facts, numbers)
     writers = [number for number in numbers if accesses.writes[number]]
@@ -83,21 +98,30 @@ def snapshot_order(facts: VersionHistory, graph: nx.DiGraph, budget: Budget) -> 
         return (accesses.after(versions, number), running - {kept}) if kept in running else None
 
     return explain(
-        len(points), before, step, (accesses.start, frozenset()), budget=budget,
-        reads=[not accesses.writes[number] for number, _ in points], optional=[False] * len(points),
-    )  # fmt: skip
+        len(points),
+        before,
+        step,
+        (accesses.start, frozenset()),
+        budget=budget,
+        reads=[not accesses.writes[number] for number, _ in points],
+        optional=[False] * len(points),
+    )
 
 
 def versions_known(facts: VersionHistory, graph: nx.DiGraph) -> bool:
-    """Whether the versions have an order, as far as it is known or else as their writers ended, in which no cycle is
-    without two rw edges in a row; then snapshot isolation holds (Cerone and Gotsman 2018, theorem 10)."""
+    """Whether the versions have an order, as far as it is known or else as their writers ended, in
+    which no cycle is without two rw edges in a row; then snapshot isolation holds (Cerone and
+    Gotsman 2018, theorem 10).
+    """
     if not facts.complete:
         return False
     whole = part(graph, "ww", "wr", "rw")
     rank = {number: n for n, number in enumerate(_in_order_of_time(facts, graph))}
     for key, follows in facts.after.items():
         for later in follows.values():
-            writers = dict.fromkeys(facts.writer[key, value].number for value in later if (key, value) in facts.writer)
+            writers = dict.fromkeys(
+                facts.writer[key, value].number for value in later if (key, value) in facts.writer
+            )
             for a, b in pairwise(sorted(writers, key=rank.__getitem__)):
                 if whole.has_edge(a, b):
                     whole.edges[a, b]["why"].setdefault("ww", (key, None, None))
@@ -106,7 +130,10 @@ def versions_known(facts: VersionHistory, graph: nx.DiGraph) -> bool:
     reads = part(whole, "ww", "wr")
     steps = nx.DiGraph(reads.edges)
     steps.add_edges_from(
-        (before, b) for a, b, data in whole.edges(data=True) if "rw" in data["why"] for before in reads.predecessors(a)
+        (before, b)
+        for a, b, data in whole.edges(data=True)
+        if "rw" in data["why"]
+        for before in reads.predecessors(a)
     )
     return nx.is_directed_acyclic_graph(steps)
 

@@ -1,7 +1,7 @@
 """Histories: what clients asked of a system and what they were told, as plain data.
 
-A history is a list of events in the order in which they happened. An event is a dict, and a line of JSON in a file, of
-the shape that Jepsen uses (Kingsbury, jepsen-io/jepsen)::
+A history is a list of events in the order in which they happened. An event is a dict, and a line of
+JSON in a file, of the shape that Jepsen uses (Kingsbury, jepsen-io/jepsen)::
 
     {"process": "c1", "type": "invoke", "f": "cas", "key": "x", "value": [1, 2], "time": 0.5}
     {"process": "c1", "type": "ok", "f": "cas", "key": "x", "value": [1, 2], "result": false, "time": 0.7}
@@ -18,9 +18,10 @@ the shape that Jepsen uses (Kingsbury, jepsen-io/jepsen)::
 
 Values and keys compare as in JSON: 1 and 1.0 are the same, 1 and true are not.
 
-A transaction has "f": "txn", and its value is a list of ["r", key, value read], ["w", key, value] and ["append", key,
-value]. Faults are events of the process "nemesis" (`labkit.check.fault_periods`). A small history of reads and writes
-can be drawn as text instead (`labkit.check.notation`).
+A transaction has "f": "txn", and its value is a list of ["r", key, value read], ["w", key, value]
+and ["append", key, value]. Faults are events of the process "nemesis"
+(`labkit.check.fault_periods`). A small history of reads and writes can be drawn as text instead
+(`labkit.check.notation`).
 """
 
 from __future__ import annotations
@@ -54,27 +55,36 @@ SHOWN = 12  # operations of a history on a terminal
 class History(Displayable):
     """The operations of a system's clients. Iteration yields them (`Op`) in order of invocation.
 
-    events: dicts as in the module's table, or a text diagram. independent: whether each value is a pair [key, value],
-    as in Jepsen's independent workloads and Maelstrom's lin-kv. None assumes so if no event has a key and even reads
-    are invoked with pairs. initial: the value of every key before the first operation, or, for transactions, a dict of
-    the keys that have one.
+    events: dicts as in the module's table, or a text diagram. independent: whether each value is a
+    pair [key, value], as in Jepsen's independent workloads and Maelstrom's lin-kv. None assumes so
+    if no event has a key and even reads are invoked with pairs. initial: the value of every key
+    before the first operation, or, for transactions, a dict of the keys that have one.
 
     Raises LabkitError, naming the event, if the history is malformed.
     """
 
     from_jepsen = False  # whether it was read from a file in one of Jepsen's formats
 
-    def __init__(self, events: Iterable[dict[str, Any]] | str, *, independent: bool | None = None, initial: Any = None):
+    def __init__(
+        self,
+        events: Iterable[dict[str, Any]] | str,
+        *,
+        independent: bool | None = None,
+        initial: Any = None,
+    ):
         self.initial = initial
         self._place: tuple[str, Sequence[int]] | None = None
         self._take(events_of(events) if isinstance(events, str) else list(events), independent)
 
     @classmethod
-    def open(cls, path: str | Path, *, independent: bool | None = None, initial: Any = None) -> History:
-        """Read the file `path`, or standard input for "-": JSON, EDN or Jepsen's text log, compressed with gzip or not.
+    def open(
+        cls, path: str | Path, *, independent: bool | None = None, initial: Any = None
+    ) -> History:
+        """Read the file `path`, or standard input for "-": JSON, EDN or Jepsen's text log,
+        compressed with gzip or not.
 
-        independent, initial: as for `History`; `initial` replaces that of a saved history. Raises LabkitError, naming
-        an invalid line.
+        independent, initial: as for `History`; `initial` replaces that of a saved history. Raises
+        LabkitError, naming an invalid line.
         """
         history = cls.__new__(cls)
         name = "standard input" if str(path) == "-" else str(path)
@@ -82,14 +92,18 @@ class History(Displayable):
             events, lines, history.from_jepsen = read(path, name)
         saved = None
         if events and isinstance(events[0], dict) and list(events[0]) == ["initial"]:
-            saved, events, lines = events[0]["initial"], events[1:], lines[1:]
-        history.initial, history._place = saved if initial is None else initial, (name, lines)
+            saved = events[0]["initial"]
+            events = events[1:]
+            lines = lines[1:]
+        history.initial = saved if initial is None else initial
+        history._place = (name, lines)
         history._take(events, independent)
         return history
 
     def _take(self, events: list[Any], independent: bool | None) -> None:
         with collector_paused():
-            self.events, self._independent = events, independent
+            self.events = events
+            self._independent = independent
             self.operations: list[Op] = pair(events, self.place, independent)
 
     @cached_property
@@ -98,33 +112,55 @@ class History(Displayable):
         return fault_periods(self.events)
 
     def initial_value(self, key: Any) -> Any:
-        """What a key holds before the first operation; None for nothing. In a dict, "1" also names the key 1."""
+        """What a key holds before the first operation; None for nothing.
+
+        In a dict, "1" also names the key 1.
+        """
         initial = self.initial
-        return freeze(initial.get(key, initial.get(str(key))) if isinstance(initial, dict) else initial)
+        return freeze(
+            initial.get(key, initial.get(str(key))) if isinstance(initial, dict) else initial
+        )
 
     def with_unknown_nil(self) -> History:
         """The same history as Knossos reads it: a read that returned nil does not say what it saw."""
-        nil = {op.completed for op in self if op.f in ("read", "get") and op.type == "ok" and op.result is None}
+        nil = {
+            op.completed
+            for op in self
+            if op.f in ("read", "get") and op.type == "ok" and op.result is None
+        }
         other = copy.copy(self)
-        events = [event | {"type": "info"} if number in nil else event for number, event in enumerate(self.events)]
+        events = [
+            event | {"type": "info"} if number in nil else event
+            for number, event in enumerate(self.events)
+        ]
         other._take(events, self._independent)
         return other
 
     def place(self, number: int) -> str:
         """Where an event is, by its number, in words: "event 3", or "h.jsonl, line 4"."""
-        return f"event {number}" if self._place is None else f"{self._place[0]}, line {self._place[1][number]}"
+        return (
+            f"event {number}"
+            if self._place is None
+            else f"{self._place[0]}, line {self._place[1][number]}"
+        )
 
     @classmethod
-    def of(cls, run: Cluster | Trace, meaning: Meaning = by_name, *, initial: Any = None) -> History:
-        """The history of the clients of `run`, a cluster or a trace, with its partitions, crashes, pauses and cuts.
+    def of(
+        cls, run: Cluster | Trace, meaning: Meaning = by_name, *, initial: Any = None
+    ) -> History:
+        """The history of the clients of `run`, a cluster or a trace, with its partitions, crashes,
+        pauses and cuts.
 
-        meaning: maps a request and its reply to an operation; the default uses their class and field names
-        (`labkit.check.semantics.by_name`). initial: as for `History`. Raises LabkitError for a request that `meaning`
-        cannot interpret, and for a cluster without a trace.
+        meaning: maps a request and its reply to an operation; the default uses their class and
+        field names (`labkit.check.semantics.by_name`). initial: as for `History`. Raises
+        LabkitError for a request that `meaning` cannot interpret, and for a cluster without a
+        trace.
         """
         trace = run if isinstance(run, Trace) else run.trace
         if not isinstance(run, Trace) and run.history and not len(trace):
-            raise LabkitError("this cluster records no trace, so it has no history: create it without trace=False")
+            raise LabkitError(
+                "this cluster records no trace, so it has no history: create it without trace=False"
+            )
         replies = {(event.node, event.id): event for event in trace.select("ok", "info")}
         meant: dict[tuple[Any, Any], dict[str, Any] | None] = {}
         events: list[dict[str, Any]] = []
@@ -135,7 +171,9 @@ class History(Displayable):
             call = (event.node, event.id)
             if event.kind == "invoke":
                 reply = replies.get(call)
-                meant[call] = meaning(event.data, reply.data if reply and reply.kind == "ok" else None)
+                meant[call] = meaning(
+                    event.data, reply.data if reply and reply.kind == "ok" else None
+                )
             said = meant.get(call)
             if said is None:
                 continue
@@ -144,16 +182,23 @@ class History(Displayable):
             if event.kind == "ok":
                 line["type"] = said.get("type", "ok")
                 if line["type"] == "ok" and "result" in said:
-                    line["value" if line["f"] in READS or line["f"] == "txn" else "result"] = plain(said["result"])
+                    line["value" if line["f"] in READS or line["f"] == "txn" else "result"] = plain(
+                        said["result"]
+                    )
             events.append(line)
         return cls(events, independent=False, initial=initial)
 
     def drawing(self) -> str:
-        """The history as text, a line for each client. Raises LabkitError if it has more than reads and writes."""
+        """The history as text, a line for each client.
+
+        Raises LabkitError if it has more than reads and writes.
+        """
         return text_of(self)
 
     def save(self, path: str | Path) -> None:
-        """Write the history, its faults and initial values to `path` as JSON lines; gzipped if it ends in .gz."""
+        """Write the history, its faults and initial values to `path` as JSON lines; gzipped if it
+        ends in .gz.
+        """
         header = [] if self.initial is None else [{"initial": self.initial}]
         data = "".join(json.dumps(plain(line)) + "\n" for line in [*header, *self.events]).encode()
         Path(path).write_bytes(gzip.compress(data, mtime=0) if str(path).endswith(".gz") else data)

@@ -1,4 +1,6 @@
-"""`Violation`, the result of every property of a run, and the property that no node raises an exception."""
+"""`Violation`, the result of every property of a run, and the property that no node raises an
+exception.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +16,12 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Violation:
-    """A violation of `property` by `nodes` at the event `seq` and the virtual `time`, explained by `message`.
+    """A violation of `property` by `nodes` at the event `seq` and the virtual `time`, explained by
+    `message`.
 
-    hint: advice that learners see on request. verdict: the evidence of a history checker, if one found the violation;
-    it is neither compared nor pickled. diagnosis: identifies the cause, see `Finding`. kind, statement: see `Rule`.
+    hint: advice that learners see on request. verdict: the evidence of a history checker, if one
+    found the violation; it is neither compared nor pickled. diagnosis: identifies the cause, see
+    `Finding`. kind, statement: see `Rule`.
     """
 
     property: str
@@ -33,7 +37,15 @@ class Violation:
 
     def __reduce__(self) -> tuple[Any, ...]:
         details = self.hint, self.diagnosis, self.kind, self.statement
-        return type(self), (self.property, self.message, self.seq, self.time, self.nodes, None, *details)
+        return type(self), (
+            self.property,
+            self.message,
+            self.seq,
+            self.time,
+            self.nodes,
+            None,
+            *details,
+        )
 
     @builtins.property
     def cause(self) -> tuple[str, str]:
@@ -45,7 +57,10 @@ class Violation:
 
 
 def no_errors(trace: Trace) -> Violation | None:
-    """The property that no node raised an exception in `trace`. A node with a twin is Byzantine, so it is exempt."""
+    """The property that no node raised an exception in `trace`.
+
+    A node with a twin is Byzantine, so it is exempt.
+    """
     byzantine: set[str | None] = set()
     for event in trace.select("error", "add"):
         if event.kind == "add" and event.id:
@@ -53,6 +68,7 @@ def no_errors(trace: Trace) -> Violation | None:
         if event.kind == "add" or event.node in byzantine:
             continue
         what = f"{event.node} raised {event.data['error']} ({event.data['where']})"
-        nodes, place = (str(event.node),), event.data["where"]
+        nodes = (str(event.node),)
+        place = event.data["where"]
         return Violation("No exceptions", what, event.seq, event.time, nodes, diagnosis=place)
     return None

@@ -13,25 +13,39 @@ from labkit.check.views import Views
 from labkit.errors import LabkitError
 
 MODELS = (
-    "linearizable", "sequential", "causal",
-    "read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads", "eventual",
-)  # fmt: skip
+    "linearizable",
+    "sequential",
+    "causal",
+    "read-your-writes",
+    "monotonic-reads",
+    "monotonic-writes",
+    "writes-follow-reads",
+    "eventual",
+)
 MOST = 40  # operations, of which every order may have to be tried
 
 
 def classify(history: History | str) -> dict[str, Verdict]:
-    """Return the verdict of each of `MODELS` on a small history. A violation has a one-sentence reason and a minimal
-    set of operations (`core`).
+    """Return the verdict of each of `MODELS` on a small history.
 
-    Raises LabkitError if the history is malformed, too long, or has operations other than reads and writes.
+    A violation has a one-sentence reason and a minimal set of operations (`core`).
+
+    Raises LabkitError if the history is malformed, too long, or has operations other than reads and
+    writes.
     """
     history = history if isinstance(history, History) else History(history)
     if len(history) > MOST:
-        raise LabkitError(f"{len(history)} operations are too many for an exhaustive search: use at most {MOST}")
-    verdicts = {name: consistent(history, "kv", name, max_steps=MAX_STEPS_PER_RUN) for name in MODELS}
+        raise LabkitError(
+            f"{len(history)} operations are too many for an exhaustive search: use at most {MOST}"
+        )
+    verdicts = {
+        name: consistent(history, "kv", name, max_steps=MAX_STEPS_PER_RUN) for name in MODELS
+    }
     if verdicts["linearizable"].outcome == VIOLATED:
         core = _too_late(history)
-        verdicts["linearizable"] = Consistent("linearizable", "kv", VIOLATED, _why(core), None, tuple(core))
+        verdicts["linearizable"] = Consistent(
+            "linearizable", "kv", VIOLATED, _why(core), None, tuple(core)
+        )
     return verdicts
 
 
@@ -43,13 +57,24 @@ def _too_late(history: History) -> list[Op]:
 
 
 def _why(core: list[Op]) -> str:
-    """Why these operations are not linearizable: most often, somebody read what others knew to be out of date."""
+    """Why these operations are not linearizable: most often, somebody read what others knew to be
+    out of date.
+    """
     for read in reversed([op for op in core if op.f == "read"]):
-        before = [op for op in core if op.completed is not None and op.completed < read.invoked and op.key == read.key]
+        before = [
+            op
+            for op in core
+            if op.completed is not None and op.completed < read.invoked and op.key == read.key
+        ]
         for other in reversed(before):
             if value(other) != value(read):
                 done = "read" if other.f == "read" else "written"
                 if other.process == read.process:
                     return f"{read.process} had {done} {value(other)}, and then read {value(read)}."
-                return f"{read.process} read {value(read)}, after {other.process} had {done} {value(other)}."
-    return f"No order of these {len(core)} operations that respects real time explains every result."
+                return (
+                    f"{read.process} read {value(read)}, after {other.process} had {done} "
+                    f"{value(other)}."
+                )
+    return (
+        f"No order of these {len(core)} operations that respects real time explains every result."
+    )

@@ -1,6 +1,7 @@
 """Liveness: what must happen within a bound in virtual time (Alpern and Schneider 1985).
 
-No protocol makes progress under arbitrary faults, so time counts only during a stable period (`StablePeriod`).
+No protocol makes progress under arbitrary faults, so time counts only during a stable period
+(`StablePeriod`).
 """
 
 from __future__ import annotations
@@ -15,17 +16,27 @@ from labkit.check.steps import Call
 
 
 def clients_served(
-    within: float = 1.0, *, kinds: Collection[str] = (), fair: bool = True,
+    within: float = 1.0,
+    *,
+    kinds: Collection[str] = (),
+    fair: bool = True,
     able: Callable[[Past], Any] = lambda past: past.connected(*past.members),
-) -> Rule:  # fmt: skip
-    """The rule that a client that keeps asking is served within `within` seconds of one stable period. Unlike
-    `labkit.authoring.requests_answered`, it is for clients that retry by themselves: a timeout or a refusal is no
-    service.
+) -> Rule:
+    """The rule that a client that keeps asking is served within `within` seconds of one stable
+    period.
 
-    kinds: the classes of request; all by default. fair: False if it suffices that any one client is served, as with a
-    lock that has no queue. able: whether service is required now; by default, if all nodes are up and connected.
+    Unlike `labkit.authoring.requests_answered`, it is for clients that retry by themselves: a
+    timeout or a refusal is no service.
+
+    kinds: the classes of request; all by default. fair: False if it suffices that any one client is
+    served, as with a lock that has no queue. able: whether service is required now; by default, if
+    all nodes are up and connected.
     """
-    rule = Rule("Progress", f"Once the network is stable, a client is served within {within:g} s.", "liveness")
+    rule = Rule(
+        "Progress",
+        f"Once the network is stable, a client is served within {within:g} s.",
+        "liveness",
+    )
 
     @rule.on_request(*kinds)
     def _asks_again(past: Past, call: Call) -> Finding | None:
@@ -38,7 +49,8 @@ def clients_served(
         if past.now < since + within:
             return None
         return Finding(
-            f"{client} has not been served since {since:.3f} s, although no fault occurred", [call.client, call.node]
+            f"{client} has not been served since {since:.3f} s, although no fault occurred",
+            [call.client, call.node],
         )
 
     @rule.on_reply(*kinds)

@@ -14,11 +14,12 @@ A model of your own is a class with a start and a step::
 
     linearizable(history, Counter())
 
-`start` may be a method without arguments. States can be hashed (tuples, not lists), and a state is never None. Lists
-in `value` and `result` are tuples, and booleans are `Boolean`s, which equal no number. The result of an operation whose
-outcome is unknown equals everything. So compare with == or !=, not with `is`. Operations on different keys concern
-different objects, unless the model has a method `partition(op)` that returns something else to tell them apart by (`op`
-is a `labkit.check.Op`).
+`start` may be a method without arguments. States can be hashed (tuples, not lists), and a state is
+never None. Lists in `value` and `result` are tuples, and booleans are `Boolean`s, which equal no
+number. The result of an operation whose outcome is unknown equals everything. So compare with == or
+!=, not with `is`. Operations on different keys concern different objects, unless the model has a
+method `partition(op)` that returns something else to tell them apart by (`op` is a
+`labkit.check.Op`).
 """
 
 from __future__ import annotations
@@ -40,7 +41,9 @@ class Specification:
     operations: tuple[str, ...] = ()
 
     def step(self, state: Any, op: str, value: Any, result: Any) -> Any:
-        """The state after `op` with the argument `value` returns `result` in `state`; None if that is impossible."""
+        """The state after `op` with the argument `value` returns `result` in `state`; None if that
+        is impossible.
+        """
         raise NotImplementedError
 
     def argument(self, op: Op) -> Any:
@@ -52,10 +55,12 @@ class Specification:
         return op.f in self.reads
 
     def observable(self, operations: list[Op]) -> Callable[[Any], bool] | None:
-        """A test of whether some answer among one object's operations may depend on a state; None if there is no test.
+        """A test of whether some answer among one object's operations may depend on a state; None
+        if there is no test.
 
-        The search never lets an indeterminate operation produce a state that fails the test. So the test must pass
-        unless every linearization through that state remains valid with the operation left out.
+        The search never lets an indeterminate operation produce a state that fails the test. So the
+        test must pass unless every linearization through that state remains valid with the
+        operation left out.
         """
         return None
 
@@ -65,7 +70,10 @@ class Specification:
 
 
 class RegisterModel(Specification):
-    """A read-write register with an `initial` value (Herlihy and Wing 1990, section 2). It also takes get and put."""
+    """A read-write register with an `initial` value (Herlihy and Wing 1990, section 2).
+
+    It also takes get and put.
+    """
 
     name = "register"
     reads = frozenset({"read", "get"})
@@ -80,9 +88,15 @@ class RegisterModel(Specification):
         return (value,)
 
     def puts(self, op: Op) -> tuple[Any] | None:
-        """The state after the operation `op` takes effect; None if that depends on the previous state."""
+        """The state after the operation `op` takes effect; None if that depends on the previous
+        state.
+        """
         return (
-            None if op.f == "append" else (None,) if op.f == "delete" else (op.value[1] if op.f == "cas" else op.value,)
+            None
+            if op.f == "append"
+            else (None,)
+            if op.f == "delete"
+            else (op.value[1] if op.f == "cas" else op.value,)
         )
 
     def saw(self, op: Op) -> tuple[Any] | None:
@@ -90,7 +104,11 @@ class RegisterModel(Specification):
         if op.completed is None:
             return None
         return (
-            (op.result,) if op.f in self.reads else (op.value[0],) if op.f == "cas" and op.result is not False else None
+            (op.result,)
+            if op.f in self.reads
+            else (op.value[0],)
+            if op.f == "cas" and op.result is not False
+            else None
         )
 
     def observable(self, operations: list[Op]) -> Callable[[Any], bool] | None:
@@ -114,7 +132,9 @@ class RegisterModel(Specification):
 
 
 class CasRegisterModel(RegisterModel):
-    """A register with compare-and-set as well: "cas" of [old, new], whose result is False if the comparison failed."""
+    """A register with compare-and-set as well: "cas" of [old, new], whose result is False if the
+    comparison failed.
+    """
 
     name = "cas-register"
     operations: tuple[str, ...] = ("read", "write", "get", "put", "cas")
@@ -134,8 +154,9 @@ class CasRegisterModel(RegisterModel):
 class KeyValueModel(CasRegisterModel):
     """A key-value store: get and put, cas, append and delete; a key that is missing holds None.
 
-    "append" concatenates strings; in a history where some get returned a list, it adds an element to a list. In one
-    where gets return "" though nobody put that, and never null, a key that is missing holds "".
+    "append" concatenates strings; in a history where some get returned a list, it adds an element
+    to a list. In one where gets return "" though nobody put that, and never null, a key that is
+    missing holds "".
     """
 
     name = "kv"
@@ -149,12 +170,16 @@ class KeyValueModel(CasRegisterModel):
         if op == "append":
             old = state[0]
             if self.lists or not isinstance(value, str) or isinstance(old, tuple):
-                return (((old or ()) + (value,)) if isinstance(old, tuple | None) else (old, value),)
+                return (
+                    ((old or ()) + (value,)) if isinstance(old, tuple | None) else (old, value),
+                )
             return (value if old is None else f"{old}{value}",)
         return (None,) if op == "delete" else super().step(state, op, value, result)
 
     def may_begin(self, op: Op, result: Any) -> bool:
-        """Whether an operation may leave behind a new value that appends then turn into one that a get returns."""
+        """Whether an operation may leave behind a new value that appends then turn into one that a
+        get returns.
+        """
         return op.f != "append" and self.leads_to(self.puts(op) or (None,), result)
 
     def leads_to(self, state: Any, result: Any) -> bool:
@@ -168,7 +193,9 @@ class KeyValueModel(CasRegisterModel):
 
 
 class KeyValueSpec(Specification):
-    """The sequential specification of one key: a string, initially "". Get, put and append return the new value."""
+    """The sequential specification of one key: a string, initially "". Get, put and append return
+    the new value.
+    """
 
     name = "store"
     reads = frozenset({"get"})
@@ -196,7 +223,9 @@ def _prefix_test(values: Iterable[Any]) -> Callable[[Any], bool]:
 
 
 class SetModel(Specification):
-    """A set: "add" and "remove" (or "delete") of an element, "contains" of one, and "read" of the whole."""
+    """A set: "add" and "remove" (or "delete") of an element, "contains" of one, and "read" of the
+    whole.
+    """
 
     name = "set"
     reads = frozenset({"read", "get", "contains"})
@@ -225,7 +254,9 @@ class SetModel(Specification):
 
 
 class QueueModel(Specification):
-    """A first-in first-out queue: "enqueue" of a value; "dequeue" returns the oldest, or null if there is none."""
+    """A first-in first-out queue: "enqueue" of a value; "dequeue" returns the oldest, or null if
+    there is none.
+    """
 
     name = "queue"
     reads = frozenset({"peek"})
@@ -247,7 +278,9 @@ class QueueModel(Specification):
 
 
 class LockModel(Specification):
-    """A lock: "acquire" is granted when it is free (result False: it was held), "release" when it is held."""
+    """A lock: "acquire" is granted when it is free (result False: it was held), "release" when it
+    is held.
+    """
 
     name = "lock"
     operations = ("acquire", "release")
@@ -259,14 +292,23 @@ class LockModel(Specification):
             return "free" if op == "release" else "held"
         if op == "acquire":
             return ("held" if free else None) if result is not False else (None if free else state)
-        return "free" if not free and result is not False else state if free and result is False else None
+        return (
+            "free"
+            if not free and result is not False
+            else state
+            if free and result is False
+            else None
+        )
 
     def never_changes(self, op: Op) -> bool:
         return op.result is False
 
 
 class MutexModel(LockModel):
-    """A lock with owners: only who acquired it can release it. The owner is the operation's value, else its process."""
+    """A lock with owners: only who acquired it can release it.
+
+    The owner is the operation's value, else its process.
+    """
 
     name = "mutex"
     start = ("free",)
@@ -275,7 +317,8 @@ class MutexModel(LockModel):
         return op.process if op.value is None else op.value
 
     def step(self, state: Any, op: str, value: Any, result: Any) -> Any:
-        free, mine = state == ("free",), state == ("held by", value)
+        free = state == ("free",)
+        mine = state == ("held by", value)
         if op == "acquire":
             granted = ("held by", value) if free else None
             if result is UNKNOWN:
@@ -291,13 +334,24 @@ class MutexModel(LockModel):
 
 MODELS: dict[str, Callable[..., Specification]] = {
     kind.name: kind
-    for kind in (RegisterModel, CasRegisterModel, KeyValueModel, SetModel, QueueModel, LockModel, MutexModel)
+    for kind in (
+        RegisterModel,
+        CasRegisterModel,
+        KeyValueModel,
+        SetModel,
+        QueueModel,
+        LockModel,
+        MutexModel,
+    )
 }
 
 
 def find(model: Any, operations: Iterable[Op], history: History | None = None) -> Any:
-    """Resolve a model's name, or validate a custom model. Raises LabkitError if it is invalid or does not support an
-    operation. history: that of the operations; it gives a named model its initial value, and errors their place."""
+    """Resolve a model's name, or validate a custom model.
+
+    Raises LabkitError if it is invalid or does not support an operation. history: that of the
+    operations; it gives a named model its initial value, and errors their place.
+    """
     operations = list(operations)
     if isinstance(model, str):
         model = _named(model, operations, history)
@@ -305,12 +359,13 @@ def find(model: Any, operations: Iterable[Op], history: History | None = None) -
         model = model()
     if not hasattr(model, "start") or not callable(getattr(model, "step", None)):
         raise LabkitError(
-            f"{model!r} is not a model: it needs the attribute start and the method step(state, op, value, result)"
+            f"{model!r} is not a model: it needs the attribute start and the method step(state, "
+            "op, value, result)"
         )
     if start_of(model) is None:
         raise LabkitError(
-            f"{type(model).__name__}.start is None, which step returns for an impossible result: use a different "
-            "initial state"
+            f"{type(model).__name__}.start is None, which step returns for an impossible result: "
+            "use a different initial state"
         )
     for op in operations:
         if wrong := _unsupported(model, op):
@@ -327,16 +382,27 @@ def _unsupported(model: Any, op: Op) -> str:
     if isinstance(model, QueueModel) and op.f == "enqueue" and op.value is None:
         return f"null is what an empty queue returns, so it cannot be enqueued ({op})"
     if isinstance(model, SetModel) and op.f in ("read", "get") and op.type == "ok":
-        return "" if isinstance(op.result, Iterable | None) else f"a read of a set must return a list ({op})"
+        return (
+            ""
+            if isinstance(op.result, Iterable | None)
+            else f"a read of a set must return a list ({op})"
+        )
     return ""
 
 
 def _named(name: str, operations: list[Op], history: History | None) -> Specification:
     if name not in MODELS:
-        raise LabkitError(f"unknown model {name!r}: choose one of {', '.join(MODELS)}, or write your own class")
-    initial, *others = {history.initial_value(op.key) for op in operations} if history and operations else [None]
+        raise LabkitError(
+            f"unknown model {name!r}: choose one of {', '.join(MODELS)}, or write your own class"
+        )
+    initial, *others = (
+        {history.initial_value(op.key) for op in operations} if history and operations else [None]
+    )
     if others:
-        raise LabkitError(f"the model {name} needs one initial value for all keys; only transactions can have several")
+        raise LabkitError(
+            f"the model {name} needs one initial value for all keys; only transactions can have "
+            "several"
+        )
     if name == "kv":
         return _store_of(operations, initial)
     if initial is None:
@@ -344,7 +410,9 @@ def _named(name: str, operations: list[Op], history: History | None) -> Specific
     if name in ("lock", "mutex"):
         raise LabkitError(f"a {name} starts free, so it can have no initial value")
     if name in ("set", "queue") and not isinstance(initial, tuple | frozenset):
-        raise LabkitError(f"the initial value of a {name} must be a list, such as [1, 2], not {show(initial)}")
+        raise LabkitError(
+            f"the initial value of a {name} must be a list, such as [1, 2], not {show(initial)}"
+        )
     return MODELS[name](initial)
 
 
@@ -353,7 +421,9 @@ def _store_of(operations: list[Op], initial: Any) -> KeyValueModel:
     got = [op.result for op in operations if op.f in ("get", "read") and op.type == "ok"]
     put = {op.value for op in operations if op.f in ("put", "write")}
     empty = initial is None and "" in got and None not in got and "" not in put
-    return KeyValueModel("" if empty else initial, lists=any(isinstance(value, tuple) for value in got))
+    return KeyValueModel(
+        "" if empty else initial, lists=any(isinstance(value, tuple) for value in got)
+    )
 
 
 def start_of(model: Any) -> Any:

@@ -3,8 +3,9 @@
     Ann: W(x)1
     Bob:   R(x)nil  R(x)1
 
-Ann writes 1 to x. Meanwhile Bob reads x and finds nothing there; then he reads it again. An operation lasts from its
-first letter to its last, and dashes make it longer: `W(x)1-----`. A question mark at its end says that no answer came.
+Ann writes 1 to x. Meanwhile Bob reads x and finds nothing there; then he reads it again. An
+operation lasts from its first letter to its last, and dashes make it longer: `W(x)1-----`. A
+question mark at its end says that no answer came.
 """
 
 from __future__ import annotations
@@ -22,17 +23,23 @@ LETTERS = {"write": "W", "put": "W", "read": "R", "get": "R"}
 
 
 def events_of(text: str) -> list[dict[str, Any]]:
-    """The events of a history that is drawn as text. Raises LabkitError, quoting what is no operation."""
+    """The events of a history that is drawn as text.
+
+    Raises LabkitError, quoting what is no operation.
+    """
     events: list[tuple[int, int, dict[str, Any]]] = []
     seen: set[str] = set()
     for line in filter(str.strip, text.expandtabs().splitlines()):
         named = CLIENT.match(line)
         if named is None:
             raise LabkitError(
-                f"“{line.strip()}” does not name a client: start the line with a name, as in “Ann: W(x)1”"
+                f"“{line.strip()}” does not name a client: start the line with a name, as in "
+                "“Ann: W(x)1”"
             )
         if (client := named[1].strip()) in seen:
-            raise LabkitError(f"{client} has two lines: put all operations of one client on one line")
+            raise LabkitError(
+                f"{client} has two lines: put all operations of one client on one line"
+            )
         seen.add(client)
         at = named.end()
         while line[at:].strip():
@@ -41,14 +48,23 @@ def events_of(text: str) -> list[dict[str, Any]]:
             if found is None:
                 wrong = line[at:].split()[0]
                 raise LabkitError(
-                    f"“{wrong}” is not a valid operation: use W(x)1 for a write, R(x)1 or R(x)nil for a read"
+                    f"“{wrong}” is not a valid operation: use W(x)1 for a write, R(x)1 or R(x)nil "
+                    "for a read"
                 )
             letter, key, value, _, unanswered = found.groups()
             event = {"process": client, "f": "write" if letter in "Ww" else "read", "key": key}
             written = None if value == "nil" else int(value) if value.isdecimal() else value
-            asked = event | {"type": "invoke", "value": written if letter in "Ww" else None, "time": at}
+            asked = event | {
+                "type": "invoke",
+                "value": written if letter in "Ww" else None,
+                "time": at,
+            }
             at = found.end()
-            answer = event | {"type": "info" if unanswered else "ok", "value": written, "time": at - 1}
+            answer = event | {
+                "type": "info" if unanswered else "ok",
+                "value": written,
+                "time": at - 1,
+            }
             events += [(at - len(found[0]), 0, asked), (at - 1, 1, answer)]
     return [event for *_, event in sorted(events, key=lambda one: one[:2])]
 
@@ -73,7 +89,9 @@ def text_of(operations: Iterable[Op]) -> str:
             continue
         word = _drawn(op)
         end = max(now, starts[op] + len(word))
-        lines[op.process] = lines[op.process].ljust(starts[op] - left) + word.ljust(end - starts[op], "-")
+        lines[op.process] = lines[op.process].ljust(starts[op] - left) + word.ljust(
+            end - starts[op], "-"
+        )
         now = end + 1
     return "\n".join(f"{process}:".ljust(left) + line for process, line in lines.items())
 

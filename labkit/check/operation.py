@@ -8,12 +8,18 @@ from typing import Any
 from labkit.engine.values import in_order, plain
 from labkit.errors import LabkitError
 
-READS = frozenset({"read", "get", "r", "dequeue", "contains", "peek"})  # their invocation has no value of its own
-ITEMS, LETTERS = 16, 120  # of a list and of a string that is shown in full
+# their invocation has no value of its own
+READS = frozenset({"read", "get", "r", "dequeue", "contains", "peek"})
+# of a list and of a string that is shown in full
+ITEMS = 16
+LETTERS = 120
 
 
 class _Unknown:
-    """The result of an operation whose outcome is unknown. It equals everything, so `result == state` lets it pass."""
+    """The result of an operation whose outcome is unknown.
+
+    It equals everything, so `result == state` lets it pass.
+    """
 
     def __eq__(self, other: object) -> bool:
         return True
@@ -25,7 +31,9 @@ class _Unknown:
         return 0
 
     def __bool__(self) -> bool:
-        raise LabkitError("a result may be unknown: compare it with == or !=, as in `if result != (state == old)`")
+        raise LabkitError(
+            "a result may be unknown: compare it with == or !=, as in `if result != (state == old)`"
+        )
 
     def __repr__(self) -> str:
         return "?"
@@ -36,7 +44,10 @@ UNKNOWN = _Unknown()
 
 @dataclass(frozen=True, eq=False)
 class Boolean:
-    """True or False as data in a history. It equals the `bool` that it stands for but, unlike a `bool`, no number."""
+    """True or False as data in a history.
+
+    It equals the `bool` that it stands for but, unlike a `bool`, no number.
+    """
 
     value: bool
 
@@ -55,12 +66,14 @@ class Boolean:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Op:
-    """One operation of a history, from its invocation to its completion: the client `process` applies `f` to `key`.
+    """One operation of a history, from its invocation to its completion: the client `process`
+    applies `f` to `key`.
 
-    `value` is the argument and `result` the response (`UNKNOWN` if there was none); both are frozen (`freeze`). `type`
-    is "ok", "fail" or "info". `invoked` and `completed` are positions in the history. `completed` is None if the
-    outcome is unknown: the operation may take effect at any later time, or never. `time` and `end` are the times of the
-    two events, or None if the history has no times.
+    `value` is the argument and `result` the response (`UNKNOWN` if there was none); both are frozen
+    (`freeze`). `type` is "ok", "fail" or "info". `invoked` and `completed` are positions in the
+    history. `completed` is None if the outcome is unknown: the operation may take effect at any
+    later time, or never. `time` and `end` are the times of the two events, or None if the history
+    has no times.
     """
 
     process: Any
@@ -81,11 +94,17 @@ class Op:
     def call(self) -> str:
         """The operation without its process, as "write(x, 3)"."""
         if self.f == "txn":
-            done = self.result if self.type == "ok" and isinstance(self.result, tuple) else self.value
+            done = (
+                self.result if self.type == "ok" and isinstance(self.result, tuple) else self.value
+            )
             end = {"ok": "", "fail": " failed", "info": " -> ?"}[self.type]
             return " ".join(_micro(step, self.type == "ok") for step in done or ()) + end
-        given = [] if self.value is None or (self.f in READS and self.type == "ok") else [self.value]
-        arguments = ", ".join(show(part) for part in ([] if self.key is None else [self.key]) + given)
+        given = (
+            [] if self.value is None or (self.f in READS and self.type == "ok") else [self.value]
+        )
+        arguments = ", ".join(
+            show(part) for part in ([] if self.key is None else [self.key]) + given
+        )
         if self.type == "fail":
             answer = " failed"
         elif self.type == "info":
@@ -98,7 +117,9 @@ class Op:
 
 
 def show(value: Any) -> str:
-    """Format a value for a verdict: tuples as lists, strings without quotes, long ones without their middle."""
+    """Format a value for a verdict: tuples as lists, strings without quotes, long ones without
+    their middle.
+    """
     if isinstance(value, tuple | frozenset):
         items = value if isinstance(value, tuple) else in_order(value)
         if len(items) <= ITEMS:
@@ -121,9 +142,11 @@ def _micro(step: Any, answered: bool) -> str:
 
 
 def freeze(value: Any) -> Any:
-    """A value that can be hashed and compared: lists become tuples, dicts sorted tuples of pairs, sets frozensets.
+    """A value that can be hashed and compared: lists become tuples, dicts sorted tuples of pairs,
+    sets frozensets.
 
-    Values compare as in JSON, which has one type of number and a separate boolean type: 1.0 is 1, but True is not.
+    Values compare as in JSON, which has one type of number and a separate boolean type: 1.0 is 1,
+    but True is not.
     """
     kind = type(value)
     if kind is int or kind is str or value is None:

@@ -1,5 +1,7 @@
-"""Searches for a total order that extends a partial order and explains every result. Most consistency models reduce to
-this, each with its own partial order."""
+"""Searches for a total order that extends a partial order and explains every result.
+
+Most consistency models reduce to this, each with its own partial order.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,9 @@ REMEMBERED = 500_000
 
 @dataclass
 class Ordering:
-    """The answer: `found` is True, False, or None if steps or memory ran out; `order` are the numbers of the things."""
+    """The answer: `found` is True, False, or None if steps or memory ran out; `order` are the
+    numbers of the things.
+    """
 
     found: bool | None
     order: list[int]
@@ -32,10 +36,11 @@ def explain(
 ) -> Ordering:
     """Look for an order of the things 0 to count-1.
 
-    before: for each, the bits of those that must precede it. step(state, thing): the state after it, or None where
-    its answer is impossible. reads: those that can change no state, which are placed as soon as they fit, since that
-    hinders nothing. optional: those that may be left out (then so may the things that must follow them not be). Things
-    are tried in their order, so give them in the most likely one.
+    before: for each, the bits of those that must precede it. step(state, thing): the state after
+    it, or None where its answer is impossible. reads: those that can change no state, which are
+    placed as soon as they fit, since that hinders nothing. optional: those that may be left out
+    (then so may the things that must follow them not be). Things are tried in their order, so give
+    them in the most likely one.
     """
     needed = sum(1 << n for n in range(count) if not optional[n])
     after: list[list[int]] = [[] for _ in range(count)]
@@ -93,13 +98,16 @@ def explain(
     return Ordering(False, [])
 
 
-def saturate(before: Sequence[int], seen: Sequence[tuple[int, int | None, int]]) -> list[int] | None:
-    """What must precede what, with all that follows from who read which write; None if that is a circle, and so there
-    is no order.
+def saturate(
+    before: Sequence[int], seen: Sequence[tuple[int, int | None, int]]
+) -> list[int] | None:
+    """What must precede what, with all that follows from who read which write; None if that is a
+    circle, and so there is no order.
 
-    seen: (read, the write that it shows or None for the initial value, the bits of all writes of that key). A write of
-    the key that precedes the read precedes the write that was read, and one that follows the write that was read
-    follows the read (Gibbons and Korach 1997; Bouajjani and others 2017, "On verifying causal consistency").
+    seen: (read, the write that it shows or None for the initial value, the bits of all writes of
+    that key). A write of the key that precedes the read precedes the write that was read, and one
+    that follows the write that was read follows the read (Gibbons and Korach 1997; Bouajjani and
+    others 2017, "On verifying causal consistency").
     """
     direct = list(before)
     for read, write, writes in seen:

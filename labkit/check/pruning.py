@@ -19,7 +19,9 @@ READS_AHEAD = 8
 
 
 def clusters(plan: SearchPlan, model: Any) -> None:
-    """Find out who saw which operation's value, where only one can have put it there; and who saw what nobody put."""
+    """Find out who saw which operation's value, where only one can have put it there; and who saw
+    what nobody put.
+    """
     if not hasattr(model, "puts"):
         return
     putters: dict[Any, list[int]] = {start_of(model): [-1]}
@@ -32,7 +34,8 @@ def clusters(plan: SearchPlan, model: Any) -> None:
     plan.last = [float(op.invoked) for op in plan.operations]
     for number in plan.returns:
         op = plan.operations[number]
-        saw, end = model.saw(op), op.completed or 0
+        saw = model.saw(op)
+        end = op.completed or 0
         by = putters.get(saw, ())
         if len(by) == 1 and by[0] >= 0:
             plan.first[by[0]] = min(plan.first[by[0]], end)
@@ -43,7 +46,9 @@ def clusters(plan: SearchPlan, model: Any) -> None:
 
 
 def reads_ahead(plan: SearchPlan, model: Any) -> None:
-    """Find out which reads come next at each return, and what may give the object a new value before them."""
+    """Find out which reads come next at each return, and what may give the object a new value
+    before them.
+    """
     may_begin = getattr(model, "may_begin", None)
     operations = plan.operations
     if may_begin is None or not any(op.f == "append" for op in operations):
@@ -58,11 +63,13 @@ def reads_ahead(plan: SearchPlan, model: Any) -> None:
     for j, number in enumerate(plan.returns):
         while first < len(reads) and place[reads[first]] < j:
             first += 1
-        now, here = operations[number].completed or 0, set(plan.open_reads[j])
+        now = operations[number].completed or 0
+        here = set(plan.open_reads[j])
         pending = [n for n in plan.open[j] if operations[n].f != "append"]
         ahead = []
         for read in reads[first : first + READS_AHEAD]:
-            end, result = operations[read].completed or 0, operations[read].result
+            end = operations[read].completed or 0
+            result = operations[read].result
             to_come = known[bisect_left(starts, now) : bisect_left(starts, end)]
             if any(may_begin(operations[n], result) for n in to_come):
                 break

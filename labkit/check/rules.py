@@ -1,4 +1,7 @@
-"""Rules: properties of a run, written as handlers. Any number of rules are checked in one pass over the trace."""
+"""Rules: properties of a run, written as handlers.
+
+Any number of rules are checked in one pass over the trace.
+"""
 
 from __future__ import annotations
 
@@ -23,17 +26,18 @@ from labkit.engine.trace import Trace
 from labkit.errors import Undecided
 
 Handler = TypeVar("Handler", bound=Callable[..., "Finding | None"])
-Entry = tuple[int, Callable[..., "Finding | None"]]  # the position of a rule, and one of its handlers
+# the position of a rule, and one of its handlers
+Entry = tuple[int, Callable[..., "Finding | None"]]
 
 
 @dataclass(frozen=True)
 class Finding:
     """What a handler returns when its rule is violated.
 
-    text: what happened, as a sentence without a final period. nodes: the nodes to highlight. hint: the cause if the
-    trace shows it, and otherwise a question. diagnosis: a short identifier of that cause, such as "stale-vote"; mutants
-    name it, and shrinking preserves it. at: the earlier step or call at which the violation occurred, if not now.
-    verdict: the evidence of a history checker.
+    text: what happened, as a sentence without a final period. nodes: the nodes to highlight. hint:
+    the cause if the trace shows it, and otherwise a question. diagnosis: a short identifier of that
+    cause, such as "stale-vote"; mutants name it, and shrinking preserves it. at: the earlier step
+    or call at which the violation occurred, if not now. verdict: the evidence of a history checker.
     """
 
     text: str
@@ -45,7 +49,9 @@ class Finding:
 
 
 class Rule:
-    """A named property. Its methods are decorators that register handlers; `rule(trace)` checks it alone::
+    """A named property.
+
+    Its methods are decorators that register handlers; `rule(trace)` checks it alone::
 
         monotonic_terms = Rule("Monotonic terms", "A server's term never decreases.")
 
@@ -54,22 +60,29 @@ class Rule:
             if step.after["term"] < (step.before["term"] or 0):
                 return Finding(f"{step.node} went back to term {step.after['term']}", [step.node])
 
-    A handler gets the `Past` and returns a `Finding` or None. It raises `Undecided` for a run that it cannot judge. The
-    handlers of a step run after the whole step.
+    A handler gets the `Past` and returns a `Finding` or None. It raises `Undecided` for a run that
+    it cannot judge. The handlers of a step run after the whole step.
 
-    title, statement: its name and what it requires, as learners see them. kind: a "safety" rule must hold in every run
-    of the system model, however short; "liveness" and "cost" rules may depend on the scenario's clients and duration.
-    memory: makes the value of `past.memory` for this rule's handlers, once per run.
+    title, statement: its name and what it requires, as learners see them. kind: a "safety" rule
+    must hold in every run of the system model, however short; "liveness" and "cost" rules may
+    depend on the scenario's clients and duration. memory: makes the value of `past.memory` for this
+    rule's handlers, once per run.
     """
 
     def __init__(
-        self, title: str, statement: str, kind: Literal["safety", "liveness", "cost"] = "safety",
+        self,
+        title: str,
+        statement: str,
+        kind: Literal["safety", "liveness", "cost"] = "safety",
         memory: Callable[[], Any] = dict,
-    ):  # fmt: skip
+    ):
         self.title = self.__name__ = title
-        self.statement, self.kind, self.memory = statement, kind, memory
+        self.statement = statement
+        self.kind = kind
+        self.memory = memory
         self.__module__ = sys._getframe(1).f_globals.get("__name__", "")
-        self.handlers: list[tuple[str, Any, Callable[..., Finding | None]]] = []  # trigger, filter, function
+        # trigger, filter, function
+        self.handlers: list[tuple[str, Any, Callable[..., Finding | None]]] = []
 
     def __call__(self, trace: Trace) -> Violation | None:
         return first_violation(trace, [self])
@@ -78,7 +91,10 @@ class Rule:
         return f"<Rule {self.title}: {self.statement}>"
 
     def on_step(self, handler: Handler) -> Handler:
-        """`handler(past, step)` for every step of every node. Prefer a narrower trigger, which is faster."""
+        """`handler(past, step)` for every step of every node.
+
+        Prefer a narrower trigger, which is faster.
+        """
         return self._on("step", ())(handler)
 
     def on_boot(self, handler: Handler) -> Handler:
@@ -86,16 +102,23 @@ class Rule:
         return self._on("boot", ())(handler)
 
     def on_change(self, *attributes: str) -> Callable[[Handler], Handler]:
-        """`handler(past, step)` for each step that sets one of these public attributes (none: any) to a new value. A
-        boot sets all of them."""
+        """`handler(past, step)` for each step that sets one of these public attributes (none: any)
+        to a new value.
+
+        A boot sets all of them.
+        """
         return self._on("change", attributes)
 
     def on_receive(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, step)` for each step that handles a message of one of the classes `kinds` (none: any)."""
+        """`handler(past, step)` for each step that handles a message of one of the classes `kinds`
+        (none: any).
+        """
         return self._on("receive", kinds)
 
     def on_send(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, envelope)` for each message of one of the classes `kinds` (none: any) that a node sends."""
+        """`handler(past, envelope)` for each message of one of the classes `kinds` (none: any) that
+        a node sends.
+        """
         return self._on("send", kinds)
 
     def on_write(self, handler: Handler) -> Handler:
@@ -103,15 +126,21 @@ class Rule:
         return self._on("write", ())(handler)
 
     def on_request(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, call)` when a client makes a request of one of the classes `kinds` (none: any)."""
+        """`handler(past, call)` when a client makes a request of one of the classes `kinds` (none:
+        any).
+        """
         return self._on("invoke", kinds)
 
     def on_reply(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, call)` when a client gets the reply to a request of the classes `kinds` (none: any)."""
+        """`handler(past, call)` when a client gets the reply to a request of the classes `kinds`
+        (none: any).
+        """
         return self._on("ok", kinds)
 
     def on_fault(self, *kinds: str) -> Callable[[Handler], Handler]:
-        """`handler(past, event)` for each fault or repair of these kinds (none: any), such as "crash" or "heal"."""
+        """`handler(past, event)` for each fault or repair of these kinds (none: any), such as
+        "crash" or "heal".
+        """
         return self._on("fault", kinds)
 
     def on_stable(self, seconds: float) -> Callable[[Handler], Handler]:
@@ -119,7 +148,9 @@ class Rule:
         return self._on("stable", (seconds,))
 
     def on_history(self, handler: Handler) -> Handler:
-        """`handler(past)` once, when the pass ends for any reason: for a checker of the clients' history so far."""
+        """`handler(past)` once, when the pass ends for any reason: for a checker of the clients'
+        history so far.
+        """
         return self._on("history", ())(handler)
 
     def on_end(self, handler: Handler) -> Handler:
@@ -135,11 +166,16 @@ class Rule:
 
 
 @collector_paused()
-def first_violation(trace: Trace, rules: Iterable[Rule], before: float = math.inf) -> Violation | None:
-    """The earliest violation of `rules` in `trace`, or None. Within a step the rules are checked in the given order,
-    and the pass stops at the first violation, so a rule may rely on those before it.
+def first_violation(
+    trace: Trace, rules: Iterable[Rule], before: float = math.inf
+) -> Violation | None:
+    """The earliest violation of `rules` in `trace`, or None.
 
-    before: read only the events with smaller numbers. Raises `Undecided` if a handler does and no rule is violated.
+    Within a step the rules are checked in the given order, and the pass stops at the first
+    violation, so a rule may rely on those before it.
+
+    before: read only the events with smaller numbers. Raises `Undecided` if a handler does and no
+    rule is violated.
     """
     return _Pass(trace, list(dict.fromkeys(rules))).run(before)
 
@@ -148,7 +184,8 @@ class _Pass:
     """One pass over a trace."""
 
     def __init__(self, trace: Trace, rules: list[Rule]):
-        self.past, self.rules = Past(trace), rules
+        self.past = Past(trace)
+        self.rules = rules
         self.memories = [rule.memory() for rule in rules]
         self.table: dict[str, dict[Any, list[Entry]]] = defaultdict(dict)  # by trigger and filter
         for position, rule in enumerate(rules):
@@ -160,7 +197,9 @@ class _Pass:
         self.plans: dict[Any, list[Entry]] = {}  # the handlers for each shape of step
 
     def run(self, before: float) -> Violation | None:
-        found, complete, undecided = self._read(before), before == math.inf, list[Undecided]()
+        found = self._read(before)
+        complete = before == math.inf
+        undecided: list[Undecided] = []
         for trigger in ("history", "end"):
             for position, handler in self._entries(trigger):
                 if trigger == "history" or (found is None and complete):
@@ -169,20 +208,26 @@ class _Pass:
                     except Undecided as error:
                         undecided.append(error)
                     else:
-                        found = other if other is not None and (found is None or other.seq <= found.seq) else found
+                        found = (
+                            other
+                            if other is not None and (found is None or other.seq <= found.seq)
+                            else found
+                        )
         if undecided and found is None and complete:
             raise undecided[0]
         return found
 
     def _read(self, before: float) -> Violation | None:
-        past, due = self.past, self.due
+        past = self.past
+        due = self.due
         for item in read_steps(past.trace):
             if item.seq >= before:
                 return None
             if due and due[0][0] < item.time and (found := self._expire(item.time)):
                 return found
             if type(item) is Step:
-                disturbed, calls = past.take_step(item), self._for_step(item)
+                disturbed = past.take_step(item)
+                calls = self._for_step(item)
             else:
                 disturbed, calls = past.take_event(item), self._for_event(item)  # type: ignore[arg-type]
             if disturbed:
@@ -199,14 +244,20 @@ class _Pass:
         return list(dict.fromkeys(entry for key in (None, *keys) for entry in table.get(key, ())))
 
     def _for_step(self, step: Step) -> list[tuple[int, Any, Any]]:
-        shape = (step.message.kind if step.message else step.cause == "boot", not step.written, *step.changed)
+        shape = (
+            step.message.kind if step.message else step.cause == "boot",
+            not step.written,
+            *step.changed,
+        )
         if (plan := self.plans.get(shape)) is None:
             plan = self._entries("step") + self._entries("boot") * (step.cause == "boot")
             plan += self._entries("receive", step.message.kind) if step.message else []
             plan += self._entries("change", *step.changed) if step.changed else []
             plan += self._entries("write") if step.written else []
             self.plans[shape] = plan = sorted(dict.fromkeys(plan), key=itemgetter(0))
-        calls: list[tuple[int, Any, Any]] = [(position, handler, step) for position, handler in plan]
+        calls: list[tuple[int, Any, Any]] = [
+            (position, handler, step) for position, handler in plan
+        ]
         for message in step.sent:
             if (plan := self.plans.get(message.kind)) is None:
                 self.plans[message.kind] = plan = self._entries("send", message.kind)
@@ -220,12 +271,18 @@ class _Pass:
             argument: Any = self.past.last_call(event.node)
             entries = self._entries(event.kind, argument.kind)
         elif event.kind in FAULTS:
-            argument, entries = event, self._entries("fault", event.kind)
+            argument = event
+            entries = self._entries("fault", event.kind)
         else:
             return []
-        return [(position, handler, argument) for position, handler in sorted(entries, key=itemgetter(0))]
+        return [
+            (position, handler, argument)
+            for position, handler in sorted(entries, key=itemgetter(0))
+        ]
 
-    def _call(self, position: int, handler: Callable[..., Finding | None], *args: Any) -> Violation | None:
+    def _call(
+        self, position: int, handler: Callable[..., Finding | None], *args: Any
+    ) -> Violation | None:
         past = self.past
         past.memory = self.memories[position]
         found = handler(*args)
@@ -233,11 +290,19 @@ class _Pass:
             self._defer(position, past.deferred.pop(0))
         if found is None:
             return None
-        rule, seq, time = self.rules[position], past.seq, past.now
-        if isinstance(found.at, Call) and found.at.end_seq is not None and found.at.ended is not None:
-            seq, time = found.at.end_seq, found.at.ended
+        rule = self.rules[position]
+        seq = past.seq
+        time = past.now
+        if (
+            isinstance(found.at, Call)
+            and found.at.end_seq is not None
+            and found.at.ended is not None
+        ):
+            seq = found.at.end_seq
+            time = found.at.ended
         elif found.at is not None:
-            seq, time = found.at.seq, found.at.time
+            seq = found.at.seq
+            time = found.at.time
         nodes = tuple(dict.fromkeys(found.nodes))
         return Violation(
             rule.title,
@@ -258,15 +323,24 @@ class _Pass:
         if deadline.clock == "stable" and self.past.period.since is None:
             self.waiting.append((position, deadline))
         else:
-            heappush(self.due, (self.past.now + deadline.seconds, position, next(self.order), deadline))
+            heappush(
+                self.due, (self.past.now + deadline.seconds, position, next(self.order), deadline)
+            )
 
     def _new_period(self) -> None:
         """Restart the count of every deadline that needs a stable period."""
-        again = self.waiting + [(position, one) for _, position, _, one in sorted(self.due) if one.clock == "stable"]
-        self.waiting, self.due[:] = [], sorted(entry for entry in self.due if entry[3].clock == "real")
+        again = self.waiting + [
+            (position, one) for _, position, _, one in sorted(self.due) if one.clock == "stable"
+        ]
+        self.waiting, self.due[:] = (
+            [],
+            sorted(entry for entry in self.due if entry[3].clock == "real"),
+        )
         for position, deadline in again:
             self._defer(position, deadline)
-        for seconds, entries in self.table["stable"].items() if self.past.period.since is not None else ():
+        for seconds, entries in (
+            self.table["stable"].items() if self.past.period.since is not None else ()
+        ):
             for position, handler in entries:
                 deadline = Deadline(seconds, partial(handler, self.past), "this period")
                 heappush(self.due, (self.past.now + seconds, position, next(self.order), deadline))

@@ -1,11 +1,13 @@
-"""The search for a linearization: Wing and Gong's algorithm (1993) with Lowe's memoisation (2017, "Testing for
-linearizability", section 4), made lazy: an operation takes effect just before some operation returns.
+"""The search for a linearization: Wing and Gong's algorithm (1993) with Lowe's memoisation (2017,
+"Testing for linearizability", section 4), made lazy: an operation takes effect just before some
+operation returns.
 
-The search walks over the returns of the operations, in the order of the history. At each, the operation that returns
-must have taken effect; if it has not, some open operation takes effect now, and each is tried. What has been decided
-is one integer: the operations which are open and have taken effect (a bit each; a process that has its answer gives
-its bit to the next operation, so that there are as many bits as there is concurrency), the return, and the number of
-the object's state. No such integer is looked at twice.
+The search walks over the returns of the operations, in the order of the history. At each, the
+operation that returns must have taken effect; if it has not, some open operation takes effect now,
+and each is tried. What has been decided is one integer: the operations which are open and have
+taken effect (a bit each; a process that has its answer gives its bit to the next operation, so that
+there are as many bits as there is concurrency), the return, and the number of the object's state.
+No such integer is looked at twice.
 
 These rules spare most of the work, and lose no linearization:
 
@@ -32,8 +34,8 @@ from labkit.check.runner import Budget
 SLICE = 20_000  # steps between two pauses
 FEW = 64  # choices that are put into a better order before any is tried
 Path = Any  # a linked list: (number of an operation, the path before it), or None
-# The next return, the bits of what has taken effect, the state, and the path; then, if the path ends in an operation of
-# unknown outcome, the state before that operation.
+# The next return, the bits of what has taken effect, the state, and the path; then, if the path
+# ends in an operation of unknown outcome, the state before that operation.
 Choice = tuple[int, int, Any, Path, Any]
 
 
@@ -41,14 +43,15 @@ Choice = tuple[int, int, Any, Path, Any]
 class SearchPlan:
     """The operations of one object, prepared for the search.
 
-    `returns[j]` is the number of the operation that returns as the j-th; `reads[j]` the reads invoked between the
-    return before and that one; `open[j]` what is open then and may change the state, by earliest return, and
-    `open_reads[j]` the reads that are. `unknown` are the operations without a known outcome and `unknown_at[j]` how
-    many of them had been invoked by then. `first[n]` and `last[n]`: when somebody first knows that the n-th has taken
-    effect, and when what it put there is last asked for; empty where the model does not tell (`Register.puts`).
-    `unheard` is the first operation to return that saw what nobody can have put there. `ahead[j]`: the next reads, each
-    with its bit if it is open, its answer, and the bits of what may overwrite the value before it. `observable` is the
-    test that `Specification.observable` returns.
+    `returns[j]` is the number of the operation that returns as the j-th; `reads[j]` the reads
+    invoked between the return before and that one; `open[j]` what is open then and may change the
+    state, by earliest return, and `open_reads[j]` the reads that are. `unknown` are the operations
+    without a known outcome and `unknown_at[j]` how many of them had been invoked by then.
+    `first[n]` and `last[n]`: when somebody first knows that the n-th has taken effect, and when
+    what it put there is last asked for; empty where the model does not tell (`Register.puts`).
+    `unheard` is the first operation to return that saw what nobody can have put there. `ahead[j]`:
+    the next reads, each with its bit if it is open, its answer, and the bits of what may overwrite
+    the value before it. `observable` is the test that `Specification.observable` returns.
     """
 
     operations: list[Op]
@@ -80,10 +83,17 @@ def prepare(operations: list[Op], model: Any) -> SearchPlan:
     by_name = frozenset(getattr(model, "reads", ()))
     argument = getattr(model, "argument", lambda op: op.value)
     reading = [op.type == "ok" and (never(op) if never else op.f in by_name) for op in operations]
-    returning = {number: op.completed for number, op in enumerate(operations) if op.completed is not None}
+    returning = {
+        number: op.completed for number, op in enumerate(operations) if op.completed is not None
+    }
     unknown = [n for n, op in enumerate(operations) if op.completed is None and op.f not in by_name]
-    plan = SearchPlan(operations, [(op.f, argument(op), op.result) for op in operations], [0] * len(operations), 0)
-    events = sorted([(operations[n].invoked, 0, n) for n in returning] + [(returning[n], 1, n) for n in returning])
+    plan = SearchPlan(
+        operations, [(op.f, argument(op), op.result) for op in operations], [0] * len(operations), 0
+    )
+    events = sorted(
+        [(operations[n].invoked, 0, n) for n in returning]
+        + [(returning[n], 1, n) for n in returning]
+    )
     plan.is_read = {n for n in returning if reading[n]}
     free: list[int] = []
     open_now: dict[int, None] = {}
@@ -124,9 +134,11 @@ def prepare(operations: list[Op], model: Any) -> SearchPlan:
 
 @dataclass
 class Linearization:
-    """How far a search has come: the path of a linearization; or the return that none gets past, and the states there.
+    """How far a search has come: the path of a linearization; or the return that none gets past,
+    and the states there.
 
-    `ended` says why the search stopped: "found", "exhausted", or "refuted" (without a search: `labkit.check.greedy`).
+    `ended` says why the search stopped: "found", "exhausted", or "refuted" (without a search:
+    `labkit.check.greedy`).
     """
 
     ended: str = ""
@@ -140,17 +152,25 @@ class Linearization:
 def search(
     plan: SearchPlan, model: Any, found: Linearization, budget: Budget, stop: int | None = None
 ) -> Iterator[None]:
-    """Look for a linearization; charges `budget`, pauses every SLICE steps, and tells the outcome in `found`. stop: a
-    return that nothing gets past, as is known already."""
+    """Look for a linearization; charges `budget`, pauses every SLICE steps, and tells the outcome
+    in `found`.
+
+    stop: a return that nothing gets past, as is known already.
+    """
     step: Callable[..., Any] = model.step
     leads_to: Callable[..., bool] = getattr(model, "leads_to", lambda state, result: True)
-    steps, bits, returns, new_reads = plan.steps, plan.bits, plan.returns, plan.reads
-    end, width = len(returns), plan.width
+    steps = plan.steps
+    bits = plan.bits
+    returns = plan.returns
+    new_reads = plan.reads
+    end = len(returns)
+    width = plan.width
     states: dict[Any, int] = {}
     seen: set[int] = set()
     state = start_of(model)
     stack: list[Iterator[Choice]] = [iter([(0, 0, state, None, None)])]
-    pause, measured = budget.left - SLICE, 0
+    pause = budget.left - SLICE
+    measured = 0
     while stack:
         if budget.left <= pause:
             found.decisions = len(seen)
@@ -166,7 +186,9 @@ def search(
         j, mask, state, path, before = choice
         while True:
             if j == end:
-                found.ended, found.path, found.decisions = "found", path, len(seen)
+                found.ended = "found"
+                found.path = path
+                found.decisions = len(seen)
                 return
             for number in new_reads[j]:
                 bit = bits[number]
@@ -184,7 +206,9 @@ def search(
         seen.add(packed)
         if j >= found.furthest:
             if j > found.furthest:
-                found.furthest, found.path, found.states = j, path, []
+                found.furthest = j
+                found.path = path
+                found.states = []
             found.states.append((state, mask))
         if j == stop:
             break
@@ -194,10 +218,13 @@ def search(
             choices = iter(sorted(choices, key=lambda choice: not choice[1] & bit))
         stack.append(choices)
         budget.left -= many
-    found.ended, found.decisions = "exhausted", len(seen)
+    found.ended = "exhausted"
+    found.decisions = len(seen)
 
 
-def _doomed(ahead: tuple[tuple[int, Any, int], ...], leads_to: Callable[..., bool], mask: int, state: Any) -> bool:
+def _doomed(
+    ahead: tuple[tuple[int, Any, int], ...], leads_to: Callable[..., bool], mask: int, state: Any
+) -> bool:
     """Whether the next read cannot see what it saw, whatever is appended before it."""
     for bit, result, overwriting in ahead:
         if not mask & bit:
@@ -212,9 +239,15 @@ def _size(value: Any) -> int:
     return 50 + len(value) if isinstance(value, str) else 30
 
 
-def _choices(plan: SearchPlan, model: Any, j: int, mask: int, state: Any, path: Path, before: Any) -> Iterator[Choice]:
-    """What may take effect before the j-th return, with the reads that its new state lets take effect at once."""
-    step, steps, bits = model.step, plan.steps, plan.bits
+def _choices(
+    plan: SearchPlan, model: Any, j: int, mask: int, state: Any, path: Path, before: Any
+) -> Iterator[Choice]:
+    """What may take effect before the j-th return, with the reads that its new state lets take
+    effect at once.
+    """
+    step = model.step
+    steps = plan.steps
+    bits = plan.bits
     tried: set[tuple[Any, ...]] = set()
     unknown = plan.unknown[: plan.unknown_at[j]]
     late = _late(plan, j, mask, unknown) if plan.first else frozenset()
@@ -227,7 +260,8 @@ def _choices(plan: SearchPlan, model: Any, j: int, mask: int, state: Any, path: 
         if after is not None and (before is None or after != step(before, *steps[number])):
             yield _settle(plan, step, j, mask | bit, after, (number, path), None)
     for number in unknown:
-        bit, twin = bits[number], plan.twins.get(number, 0)
+        bit = bits[number]
+        twin = plan.twins.get(number, 0)
         if mask & bit or number in late or (twin and not mask & twin):
             continue
         after = step(state, *steps[number])
@@ -249,13 +283,20 @@ def _late(plan: SearchPlan, j: int, mask: int, unknown: list[int]) -> set[int]:
 
 
 def _settle(
-    plan: SearchPlan, step: Callable[..., Any], j: int, mask: int, state: Any, path: Path, before: Any
+    plan: SearchPlan,
+    step: Callable[..., Any],
+    j: int,
+    mask: int,
+    state: Any,
+    path: Path,
+    before: Any,
 ) -> Choice:
     for number in plan.open_reads[j]:
         bit = plan.bits[number]
         if not mask & bit and step(state, *plan.steps[number]) is not None:
             mask |= bit
-            path, before = (number, path), None
+            path = (number, path)
+            before = None
     return j, mask, state, path, before
 
 

@@ -1,6 +1,8 @@
-"""The four session guarantees (Terry and others 1994, "Session guarantees for weakly consistent replicated data").
+"""The four session guarantees (Terry and others 1994, "Session guarantees for weakly consistent
+replicated data").
 
-Each says which writes a client knows of. Once it does, its reads must show them, or something newer:
+Each says which writes a client knows of. Once it does, its reads must show them, or something
+newer:
 
 | guarantee | a client knows of |
 |---|---|
@@ -9,11 +11,13 @@ Each says which writes a client knows of. Once it does, its reads must show them
 | monotonic-writes | what was written before a write that it has read, by the same client |
 | writes-follow-reads | what was read before a write that it has read, by the client who wrote that |
 
-Of one client's writes to a key, the later one is newer; and with writes-follow-reads, a write is newer than what its
-client had read there. Of other writes, a reader may take either to be newer, but must stick to that.
+Of one client's writes to a key, the later one is newer; and with writes-follow-reads, a write is
+newer than what its client had read there. Of other writes, a reader may take either to be newer,
+but must stick to that.
 
-Terry and others speak of what a server holds: if it has the later write, it has the earlier one too. A history shows
-only what clients read, so that is judged when a client who has seen the later write reads the key of the earlier one.
+Terry and others speak of what a server holds: if it has the later write, it has the earlier one
+too. A history shows only what clients read, so that is judged when a client who has seen the later
+write reads the key of the earlier one.
 """
 
 from __future__ import annotations
@@ -30,7 +34,9 @@ GUARANTEES = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes
 
 
 class KnownWrite(NamedTuple):
-    """A write that a client knows of when it reads: the operations that show why, and how it learnt of the write."""
+    """A write that a client knows of when it reads: the operations that show why, and how it learnt
+    of the write.
+    """
 
     write: Op
     because: tuple[Op, ...]
@@ -46,21 +52,28 @@ class StaleRead(NamedTuple):
     core: tuple[Op, ...]
 
 
-def first_stale_read(operations: list[Op], source: Mapping[Op, Op], guarantee: str, budget: Budget) -> StaleRead | None:
-    """The first read that breaks a session guarantee. source: the write that a read shows; none if it shows the initial
-    value. Raises BudgetExceeded when the budget is used up."""
+def first_stale_read(
+    operations: list[Op], source: Mapping[Op, Op], guarantee: str, budget: Budget
+) -> StaleRead | None:
+    """The first read that breaks a session guarantee.
+
+    source: the write that a read shows; none if it shows the initial value. Raises BudgetExceeded
+    when the budget is used up.
+    """
     processes: dict[Any, list[Op]] = {}
     for op in operations:
         processes.setdefault(op.process, []).append(op)
     newer_for_all = _newer(processes, source, guarantee)
     for mine in processes.values():
         newer = {write: dict(later) for write, later in newer_for_all.items()}
-        knows: dict[Any, dict[Op, KnownWrite]] = {}  # the writes to each key that this client knows of
+        # the writes to each key that this client knows of
+        knows: dict[Any, dict[Op, KnownWrite]] = {}
         for op in mine:
             if not _answered(op):
                 continue
             if not _writes(op):
-                shown, writes = source.get(op), knows.get(op.key, {})
+                shown = source.get(op)
+                writes = knows.get(op.key, {})
                 later = {} if shown is None else _after(shown, newer)
                 if not budget.spend(1 + len(writes) + sum(len(newer[write]) for write in later)):
                     raise BudgetExceeded
@@ -80,7 +93,10 @@ def _stale(
     later: Mapping[Op, tuple[Op, ...]],
     newer: dict[Op, dict[Op, tuple[Op, ...]]],
 ) -> StaleRead | None:
-    """Whether a read shows less than its client knows of. If not, what it shows is newer than all that, for it."""
+    """Whether a read shows less than its client knows of.
+
+    If not, what it shows is newer than all that, for it.
+    """
     for write, known in reversed(list(knows.items())):
         if write is shown:
             continue
@@ -98,7 +114,9 @@ def value(op: Op) -> str:
     return what if op.key is None else f"{show(op.key)} = {what}"
 
 
-def _learnt(op: Op, processes: Mapping[Any, list[Op]], source: Mapping[Op, Op], guarantee: str) -> Iterator[KnownWrite]:
+def _learnt(
+    op: Op, processes: Mapping[Any, list[Op]], source: Mapping[Op, Op], guarantee: str
+) -> Iterator[KnownWrite]:
     """The writes that a client knows of because of one operation of its own."""
     seen = source.get(op)
     if guarantee == "read-your-writes":
@@ -122,10 +140,15 @@ def _learnt(op: Op, processes: Mapping[Any, list[Op]], source: Mapping[Op, Op], 
 def _newer(
     processes: Mapping[Any, list[Op]], source: Mapping[Op, Op], guarantee: str
 ) -> dict[Op, dict[Op, tuple[Op, ...]]]:
-    """For each write, the next ones to the same key that are newer for everybody, with the operations that show it."""
-    newer: dict[Op, dict[Op, tuple[Op, ...]]] = {op: {} for mine in processes.values() for op in mine if _writes(op)}
+    """For each write, the next ones to the same key that are newer for everybody, with the
+    operations that show it.
+    """
+    newer: dict[Op, dict[Op, tuple[Op, ...]]] = {
+        op: {} for mine in processes.values() for op in mine if _writes(op)
+    }
     for mine in processes.values():
-        before: dict[Any, dict[Op, tuple[Op, ...]]] = {}  # for each key, what the next write is newer than
+        # for each key, what the next write is newer than
+        before: dict[Any, dict[Op, tuple[Op, ...]]] = {}
         for op in mine:
             older = before.setdefault(op.key, {})
             if _writes(op):

@@ -1,4 +1,6 @@
-"""The stable period: the part of a run in which liveness is required (Dwork, Lynch and Stockmeyer, JACM 1988)."""
+"""The stable period: the part of a run in which liveness is required (Dwork, Lynch and Stockmeyer,
+JACM 1988).
+"""
 
 from __future__ import annotations
 
@@ -11,19 +13,34 @@ from labkit.engine.state import Event
 
 TIMELY = 0.025  # virtual seconds: a link latency up to this bound, the default's, is not a fault
 FAULTS = frozenset(
-    {"crash", "pause", "resume", "slow", "faulty", "partition", "heal", "link", "clock", "damage", "add", "remove"}
+    {
+        "crash",
+        "pause",
+        "resume",
+        "slow",
+        "faulty",
+        "partition",
+        "heal",
+        "link",
+        "clock",
+        "damage",
+        "add",
+        "remove",
+    }
 )  # kinds of events
-_HARMLESS = ("duplicate", "burst", "checksum", "queue", "one_way", "clients")  # link settings that delay nothing
+# link settings that delay nothing
+_HARMLESS = ("duplicate", "burst", "checksum", "queue", "one_way", "clients")
 _CLIENTS = "*"  # stands for all clients at the end of a link
 
 
 class StablePeriod:
     """Tracks whether the network is stable, and since when.
 
-    It is stable while no link loses, holds, corrupts or delays messages, no message that a fault held back is in
-    flight, no partition is one-way, and no node is paused, slow or on a faulty disk. Nodes may be down or partitioned.
-    Every fault, repair and boot begins a new period. `since` is the virtual time at which the current period began, or
-    None while the network is not stable. What was sent on a slow link may still arrive after the link's repair.
+    It is stable while no link loses, holds, corrupts or delays messages, no message that a fault
+    held back is in flight, no partition is one-way, and no node is paused, slow or on a faulty
+    disk. Nodes may be down or partitioned. Every fault, repair and boot begins a new period.
+    `since` is the virtual time at which the current period began, or None while the network is not
+    stable. What was sent on a slow link may still arrive after the link's repair.
     """
 
     def __init__(self, nodes: Collection[str]):
@@ -31,12 +48,15 @@ class StablePeriod:
         self.groups: list[list[str]] = []  # of the partition
         self.late: set[Envelope] = set()  # held back, and still in flight
         self._ends = (*nodes, _CLIENTS)
-        self._links: dict[str, set[tuple[str, str]]] = {}  # setting: the directed links on which it is faulty
+        # setting: the directed links on which it is faulty
+        self._links: dict[str, set[tuple[str, str]]] = {}
         self._others: set[tuple[str | None, str]] = set()  # node and kind of fault
 
     def apply(self, event: Event) -> bool:
         """Take the next event that is not a step. Returns whether it ends the current period."""
-        kind, node, data = event.kind, event.node, event.data
+        kind = event.kind
+        node = event.node
+        data = event.data
         if kind in ("retime", "duplicate"):
             if (event.due or 0.0) <= event.time + 2 * TIMELY and data not in self.late:
                 return False
@@ -70,7 +90,9 @@ class StablePeriod:
 
     def _link(self, a: str | None, b: str | None, settings: dict[str, Any]) -> None:
         ends = self._ends if settings.get("clients", True) else self._ends[:-1]
-        pairs = {pair for pair in product([a] if a else ends, [b] if b else ends) if pair[0] != pair[1]}
+        pairs = {
+            pair for pair in product([a] if a else ends, [b] if b else ends) if pair[0] != pair[1]
+        }
         if not settings.get("one_way"):
             pairs |= {(to, source) for source, to in pairs}
         for name, value in settings.items():
@@ -78,7 +100,9 @@ class StablePeriod:
             if name not in _HARMLESS and (_is_slow(value) if name == "latency" else value):
                 faulty |= pairs
             elif a or b or not settings.get("clients", True):
-                faulty -= {pair for pair in faulty if pair in pairs or tuple(map(self._end, pair)) in pairs}
+                faulty -= {
+                    pair for pair in faulty if pair in pairs or tuple(map(self._end, pair)) in pairs
+                }
             else:
                 faulty.clear()
 

@@ -1,9 +1,10 @@
 """Lost writes and stale reads, counted without a search.
 
-A read *misses* a write if the write was acknowledged, or seen by another read, before the read began, and the read
-returns a state from before the write. No linearizable history has such a read. The *final reads* of a key are each
-process's last, among those that began after the last acknowledged write of the history and not during a partition. An
-acknowledged write is *lost* if all final reads miss it. A read is *stale* if it misses a write that is not lost.
+A read *misses* a write if the write was acknowledged, or seen by another read, before the read
+began, and the read returns a state from before the write. No linearizable history has such a read.
+The *final reads* of a key are each process's last, among those that began after the last
+acknowledged write of the history and not during a partition. An acknowledged write is *lost* if all
+final reads miss it. A read is *stale* if it misses a write that is not lost.
 """
 
 from __future__ import annotations
@@ -17,7 +18,8 @@ from typing import Any
 from labkit.check.history import History
 from labkit.check.operation import Op
 
-READS, ADDITIONS = ("read", "get"), ("add", "append")
+READS = ("read", "get")
+ADDITIONS = ("add", "append")
 WRITES = (*ADDITIONS, "write", "put", "cas", "delete", "remove")
 Missed = Iterator[tuple[Op, list[Op]]]
 
@@ -25,8 +27,9 @@ Missed = Iterator[tuple[Op, list[Op]]]
 class Staleness:
     """What the reads of a history missed.
 
-    acknowledged: the writes that succeeded. missed: for each answered read, the writes that it missed. final: the final
-    reads of each key. lost: the lost writes. stale: for each stale read, the first write that makes it so.
+    acknowledged: the writes that succeeded. missed: for each answered read, the writes that it
+    missed. final: the final reads of each key. lost: the lost writes. stale: for each stale read,
+    the first write that makes it so.
     """
 
     def __init__(self, history: History):
@@ -34,35 +37,54 @@ class Staleness:
         for op in history:
             if op.type != "fail" and op.result is not False:  # False: a cas that changed nothing
                 by_key.setdefault(op.key, []).append(op)
-        self.acknowledged = [op for op in history if op.f in WRITES and op.type == "ok" and op.result is not False]
+        self.acknowledged = [
+            op for op in history if op.f in WRITES and op.type == "ok" and op.result is not False
+        ]
         self.missed: dict[Op, list[Op]] = {}
         self.final: dict[Any, list[Op]] = {}
         quiet = max(map(_end, self.acknowledged), default=-1)
-        partitions = [(fault.start, fault.end or inf) for fault in history.faults if fault.kind == "partition"]
+        partitions = [
+            (fault.start, fault.end or inf) for fault in history.faults if fault.kind == "partition"
+        ]
         for key, ops in by_key.items():
-            reads, writes = [op for op in ops if op.f in READS and op.type == "ok"], [o for o in ops if o.f in WRITES]
+            reads = [op for op in ops if op.f in READS and op.type == "ok"]
+            writes = [o for o in ops if o.f in WRITES]
             if any(op.f not in (*READS, *WRITES, "contains") for op in ops):
-                self.missed |= {read: [] for read in reads}  # the effect of such an operation is not known
+                # the effect of such an operation is not known
+                self.missed |= {read: [] for read in reads}
             elif any(op.f in ADDITIONS for op in writes):
                 self.missed.update(_missed_additions(writes, reads))
             else:
                 self.missed.update(_missed_overwrites(writes, reads, history.initial_value(key)))
-            late = [op for op in reads if op.invoked > quiet and not any(a < op.invoked < b for a, b in partitions)]
+            late = [
+                op
+                for op in reads
+                if op.invoked > quiet and not any(a < op.invoked < b for a, b in partitions)
+            ]
             self.final[key] = list({read.process: read for read in late}.values())
         self.lost = self._lost(bool(history.faults))
         lost = set(self.lost)
-        firsts = ((read, next((w for w in self.missed.get(read, ()) if w not in lost), None)) for read in history)
+        firsts = (
+            (read, next((w for w in self.missed.get(read, ()) if w not in lost), None))
+            for read in history
+        )
         self.stale = {read: write for read, write in firsts if write is not None}
 
     def _lost(self, faults: bool) -> list[Op]:
-        """Unless a later write has survived, a missed write may be merely late. It is taken to be, if all its final
-        readers have lagged before, or if it is a register's and there was no fault."""
-        lagged, before = set(), dict[Any, list[Op]]()
+        """Unless a later write has survived, a missed write may be merely late.
+
+        It is taken to be, if all its final readers have lagged before, or if it is a register's and
+        there was no fault.
+        """
+        lagged = set()
+        before: dict[Any, list[Op]] = {}
         for read, writes in self.missed.items():
             if not set(before.get((read.process, read.key), ())) <= set(writes):
                 lagged.add(read.process)
             before[read.process, read.key] = writes
-        misses = Counter(write for reads in self.final.values() for read in reads for write in self.missed[read])
+        misses = Counter(
+            write for reads in self.final.values() for read in reads for write in self.missed[read]
+        )
         checked = [write for write in self.acknowledged if self.final[write.key]]
         newest = max((write.invoked for write in checked if not misses[write]), default=-1)
 
@@ -70,19 +92,26 @@ class Staleness:
             lagging = all(read.process in lagged for read in self.final[write.key])
             return _end(write) > newest and (lagging or not (faults or write.f in ADDITIONS))
 
-        return [write for write in checked if misses[write] == len(self.final[write.key]) and not may_be_late(write)]
+        return [
+            write
+            for write in checked
+            if misses[write] == len(self.final[write.key]) and not may_be_late(write)
+        ]
 
 
 def lost_writes(history: History) -> list[Op]:
     """The acknowledged writes in `history` that all final reads miss, in order of invocation.
 
-    Only reads that begin after the last acknowledged write can show a loss, so end a workload with one for each key.
+    Only reads that begin after the last acknowledged write can show a loss, so end a workload with
+    one for each key.
     """
     return Staleness(history).lost
 
 
 def stale_reads(history: History) -> list[Op]:
-    """The reads in `history`, in order, that miss a write which had taken effect before they began and is not lost."""
+    """The reads in `history`, in order, that miss a write which had taken effect before they began
+    and is not lost.
+    """
     return list(Staleness(history).stale)
 
 
@@ -91,20 +120,30 @@ def _end(op: Op) -> float:
 
 
 def _missed_additions(writes: list[Op], reads: list[Op]) -> Missed:
-    """Sets, lists and strings: a read misses what it does not contain, unless that may have been removed."""
-    additions, others = [op for op in writes if op.f in ADDITIONS], [op for op in writes if op.f not in ADDITIONS]
+    """Sets, lists and strings: a read misses what it does not contain, unless that may have been
+    removed.
+    """
+    additions = [op for op in writes if op.f in ADDITIONS]
+    others = [op for op in writes if op.f not in ADDITIONS]
     times = Counter(op.value for op in additions)
     seen: dict[Any, float] = {}
     for read in sorted(reads, key=_end, reverse=True):
-        seen |= dict.fromkeys(read.result if isinstance(read.result, tuple | frozenset) else (), _end(read))
+        seen |= dict.fromkeys(
+            read.result if isinstance(read.result, tuple | frozenset) else (), _end(read)
+        )
     spans = []  # from when, and until when, each addition has to be visible
     for op in additions:
-        undoing = (o for o in others if _end(o) > op.invoked and (o.f not in ("remove", "delete") or _removes(o, op)))
+        undoing = (
+            o
+            for o in others
+            if _end(o) > op.invoked and (o.f not in ("remove", "delete") or _removes(o, op))
+        )
         shown = seen.get(op.value, inf) if times[op.value] == 1 and not others else inf
         since = min(_end(op), shown if shown > op.invoked else inf)
         spans.append((op, since, min((other.invoked for other in undoing), default=inf)))
     for read in reads:
-        got, end = () if read.result is None else read.result, _end(read)
+        got = () if read.result is None else read.result
+        end = _end(read)
         due = [op for op, since, until in spans if since < read.invoked and end < until]
         if isinstance(got, tuple | frozenset):
             elements = set(got)
@@ -118,7 +157,9 @@ def _removes(removal: Op, addition: Op) -> bool:
 
 
 def _missed_overwrites(writes: list[Op], reads: list[Op], initial: Any) -> Missed:
-    """Registers: a read misses the writes that began after every possible source of its value had taken effect."""
+    """Registers: a read misses the writes that began after every possible source of its value had
+    taken effect.
+    """
     sources: dict[Any, list[Op]] = {}
     for op in writes:
         value = op.value[-1] if op.f == "cas" and isinstance(op.value, tuple) else op.value

@@ -10,15 +10,17 @@ from labkit.check.operation import UNKNOWN as NOBODY_KNOWS
 from labkit.check.operation import thaw
 from labkit.display import STYLE, Displayable
 
-HOLDS, VIOLATED, UNKNOWN = "holds", "violated", "unknown"
+HOLDS = "holds"
+VIOLATED = "violated"
+UNKNOWN = "unknown"
 
 
 @dataclass(frozen=True)
 class Verdict(Displayable):
     """Whether a history satisfies a consistency model. A verdict is true if and only if it does.
 
-    `outcome` is "holds", "violated", or "unknown" (steps or memory ran out, or the history is ambiguous). `why`
-    explains it.
+    `outcome` is "holds", "violated", or "unknown" (steps or memory ran out, or the history is
+    ambiguous). `why` explains it.
     """
 
     consistency: str
@@ -59,7 +61,14 @@ SIGNS = {HOLDS: "✓", VIOLATED: "✗", UNKNOWN: "?"}
 def describe(op: Any) -> dict[str, Any]:
     """An operation as JSON data."""
     return {
-        "process": op.process, "f": op.f, "key": thaw(op.key), "value": thaw(op.value), "type": op.type,
+        "process": op.process,
+        "f": op.f,
+        "key": thaw(op.key),
+        "value": thaw(op.value),
+        "type": op.type,
         "result": None if op.result is NOBODY_KNOWS else thaw(op.result),
-        "invoked": op.invoked, "completed": op.completed, "time": op.time, "end": op.end,
-    }  # fmt: skip
+        "invoked": op.invoked,
+        "completed": op.completed,
+        "time": op.time,
+        "end": op.end,
+    }

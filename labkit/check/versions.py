@@ -1,8 +1,10 @@
-"""What transactions wrote, which of their writes was read by whom, and in which order the versions of a key came.
+"""What transactions wrote, which of their writes was read by whom, and in which order the versions
+of a key came.
 
-Two workloads tell enough (Kingsbury and Alvaro, "Elle", VLDB 2020): with *list-append* each read of a key shows the
-order of all appends before it; with *rw-register* only a part of the order is known: the initial version comes first,
-and within a transaction what was read comes before what is then written. Each value is written to a key once.
+Two workloads tell enough (Kingsbury and Alvaro, "Elle", VLDB 2020): with *list-append* each read of
+a key shows the order of all appends before it; with *rw-register* only a part of the order is
+known: the initial version comes first, and within a transaction what was read comes before what is
+then written. Each value is written to a key once.
 """
 
 from __future__ import annotations
@@ -22,7 +24,9 @@ from labkit.errors import LabkitError
 
 @dataclass(eq=False)
 class Txn:
-    """One transaction: `name` such as "T3", in order of invocation; `committed` is None while nobody knows."""
+    """One transaction: `name` such as "T3", in order of invocation; `committed` is None while
+    nobody knows.
+    """
 
     number: int
     op: Op
@@ -45,10 +49,11 @@ class Txn:
 class VersionHistory:
     """What is known of a history of transactions.
 
-    writer: who wrote each (key, value). reads: what each transaction read that it had not itself written, as (reader,
-    key, version), where a version is the value last written. after: for each key, the versions known to follow each
-    version directly. anomalies: what can be told without a cycle. complete: whether the order of the versions is known.
-    rereads: like `reads`, where a register had changed since the first read. initial: each key's initial value, if any.
+    writer: who wrote each (key, value). reads: what each transaction read that it had not itself
+    written, as (reader, key, version), where a version is the value last written. after: for each
+    key, the versions known to follow each version directly. anomalies: what can be told without a
+    cycle. complete: whether the order of the versions is known. rereads: like `reads`, where a
+    register had changed since the first read. initial: each key's initial value, if any.
     """
 
     txns: list[Txn]
@@ -63,7 +68,9 @@ class VersionHistory:
     reported: set[tuple[Any, ...]] = field(default_factory=set)
 
     def initial_versions(self, key: Any, lists: bool) -> tuple[Any, ...]:
-        """The versions of a key that precede all transactions: the elements of its initial list, or its value."""
+        """The versions of a key that precede all transactions: the elements of its initial list, or
+        its value.
+        """
         return self.initial.get(key, ()) if lists else (self.initial.get(key),)
 
     def first(self, key: Any) -> Any:
@@ -75,7 +82,11 @@ class VersionHistory:
         shown = {(key, value) for (_, key, _), whole in self.lists.items() for value in whole}
         shown |= {(key, version) for _, key, version in self.reads}
         seen = {self.writer[write].number for write in shown if write in self.writer}
-        return {txn.number for txn in self.txns if txn.committed or (txn.committed is None and txn.number in seen)}
+        return {
+            txn.number
+            for txn in self.txns
+            if txn.committed or (txn.committed is None and txn.number in seen)
+        }
 
     def report(self, name: str, known_as: str, words: str, *txns: Txn) -> None:
         names = tuple(dict.fromkeys(txn.name for txn in txns))
@@ -89,12 +100,16 @@ def transactions_of(operations: Iterable[Op], place: Callable[[int], str]) -> li
     txns = []
     for number, op in enumerate(operations, 1):
         if op.f != "txn":
-            raise LabkitError(f'{place(op.invoked)}: {op} is not a transaction: its "f" is {op.f!r}, not "txn"')
+            raise LabkitError(
+                f'{place(op.invoked)}: {op} is not a transaction: its "f" is {op.f!r}, not "txn"'
+            )
         done = op.result if op.type == "ok" and isinstance(op.result, tuple) else op.value
         steps = [(f, key, value) for f, key, value in done or ()]
         asked = [(f, key, None if f == "r" else value) for f, key, value in op.value or ()]
         if asked and [(f, key, None if f == "r" else value) for f, key, value in steps] != asked:
-            raise LabkitError(f"{place(op.invoked)}: the completion, {op}, does not match the invocation")
+            raise LabkitError(
+                f"{place(op.invoked)}: the completion, {op}, does not match the invocation"
+            )
         txns.append(Txn(number, op, {"ok": True, "fail": False, "info": None}[op.type], steps))
     return txns
 
@@ -107,7 +122,10 @@ def gather(history: History, model: str, linearizable_keys: bool = False) -> Ver
     for key in dict.fromkeys([*listed, *(key for txn in facts.txns for _, key, _ in txn.steps)]):
         if (initial := history.initial_value(key)) is not None:
             if lists and not isinstance(initial, tuple):
-                raise LabkitError(f"the initial value of {show(key)} is {show(initial)}, but list-append needs a list")
+                raise LabkitError(
+                    f"the initial value of {show(key)} is {show(initial)}, but list-append needs "
+                    "a list"
+                )
             facts.initial[key] = initial
     for txn in facts.txns:
         if wrong := _register_writes(txn, facts, model):
@@ -133,15 +151,21 @@ def _register_writes(txn: Txn, facts: VersionHistory, model: str) -> str:
             return f"{txn}: {f!r} is not allowed in a {model} history"
         if f == "r":
             if lists and not isinstance(value, tuple | None):
-                return f"{txn} read {show(value)}: in a list-append history a read must return a list"
+                return (
+                    f"{txn} read {show(value)}: in a list-append history a read must return a list"
+                )
             continue
         if value is None or value in facts.initial_versions(key, lists):
             what = "null" if value is None else f"the initial value, {show(value)},"
-            return f"{txn} writes {what} to {show(key)}, which no read could tell from no write; write another value"
+            return (
+                f"{txn} writes {what} to {show(key)}, which no read could tell from no write; "
+                "write another value"
+            )
         if (key, value) in facts.writer:
             return (
-                f"{facts.writer[key, value].name} and {txn.name} both write {show(value)} to {show(key)}: the order "
-                "can be inferred only if each value is written to a key at most once"
+                f"{facts.writer[key, value].name} and {txn.name} both write {show(value)} to "
+                f"{show(key)}: the order can be inferred only if each value is written to a key "
+                "at most once"
             )
         facts.writer[key, value] = txn
     return ""
@@ -161,7 +185,10 @@ def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
         mine = own.get(key, ())
         if (key in known and got != known[key]) or got[len(got) - len(mine) :] != mine:
             wanted = f"{show(known[key])}" if key in known else f"a list that ends in {show(mine)}"
-            words = f"{txn.name} read {show(key)} = {show(got)}, but after its own earlier steps it should be {wanted}"
+            words = (
+                f"{txn.name} read {show(key)} = {show(got)}, but after its own earlier steps it "
+                f"should be {wanted}"
+            )
             if got[len(got) - len(mine) :] != mine:
                 facts.report("internal", "internal inconsistency", words, txn)
                 mine = ()
@@ -172,20 +199,24 @@ def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
         known[key] = got
         if len(set(got)) < len(got):
             twice = next(item for item in got if got.count(item) > 1)
-            words = f"{txn.name} read {show(key)} = {show(got)}, which contains {show(twice)} more than once"
+            words = (
+                f"{txn.name} read {show(key)} = {show(got)}, which contains {show(twice)} more "
+                "than once"
+            )
             facts.report("duplicate elements", "", words, txn)
             continue
         theirs = got[: len(got) - len(mine)]
         if early := [item for item in theirs if facts.writer.get((key, item)) is txn]:
             if early[0] not in own.get(key, ()):
                 words = (
-                    f"{txn.name} read {show(key)} = {show(got)}, which contains its own {show(early[0])} before it "
-                    "was appended"
+                    f"{txn.name} read {show(key)} = {show(got)}, which contains its own "
+                    f"{show(early[0])} before it was appended"
                 )
                 facts.report("future read", "", words, txn)
             else:
                 words = (
-                    f"{txn.name} read {show(key)} = {show(got)}, with its own {show(early[0])} in the wrong position"
+                    f"{txn.name} read {show(key)} = {show(got)}, with its own {show(early[0])} in "
+                    "the wrong position"
                 )
                 facts.report("internal", "internal inconsistency", words, txn)
             continue
@@ -196,9 +227,14 @@ def _internal_lists(txn: Txn, facts: VersionHistory) -> None:
 
 
 def _report_reread(facts: VersionHistory, txn: Txn, key: Any, before: Any, after: Any) -> None:
-    """A transaction read two values of a key that it had not written. An absent row that appears is a phantom."""
+    """A transaction read two values of a key that it had not written.
+
+    An absent row that appears is a phantom.
+    """
     words = f"{txn.name} read {show(key)} = {show(before)}, and then {show(key)} = {show(after)}"
-    facts.report("internal", "phantom" if before in (None, ()) else "non-repeatable read", words, txn)
+    facts.report(
+        "internal", "phantom" if before in (None, ()) else "non-repeatable read", words, txn
+    )
 
 
 def _internal_registers(txn: Txn, facts: VersionHistory) -> None:
@@ -214,8 +250,8 @@ def _internal_registers(txn: Txn, facts: VersionHistory) -> None:
             facts.rereads.append((txn, key, value))
         elif key in now and now[key] != value:
             words = (
-                f"{txn.name} read {show(key)} = {show(value)}, but after its own earlier steps it should be "
-                f"{show(now[key])}"
+                f"{txn.name} read {show(key)} = {show(value)}, but after its own earlier steps it "
+                f"should be {show(now[key])}"
             )
             facts.report("internal", "internal inconsistency", words, txn)
         elif key not in own and facts.writer.get((key, value)) is txn:
@@ -227,7 +263,9 @@ def _internal_registers(txn: Txn, facts: VersionHistory) -> None:
 
 
 def _order_lists(facts: VersionHistory) -> None:
-    """The longest list of each key is the order of its versions; the others have to be its beginnings."""
+    """The longest list of each key is the order of its versions; the others have to be its
+    beginnings.
+    """
     longest: dict[Any, tuple[tuple[Any, ...], Txn]] = {}
     seen: dict[Any, list[tuple[tuple[Any, ...], Txn]]] = {}
     torn: set[Any] = set()  # keys whose reads agree on no order
@@ -240,8 +278,13 @@ def _order_lists(facts: VersionHistory) -> None:
     for key, (order, by) in longest.items():
         for value, txn in seen[key]:
             if order[: len(value)] != value:
-                words = f"{by.name} read {show(key)} = {show(order)}, and {txn.name} read {show(value)}: "
-                facts.report("incompatible order", "", f"{words}neither is a prefix of the other", by, txn)
+                words = (
+                    f"{by.name} read {show(key)} = {show(order)}, and {txn.name} read "
+                    f"{show(value)}: "
+                )
+                facts.report(
+                    "incompatible order", "", f"{words}neither is a prefix of the other", by, txn
+                )
                 torn.add(key)
     committed: dict[Any, list[Any]] = {}
     effective = facts.took_effect()
@@ -254,7 +297,8 @@ def _order_lists(facts: VersionHistory) -> None:
         order = max(longest[key][0] if key in longest else (), facts.initial.get(key, ()), key=len)
         chain: list[Any] = [None, *order]
         follows: dict[Any, list[Any]] = {a: [b] for a, b in itertools.pairwise(chain)}
-        follows.setdefault(chain[-1], []).extend(committed.get(key, ()))  # committed, and not in the longest read
+        # committed, and not in the longest read
+        follows.setdefault(chain[-1], []).extend(committed.get(key, ()))
         facts.after[key] = follows
         _dirty_updates(facts, key, order)
 
@@ -268,7 +312,9 @@ def _dirty_updates(facts: VersionHistory, key: Any, order: tuple[Any, ...]) -> N
             dirty = (writer, value)
         elif writer and writer.committed:
             if dirty:
-                words = f"{writer.name} appended {show(value)} to {show(key)} after {show(dirty[1])}"
+                words = (
+                    f"{writer.name} appended {show(value)} to {show(key)} after {show(dirty[1])}"
+                )
                 facts.report(
                     "dirty update",
                     "",
@@ -280,7 +326,9 @@ def _dirty_updates(facts: VersionHistory, key: Any, order: tuple[Any, ...]) -> N
 
 
 def _order_registers(facts: VersionHistory) -> None:
-    """The initial version comes first; and what a transaction read, or wrote, comes before what it then writes."""
+    """The initial version comes first; and what a transaction read, or wrote, comes before what it
+    then writes.
+    """
     effective = facts.took_effect()
     for (key, value), txn in facts.writer.items():
         if txn.number in effective:
@@ -295,16 +343,27 @@ def _order_registers(facts: VersionHistory) -> None:
             elif txn.committed:
                 now[key] = value
     for key, follows in facts.after.items():
-        graph = nx.DiGraph(((a,), (b,)) for a, later in follows.items() for b in later)  # null can be no node
+        # null can be no node
+        graph = nx.DiGraph(((a,), (b,)) for a, later in follows.items() for b in later)
         if not nx.is_directed_acyclic_graph(graph):
             cycle = [a for (a,), _ in nx.find_cycle(graph)]
-            words = f"the versions of {show(key)} form a cycle: {' < '.join(show(v) for v in [*cycle, cycle[0]])}"
-            facts.report("cyclic versions", "", words, *filter(None, (facts.writer.get((key, v)) for v in cycle)))
+            words = (
+                f"the versions of {show(key)} form a cycle: "
+                f"{' < '.join(show(v) for v in [*cycle, cycle[0]])}"
+            )
+            facts.report(
+                "cyclic versions",
+                "",
+                words,
+                *filter(None, (facts.writer.get((key, v)) for v in cycle)),
+            )
             facts.after[key] = {}
 
 
 def _order_by_time(facts: VersionHistory) -> None:
-    """If each key is linearizable, a version written before another transaction began is older than what that wrote."""
+    """If each key is linearizable, a version written before another transaction began is older than
+    what that wrote.
+    """
     by_key: dict[Any, list[tuple[Txn, Any]]] = {}
     for (key, value), txn in facts.writer.items():
         if txn.committed:
@@ -312,7 +371,11 @@ def _order_by_time(facts: VersionHistory) -> None:
     for key, writes in by_key.items():
         for first, old in writes:
             for second, new in writes:
-                if first is not second and first.op.completed is not None and first.op.completed < second.op.invoked:
+                if (
+                    first is not second
+                    and first.op.completed is not None
+                    and first.op.completed < second.op.invoked
+                ):
                     _precedes(facts, key, old, new)
 
 
@@ -328,20 +391,30 @@ def _read_anomalies(facts: VersionHistory) -> None:
     for reader, key, version in [*facts.reads, *facts.rereads]:
         whole = facts.lists.get((reader.number, key, version))
         shown = show(whole if whole is not None else version)
-        values, initial = (version,) if whole is None else whole, facts.initial_versions(key, whole is not None)
+        values = (version,) if whole is None else whole
+        initial = facts.initial_versions(key, whole is not None)
         if values[: len(initial)] == initial:
             values = values[len(initial) :]
         elif whole is not None or version is None:
-            words = f"{reader.name} read {show(key)} = {shown}, but its initial value is {show(facts.initial[key])}"
+            words = (
+                f"{reader.name} read {show(key)} = {shown}, but its initial value is "
+                f"{show(facts.initial[key])}"
+            )
             facts.report("garbage read", "", words, reader)
             continue
         for value in values:
             writer = facts.writer.get((key, value))
             if writer is None:
-                words = f"{reader.name} read {show(key)} = {shown}, but no transaction wrote {show(value)}"
+                words = (
+                    f"{reader.name} read {show(key)} = {shown}, but no transaction wrote "
+                    f"{show(value)}"
+                )
                 facts.report("garbage read", "", words, reader)
             elif writer.committed is False:
-                words = f"{reader.name} read {show(key)} = {shown}, although {writer.name}, which wrote {show(value)}, "
+                words = (
+                    f"{reader.name} read {show(key)} = {shown}, although {writer.name}, which "
+                    f"wrote {show(value)}, "
+                )
                 facts.report("G1a", "aborted read", f"{words}aborted", writer, reader)
         writer = facts.writer.get((key, version))
         if writer and writer is not reader and last[writer.number, key] != version:
@@ -359,25 +432,38 @@ def _lost_updates(facts: VersionHistory) -> None:
         other = first.setdefault((key, version), txn)
         if other is not txn:
             whole = facts.lists.get((txn.number, key, version), version)
-            words = f"{other.name} and {txn.name} both read {show(key)} = {show(whole)}, and both wrote {show(key)}"
+            words = (
+                f"{other.name} and {txn.name} both read {show(key)} = {show(whole)}, and both "
+                f"wrote {show(key)}"
+            )
             facts.report("lost update", "", words, other, txn)
 
 
 def _fractured_reads(facts: VersionHistory) -> None:
-    """Two transactions wrote the same two registers, and a third read one register from each (Bailis and others 2014,
-    "Scalable atomic visibility with RAMP transactions"). No snapshot looks like that, whichever of them came first."""
+    """Two transactions wrote the same two registers, and a third read one register from each
+    (Bailis and others 2014, "Scalable atomic visibility with RAMP transactions").
+
+    No snapshot looks like that, whichever of them came first.
+    """
     keys = {txn: {key for key, _ in txn.writes()} for txn in facts.txns}
     for reader, group in itertools.groupby(facts.reads, key=lambda read: read[0]):
-        sources = [(key, value, facts.writer[key, value]) for _, key, value in group if (key, value) in facts.writer]
+        sources = [
+            (key, value, facts.writer[key, value])
+            for _, key, value in group
+            if (key, value) in facts.writer
+        ]
         for (x, a, one), (y, b, two) in itertools.combinations(sources, 2):
-            if one is two or not (one.committed and two.committed and {x, y} <= keys[one] & keys[two]):
+            if one is two or not (
+                one.committed and two.committed and {x, y} <= keys[one] & keys[two]
+            ):
                 continue
             first, last = sorted((one.op, two.op), key=lambda op: op.completed or 0)
             name = "observed transaction vanishes" if last is one.op else "read skew"
             if last.invoked < (first.completed or 0) and (last.completed or 0) < reader.op.invoked:
                 name = "dirty write"  # they overlapped, and left this mixture behind
             words = (
-                f"{one.name} and {two.name} both wrote {show(x)} and {show(y)}, but {reader.name} read {show(x)} = "
-                f"{show(a)} from {one.name}, and then {show(y)} = {show(b)} from {two.name}"
+                f"{one.name} and {two.name} both wrote {show(x)} and {show(y)}, but {reader.name} "
+                f"read {show(x)} = {show(a)} from {one.name}, and then {show(y)} = {show(b)} from "
+                f"{two.name}"
             )
             facts.report("fractured read", name, words, one, two, reader)

@@ -1,4 +1,6 @@
-"""Per-process views: the operations that each process must order, and the constraints on that order."""
+"""Per-process views: the operations that each process must order, and the constraints on that
+order.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +20,13 @@ SHRINKING = 5_000_000  # steps for making a core small
 class Views:
     """The operations of a history, and what is known of who saw what.
 
-    `sources[op]` are the updates whose values an operation shows, none if it shows the initial state; `unclear` are the
-    operations of which that is not known.
+    `sources[op]` are the updates whose values an operation shows, none if it shows the initial
+    state; `unclear` are the operations of which that is not known.
     """
 
     def __init__(self, operations: list[Op], model: Any):
-        self.operations, self.model = operations, model
+        self.operations = operations
+        self.model = model
         reads = getattr(model, "reads", ())
         never = getattr(model, "never_changes", lambda op: op.f in reads)
         self.is_read = {op: op.f in reads or (op.type == "ok" and never(op)) for op in operations}
@@ -49,15 +52,22 @@ class Views:
     def of(self, consistency: str) -> Iterator[tuple[Any, list[Op]]]:
         """The views that a model asks about: (process, its operations), of which None is everybody."""
         if consistency in ("linearizable", "sequential"):
-            yield None, [op for op in self.operations if op.completed is not None or not self.is_read[op]]
+            yield (
+                None,
+                [op for op in self.operations if op.completed is not None or not self.is_read[op]],
+            )
             return
         for process in self.processes:
-            mine = [op for op in self.operations if op.process == process and op.completed is not None]
+            mine = [
+                op for op in self.operations if op.process == process and op.completed is not None
+            ]
             own = set(mine)
             others = [op for op in self.operations if not self.is_read[op] and op not in own]
             yield process, sorted([*mine, *others], key=lambda op: op.invoked)
 
-    def explained(self, view: list[Op], consistency: str, process: Any, budget: Budget) -> bool | None:
+    def explained(
+        self, view: list[Op], consistency: str, process: Any, budget: Budget
+    ) -> bool | None:
         """Whether the operations of a view have an order; None if the budget is used up first."""
         ops = sorted(view, key=lambda op: (op.completed is None, op.completed or op.invoked))
         number = {op: n for n, op in enumerate(ops)}
@@ -69,7 +79,9 @@ class Views:
         if implied is None:
             return False
         if process is not None and len(seen) + sum(op.f in OVERWRITE for op in ops) == len(ops):
-            return True  # reads in a row: before each place what must precede it, its own write the last of its key
+            # reads in a row: before each place what must precede it, its own write the last of its
+            # key
+            return True
         model = self.model
         argument = getattr(model, "argument", lambda op: op.value)
         partition = getattr(model, "partition", lambda op: op.key)
@@ -88,13 +100,19 @@ class Views:
             return (*state[:which], new, *state[which + 1 :])
 
         return explain(
-            len(ops), implied, step, (start_of(model),) * len(objects), budget=budget,
+            len(ops),
+            implied,
+            step,
+            (start_of(model),) * len(objects),
+            budget=budget,
             reads=[self.is_read[op] for op in ops],
             optional=[hide or op.completed is None for hide, op in zip(hidden, ops, strict=True)],
-        ).found  # fmt: skip
+        ).found
 
     def _seen(self, number: dict[Op, int]) -> list[tuple[int, int | None, int]]:
-        """The reads of registers in a view: (the read, the write that it shows or None, the bits of all the writes)."""
+        """The reads of registers in a view: (the read, the write that it shows or None, the bits of
+        all the writes).
+        """
         masks: dict[Any, int] = {}
         other: set[Any] = set()
         for op, n in number.items():
@@ -107,24 +125,39 @@ class Views:
         seen: list[tuple[int, int | None, int]] = []
         for op, n in number.items():
             sources = self.sources.get(op, [])
-            known = self.is_read[op] and op.completed is not None and op not in self.unclear and len(sources) < 2
+            known = (
+                self.is_read[op]
+                and op.completed is not None
+                and op not in self.unclear
+                and len(sources) < 2
+            )
             if known and op.key not in other and all(source in number for source in sources):
                 seen.append((n, number[sources[0]] if sources else None, masks.get(op.key, 0)))
         return seen
 
     def _edges(self, ops: list[Op], consistency: str, process: Any) -> list[tuple[Op, Op]]:
-        """What must come before what. An operation without a known outcome comes after what its process did before,
-        but before nothing that it did then."""
+        """What must come before what.
+
+        An operation without a known outcome comes after what its process did before, but before
+        nothing that it did then.
+        """
         edges: list[tuple[Op, Op]] = []
         if consistency == "linearizable":
-            return [(a, b) for a in ops for b in ops if a.completed is not None and a.completed < b.invoked]
+            return [
+                (a, b)
+                for a in ops
+                for b in ops
+                if a.completed is not None and a.completed < b.invoked
+            ]
         for one in dict.fromkeys(op.process for op in ops):
             mine = sorted((op for op in ops if op.process == one), key=lambda op: op.invoked)
             edges += _chain([op for op in mine if op.completed is not None], mine)
         return edges + self._causes(set(ops)) if consistency == "causal" else edges
 
     def _causes(self, ops: set[Op]) -> list[tuple[Op, Op]]:
-        """Updates before what was done by those who saw them, also where the one who saw is not in the view."""
+        """Updates before what was done by those who saw them, also where the one who saw is not in
+        the view.
+        """
         edges: list[tuple[Op, Op]] = []
         for process in self.processes:
             seen: dict[Op, None] = {}  # those that are not implied by an operation before
@@ -146,7 +179,8 @@ class Views:
         core = self.operations
         size = max(len(core) // 2, 1)
         while True:
-            start, whole = 0, len(core)
+            start = 0
+            whole = len(core)
             while start < len(core) and budget.left > 0:
                 gone = self._with_readers(core[start : start + size], core)
                 rest = [op for op in core if op not in gone]
@@ -200,7 +234,9 @@ def _put(op: Op) -> Any:
 
 
 def _hides(op: Op, is_read: bool) -> bool:
-    """Whether an operation has seen something of its object's state, but does not show which updates that were."""
+    """Whether an operation has seen something of its object's state, but does not show which
+    updates that were.
+    """
     if op.f == "cas" or op.f == "dequeue":
         return op.result is False or op.result is None
     return op.f in ("acquire", "release") or (is_read and op.f not in ("read", "get", "peek"))

@@ -12,12 +12,18 @@ Commands = dict[str, tuple[str, str]]  # name: (where the click command is, its 
 
 COMMANDS: Commands = {
     "audit": ("labkit.cli.audit:command", "Test labs with correct solutions, mutants and cheats."),
-    "call": ("labkit.cli.transport:call", "Send a request to a node in another process, and print the reply."),
+    "call": (
+        "labkit.cli.transport:call",
+        "Send a request to a node in another process, and print the reply.",
+    ),
     "certificates": ("labkit.cli.transport:certificates", "Create TLS certificates for nodes."),
     "check": ("labkit.cli.check:check", "Check a history: linearizable, serializable, causal, ..."),
     "course": ("labkit.cli.course:course", "Start a course, empty or as a copy of another."),
     "defence": ("labkit.cli.defence:defence", "Mark the answers that students gave in class."),
-    "doctor": ("labkit.cli:doctor_command", "Check the installation, and say how to fix what is missing."),
+    "doctor": (
+        "labkit.cli:doctor_command",
+        "Check the installation, and say how to fix what is missing.",
+    ),
     "explore": ("labkit.cli.explore:explore", "Search for a run that violates a property."),
     "export": ("labkit.cli.export:export", "Package a lab for Gradescope."),
     "grade": ("labkit.cli.grade:grade", "Grade a class, from the LMS's download to its upload."),
@@ -26,16 +32,31 @@ COMMANDS: Commands = {
         "labkit.cli.load_test:load_test",
         "Run a service as real processes, under load, and kill its servers.",
     ),
-    "maelstrom": ("labkit.cli:maelstrom", "Test node programs in any language, or run as a Maelstrom node."),
+    "maelstrom": (
+        "labkit.cli:maelstrom",
+        "Test node programs in any language, or run as a Maelstrom node.",
+    ),
     "node": ("labkit.cli.transport:node", "Run one node in its own process, on a real network."),
-    "release": ("labkit.cli.course:release", "Generate the learners' notebooks, or a handout for a class."),
+    "release": (
+        "labkit.cli.course:release",
+        "Generate the learners' notebooks, or a handout for a class.",
+    ),
     "site": ("labkit.cli.site:site", "Build the course as a static site: a book, and JupyterLite."),
-    "start": ("labkit.cli.start:start", "Copy the course into your own folder, and open it in JupyterLab."),
+    "start": (
+        "labkit.cli.start:start",
+        "Copy the course into your own folder, and open it in JupyterLab.",
+    ),
     "trace": ("labkit.cli.trace:trace", "Inspect a recorded run, or export it as an HTML page."),
 }
 MAELSTROM: Commands = {
-    "serve": ("labkit.maelstrom.serve:serve", "Run a labkit node as a Maelstrom node, on stdin and stdout."),
-    "test": ("labkit.maelstrom.command:test", "Test a node program, in any language, as Maelstrom does."),
+    "serve": (
+        "labkit.maelstrom.serve:serve",
+        "Run a labkit node as a Maelstrom node, on stdin and stdout.",
+    ),
+    "test": (
+        "labkit.maelstrom.command:test",
+        "Test a node program, in any language, as Maelstrom does.",
+    ),
 }
 
 
@@ -48,7 +69,9 @@ class LazyGroup(click.Group):
 
     def main(self, *arguments: Any, **options: Any) -> Any:  # type: ignore[override]
         # On Windows, piped output has a legacy encoding that lacks characters such as arrows.
-        if isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.encoding.lower().startswith("utf"):
+        if isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.encoding.lower().startswith(
+            "utf"
+        ):
             sys.stdout.reconfigure(errors="replace")
         return super().main(*arguments, **options)
 
@@ -79,17 +102,28 @@ def maelstrom() -> None:
 
 @click.command("doctor")
 @click.option("--json", "json_wanted", is_flag=True, help="Print the report as JSON.")
-@click.option("--determinism", "file", metavar="FILE", help="Run a .py or .ipynb file three times and compare.")
-@click.option("--seed", type=int, help="With --determinism: the seed of every cluster, overriding the file.")
-@click.option("--seconds", type=float, help="With --determinism: run every cluster until this virtual time.")
-def doctor_command(file: str | None, seed: int | None, seconds: float | None, **options: Any) -> None:
+@click.option(
+    "--determinism",
+    "file",
+    metavar="FILE",
+    help="Run a .py or .ipynb file three times and compare.",
+)
+@click.option(
+    "--seed", type=int, help="With --determinism: the seed of every cluster, overriding the file."
+)
+@click.option(
+    "--seconds", type=float, help="With --determinism: run every cluster until this virtual time."
+)
+def doctor_command(
+    file: str | None, seed: int | None, seconds: float | None, **options: Any
+) -> None:
     """Check the installation, and say how to fix what is missing.
 
     Exits with 0 if labkit can be used, else with 1.
 
-    With --determinism it examines a program instead: it runs the file in three processes, compares the traces of its
-    clusters, and says where they first differ, and why. Exits with 0 if they are the same, 1 if they differ, and 3 if
-    the file cannot be examined.
+    With --determinism it examines a program instead: it runs the file in three processes, compares
+    the traces of its clusters, and says where they first differ, and why. Exits with 0 if they are
+    the same, 1 if they differ, and 3 if the file cannot be examined.
     """
     if file is not None:
         from labkit.determinism.compare import main as compare

@@ -20,11 +20,21 @@ def course() -> None:
 
 @course.command("new")
 @click.argument("folder", metavar="DIR", type=click.Path(path_type=Path))
-@click.option("--from", "source", type=click.Path(path_type=Path), help="Copy this course, with its solutions.")
-@click.option("--stock", is_flag=True, help="Copy the course that comes with labkit, with its solutions.")
+@click.option(
+    "--from",
+    "source",
+    type=click.Path(path_type=Path),
+    help="Copy this course, with its solutions.",
+)
+@click.option(
+    "--stock", is_flag=True, help="Copy the course that comes with labkit, with its solutions."
+)
 @reporting_errors()
 def new_course(folder: Path, source: Path | None, stock: bool) -> None:
-    """Start a course in DIR: an empty one, or a copy of an existing one. No existing file is overwritten."""
+    """Start a course in DIR: an empty one, or a copy of an existing one.
+
+    No existing file is overwritten.
+    """
     if stock and source:
         raise LabkitError("--stock and --from each name a course to copy: give one of them")
     made = scaffold.new_course(folder, stock_folder() if stock else source)
@@ -40,10 +50,17 @@ def lab() -> None:
 @lab.command("new")
 @click.argument("name")
 @course_option
-@click.option("--unit", type=click.IntRange(0, 99), help="The number of its unit.  [default: the next free number]")
+@click.option(
+    "--unit",
+    type=click.IntRange(0, 99),
+    help="The number of its unit.  [default: the next free number]",
+)
 @reporting_errors()
 def new_lab(name: str, unit: int | None) -> None:
-    """Add a small working lab called NAME, to be rewritten into your own. No existing file is overwritten."""
+    """Add a small working lab called NAME, to be rewritten into your own.
+
+    No existing file is overwritten.
+    """
     made = scaffold.new_lab(current_course(), name, unit)
     click.echo(f"Added {name} to {current_course().file}.")
     click.echo(f"  Write the task and its solution in {made.solved}")
@@ -53,22 +70,39 @@ def new_lab(name: str, unit: int | None) -> None:
 
 @click.command()
 @course_option
-@click.option("--handout", "target", metavar="DIR", type=click.Path(path_type=Path), help="Build the students' folder.")
-@click.option("--week", type=click.IntRange(1), help="With --handout: only the units and labs up to this week.")
-@click.option("--self-study", is_flag=True, help="With --handout: include every answer that a later lab builds on.")
-@click.option("--check", is_flag=True, help="Write nothing; exit with 1 if a generated file is out of date.")
+@click.option(
+    "--handout",
+    "target",
+    metavar="DIR",
+    type=click.Path(path_type=Path),
+    help="Build the students' folder.",
+)
+@click.option(
+    "--week",
+    type=click.IntRange(1),
+    help="With --handout: only the units and labs up to this week.",
+)
+@click.option(
+    "--self-study",
+    is_flag=True,
+    help="With --handout: include every answer that a later lab builds on.",
+)
+@click.option(
+    "--check", is_flag=True, help="Write nothing; exit with 1 if a generated file is out of date."
+)
 @reporting_errors()
 def release(target: Path | None, week: int | None, self_study: bool, check: bool) -> None:
     """Generate the learners' notebooks from the solved ones in solutions/.
 
     With --handout, also build or update a folder for students, which contains no unreleased answer.
 
-    A file that someone has edited since it was generated is never overwritten: it is reported, and the exit status
-    is 1.
+    A file that someone has edited since it was generated is never overwritten: it is reported, and
+    the exit status is 1.
     """
     if target is None and (week or self_study):
         raise LabkitError("--week and --self-study describe a handout: add --handout DIR")
-    source, status = current_course(), 0
+    source = current_course()
+    status = 0
     if target is not None:
         changes = handout.write(source, target, week=week, self_study=self_study, dry_run=check)
         for warning in handout.warnings(source, week=week, self_study=self_study):
@@ -81,12 +115,20 @@ def _report(folder: Path, changes: Changes, check: bool) -> int:
     """Print what was done, or would be. Returns the exit status."""
     for path in changes.conflicts:
         advice = "Move it elsewhere or delete it, then run this command again"
-        click.echo(f"{folder / path} contains someone's changes, so it was left as it is. {advice}.", err=True)
+        click.echo(
+            f"{folder / path} contains someone's changes, so it was left as it is. {advice}.",
+            err=True,
+        )
     if not check:
-        click.echo(f"{folder}: {len(changes.written)} files written, {len(changes.removed)} removed")
+        click.echo(
+            f"{folder}: {len(changes.written)} files written, {len(changes.removed)} removed"
+        )
         return 1 if changes.conflicts else 0
     for path in (*changes.written, *changes.removed):
         click.echo(f"{folder / path} is out of date: run `labkit release`", err=True)
     for path in changes.edited:
-        click.echo(f"{folder / path} was edited after it was generated: make the change in solutions/", err=True)
+        click.echo(
+            f"{folder / path} was edited after it was generated: make the change in solutions/",
+            err=True,
+        )
     return 1 if any(changes) else 0

@@ -1,4 +1,6 @@
-"""`labkit defence`: marks the answers that students gave to `defend`, and records the marks in the gradebook."""
+"""`labkit defence`: marks the answers that students gave to `defend`, and records the marks in the
+gradebook.
+"""
 
 from pathlib import Path
 
@@ -24,23 +26,32 @@ from labkit.grade.workers import Isolation
 @click.argument("submissions", type=click.Path(path_type=Path))
 @click.argument("word")
 @out_option
-@click.option("--exercise", "--lab", help="The lab that was defended.  [default: the one that the notebooks name]")
+@click.option(
+    "--exercise",
+    "--lab",
+    help="The lab that was defended.  [default: the one that the notebooks name]",
+)
 @course_option
 @reporting_errors()
 def defence(submissions: Path, word: str, out: Path | None, exercise: str | None) -> None:
     """Mark the answers that students gave in class.
 
-    SUBMISSIONS is as for `labkit grade`; WORD is what you told the class, as in defend("my-lab", "tuesday"). The marks
-    go into the gradebook, beside those of the lab, and into defences.csv.
+    SUBMISSIONS is as for `labkit grade`; WORD is what you told the class, as in defend("my-lab",
+    "tuesday"). The marks go into the gradebook, beside those of the lab, and into defences.csv.
     """
     course = current_course()
-    collected, where = collect(submissions, course, exercise), Isolation().probe()
+    collected = collect(submissions, course, exercise)
+    where = Isolation().probe()
     with Gradebook(out or course.root / "grades") as book:
         book.identify([submission for submission, _ in collected])
         for submission, notebook in collected:
             marked = _marked(submission, notebook, normalize_word(word), where)
             book.record_defence(marked)
-            said = f"{marked.correct} of {marked.asked}" if marked.asked else f"not marked: {marked.message}"
+            said = (
+                f"{marked.correct} of {marked.asked}"
+                if marked.asked
+                else f"not marked: {marked.message}"
+            )
             click.echo("\t".join(CONTROL.sub(" ", text) for text in (submission.student, said)))
         for warning in write_reports(book, course)[1]:
             click.secho(f"WARNING: {warning}.", fg="red", err=True)

@@ -1,6 +1,8 @@
-"""`labkit doctor`: checks that everything labkit needs is installed, and prints the commands that fix what is not.
+"""`labkit doctor`: checks that everything labkit needs is installed, and prints the commands that
+fix what is not.
 
-Packages are imported only where they are checked, because the doctor is needed most when one is missing.
+Packages are imported only where they are checked, because the doctor is needed most when one is
+missing.
 """
 
 import ast
@@ -28,14 +30,18 @@ CHROMIUM_ELSEWHERE = [
     "/Applications/Chromium.app/Contents/MacOS/Chromium",
     "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
 ]
-CHROMIUM_ADVICE = {"darwin": "brew install --cask chromium", "linux": "sudo apt-get install chromium"}.get(
-    sys.platform, ""
-)
+CHROMIUM_ADVICE = {
+    "darwin": "brew install --cask chromium",
+    "linux": "sudo apt-get install chromium",
+}.get(sys.platform, "")
 
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """One line of the doctor's report. Only a "problem" keeps labkit from working; `command` is what fixes it."""
+    """One line of the doctor's report.
+
+    Only a "problem" keeps labkit from working; `command` is what fixes it.
+    """
 
     name: str
     status: Status
@@ -45,10 +51,20 @@ class Diagnosis:
 
 
 def examine() -> Iterator[Diagnosis]:
-    """Yield every finding, in the order of the report. Takes about two seconds: it starts a kernel."""
+    """Yield every finding, in the order of the report.
+
+    Takes about two seconds: it starts a kernel.
+    """
     yield check_python()
     yield from check_dependencies()
-    for check in (check_old_nest_asyncio, check_kernel, check_widgets, check_sandbox, check_engines, check_chromium):
+    for check in (
+        check_old_nest_asyncio,
+        check_kernel,
+        check_widgets,
+        check_sandbox,
+        check_engines,
+        check_chromium,
+    ):
         yield from _guarded(check)
 
 
@@ -73,14 +89,24 @@ def check_dependencies() -> Iterator[Diagnosis]:
     try:
         asked = importlib.metadata.requires("labkit-course") or []
     except importlib.metadata.PackageNotFoundError:
-        yield Diagnosis("labkit", "problem", "not installed", "run this in labkit's folder", pip_install("-e", "."))
+        yield Diagnosis(
+            "labkit",
+            "problem",
+            "not installed",
+            "run this in labkit's folder",
+            pip_install("-e", "."),
+        )
         return
     yield Diagnosis("labkit", "ok", importlib.metadata.version("labkit-course"), str(HOME))
     try:
         from packaging.requirements import Requirement
     except ImportError:
         yield Diagnosis(
-            "packaging", "problem", "not installed", "needed to check the other packages", pip_install("packaging")
+            "packaging",
+            "problem",
+            "not installed",
+            "needed to check the other packages",
+            pip_install("packaging"),
         )
         return
     for text in asked:
@@ -96,12 +122,20 @@ def check_dependencies() -> Iterator[Diagnosis]:
         if requirement.specifier.contains(version, prereleases=True):
             yield Diagnosis(requirement.name, "ok", version)
         else:
-            yield Diagnosis(requirement.name, "problem", version, f"needs {requirement.specifier}", pip_install(bare))
+            yield Diagnosis(
+                requirement.name,
+                "problem",
+                version,
+                f"needs {requirement.specifier}",
+                pip_install(bare),
+            )
 
 
 def check_old_nest_asyncio() -> Iterator[Diagnosis]:
     """Warn about the original nest_asyncio, with which ipykernel 7 skips cells under Run All."""
-    if importlib.util.find_spec("nest_asyncio") is None or _release(importlib.metadata.version("ipykernel")) < (7,):
+    if importlib.util.find_spec("nest_asyncio") is None or _release(
+        importlib.metadata.version("ipykernel")
+    ) < (7,):
         return
     yield Diagnosis(
         "nest_asyncio",
@@ -119,7 +153,9 @@ def check_kernel() -> Iterator[Diagnosis]:
     fix = _python_command("-m", "ipykernel", "install", "--sys-prefix", "--name", "python3")
     manager = KernelManager(kernel_name="python3")
     try:  # in another folder, where labkit is found only if it is installed
-        manager.start_kernel(cwd=tempfile.gettempdir(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        manager.start_kernel(
+            cwd=tempfile.gettempdir(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+        )
     except Exception as error:
         yield Diagnosis("kernel python3", "problem", "does not start", str(error), fix)
         return
@@ -129,7 +165,9 @@ def check_kernel() -> Iterator[Diagnosis]:
         client.wait_for_ready(timeout=30)
         code = "import importlib.util as u, sys; s = u.find_spec('labkit')"
         asked = {"python": "sys.executable", "labkit": "s and s.submodule_search_locations[0]"}
-        reply = client.execute(code, user_expressions=asked, reply=True, timeout=30)["content"]["user_expressions"]
+        reply = client.execute(code, user_expressions=asked, reply=True, timeout=30)["content"][
+            "user_expressions"
+        ]
         client.stop_channels()
     finally:
         manager.shutdown_kernel(now=True)
@@ -138,7 +176,12 @@ def check_kernel() -> Iterator[Diagnosis]:
         remark = f"it runs {answer['python']}, where labkit is not installed"
         yield Diagnosis("kernel python3", "problem", "runs without labkit", remark, fix)
     elif Path(answer["labkit"]).resolve() != HOME:
-        yield Diagnosis("kernel python3", "note", "runs", f"it imports another copy of labkit, from {answer['labkit']}")
+        yield Diagnosis(
+            "kernel python3",
+            "note",
+            "runs",
+            f"it imports another copy of labkit, from {answer['labkit']}",
+        )
     else:
         yield Diagnosis("kernel python3", "ok", "starts and finds labkit")
 
@@ -152,17 +195,24 @@ def check_widgets() -> Iterator[Diagnosis]:
         "anywidget": "anywidget",
     }.items():
         name = f"Lab extension {extension.rpartition('/')[2]}"
-        files = (Path(folder, extension, "package.json") for folder in jupyter_path("labextensions"))
+        files = (
+            Path(folder, extension, "package.json") for folder in jupyter_path("labextensions")
+        )
         description = next((file for file in files if file.is_file()), None)
         if description is None:
             fix = pip_install("--force-reinstall", "--no-deps", package)
             yield Diagnosis(name, "problem", "not found", "live animations need it", fix)
         else:
-            yield Diagnosis(name, "ok", json.loads(description.read_text(encoding="utf-8"))["version"])
+            yield Diagnosis(
+                name, "ok", json.loads(description.read_text(encoding="utf-8"))["version"]
+            )
 
 
 def check_sandbox() -> Iterator[Diagnosis]:
-    """Report the sandbox for grading. Learners do not need one, so its absence is never a problem."""
+    """Report the sandbox for grading.
+
+    Learners do not need one, so its absence is never a problem.
+    """
     name = "sandbox (grading only)"
     try:
         from labkit.grade.sandbox import CONTAINER, probe
@@ -193,7 +243,13 @@ def check_chromium() -> Iterator[Diagnosis]:
     """Look for the browser that labkit's own tests use."""
     path = find_chromium()
     if path is None:
-        yield Diagnosis("Chromium (tests only)", "note", "not found", "browser tests are skipped", CHROMIUM_ADVICE)
+        yield Diagnosis(
+            "Chromium (tests only)",
+            "note",
+            "not found",
+            "browser tests are skipped",
+            CHROMIUM_ADVICE,
+        )
     else:
         yield Diagnosis("Chromium (tests only)", "ok", path)
 
@@ -227,22 +283,31 @@ def healthy(findings: list[Diagnosis]) -> bool:
 
 def as_json(findings: list[Diagnosis]) -> str:
     """The report as JSON."""
-    return json.dumps({"ok": healthy(findings), "findings": [asdict(finding) for finding in findings]}, indent=2)
+    return json.dumps(
+        {"ok": healthy(findings), "findings": [asdict(finding) for finding in findings]}, indent=2
+    )
 
 
 def as_text(findings: list[Diagnosis]) -> str:
     """The report in plain text, for when rich is missing."""
-    rows = [f"{finding.status:8} {finding.name:32} {finding.found}  {finding.remark}".rstrip() for finding in findings]
+    rows = [
+        f"{finding.status:8} {finding.name:32} {finding.found}  {finding.remark}".rstrip()
+        for finding in findings
+    ]
     return "\n".join([*rows, *advice(findings)])
 
 
 def advice(findings: list[Diagnosis]) -> list[str]:
     """The closing lines: the verdict, and the commands to run."""
     lines = [
-        "labkit has what it needs." if healthy(findings) else "labkit will not work until these problems are fixed."
+        "labkit has what it needs."
+        if healthy(findings)
+        else "labkit will not work until these problems are fixed."
     ]
     for status, heading in (("problem", "To fix them, run:"), ("note", "Optional:")):
-        commands = [f"{one.name}: {one.command}" for one in findings if one.command and one.status == status]
+        commands = [
+            f"{one.name}: {one.command}" for one in findings if one.command and one.status == status
+        ]
         lines += [heading, *commands] if commands else []
     return lines
 
@@ -269,7 +334,9 @@ def _print_table(findings: list[Diagnosis]) -> None:
     for column in ("status", "component", "found", "remark"):
         table.add_column(column, overflow="fold")
     for finding in findings:
-        table.add_row(marks[finding.status], *map(escape, (finding.name, finding.found, finding.remark)))
+        table.add_row(
+            marks[finding.status], *map(escape, (finding.name, finding.found, finding.remark))
+        )
     console = Console(highlight=False)
     console.print(table)
     console.print()

@@ -19,36 +19,68 @@ from labkit.errors import LabkitError
 
 @click.command(cls=CheckCommand)
 @click.argument("program", metavar="FILE.py:NAME")
-@click.option("--size", type=click.IntRange(min=1), help="The number of nodes, if NAME is a node class.")
-@click.option("--property", "properties", multiple=True, metavar="NAME",
-              help="A name in the file, a built-in rule (election_safety), or module:name. Repeatable.")  # fmt: skip
+@click.option(
+    "--size", type=click.IntRange(min=1), help="The number of nodes, if NAME is a node class."
+)
+@click.option(
+    "--property",
+    "properties",
+    multiple=True,
+    metavar="NAME",
+    help="A name in the file, a built-in rule (election_safety), or module:name. Repeatable.",
+)
 @click.option(
     "--scenario",
     metavar="NAME",
     help="A rule or function in the file, or module:name. Default: run for 5 virtual seconds.",
 )
-@click.option("--strategy", type=click.Choice(["auto", "random", "pct", "exhaustive"]), default="auto",
-              show_default=True, help="How runs are chosen.")  # fmt: skip
-@click.option("--faults", metavar="KINDS", help='Kinds of faults, such as "crash,loss"; "none" for none. Default: all.')
-@click.option("--seconds", type=click.FloatRange(min=0, min_open=True), help="How long to search. Default: 20.")
+@click.option(
+    "--strategy",
+    type=click.Choice(["auto", "random", "pct", "exhaustive"]),
+    default="auto",
+    show_default=True,
+    help="How runs are chosen.",
+)
+@click.option(
+    "--faults",
+    metavar="KINDS",
+    help='Kinds of faults, such as "crash,loss"; "none" for none. Default: all.',
+)
+@click.option(
+    "--seconds",
+    type=click.FloatRange(min=0, min_open=True),
+    help="How long to search. Default: 20.",
+)
 @click.option("--runs", type=click.IntRange(min=1), help="The maximum number of runs.")
 @click.option(
-    "--depth", type=click.IntRange(min=1), default=3, show_default=True, help="The bug depth, for the PCT strategy."
+    "--depth",
+    type=click.IntRange(min=1),
+    default=3,
+    show_default=True,
+    help="The bug depth, for the PCT strategy.",
 )
 @click.option("--seed", type=int, default=0, show_default=True, help="Seed of the first run.")
 @click.option(
-    "--workers", type=click.IntRange(min=1), help="The number of worker processes. Default: one per processor."
+    "--workers",
+    type=click.IntRange(min=1),
+    help="The number of worker processes. Default: one per processor.",
 )
-@click.option("--scheduler", metavar="ADDRESS", help="A Dask scheduler whose workers execute the runs.")
 @click.option(
-    "--test", "test", type=click.Path(dir_okay=False), help="Write the counterexample to this file as a test."
+    "--scheduler", metavar="ADDRESS", help="A Dask scheduler whose workers execute the runs."
+)
+@click.option(
+    "--test",
+    "test",
+    type=click.Path(dir_okay=False),
+    help="Write the counterexample to this file as a test.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
 def explore(program: str, as_json: bool, test: str | None, **options: Any) -> None:
     """Search for a run in which a property does not hold.
 
-    NAME is a class of nodes, or a function make(seed=..., faults=...) that gives a cluster. Exits with 0 if all held,
-    with 1 if a property is violated, with 2 if no run was made, and with 3 if the program cannot be searched.
+    NAME is a class of nodes, or a function make(seed=..., faults=...) that gives a cluster. Exits
+    with 0 if all held, with 1 if a property is violated, with 2 if no run was made, and with 3 if
+    the program cannot be searched.
     """
     try:
         report = _search(program, options)
@@ -76,7 +108,13 @@ def _search(program: str, options: dict[str, Any]) -> Any:
     faults: Any = True
     if chosen is not None:
         faults = [] if chosen == "none" else [kind.strip() for kind in chosen.split(",")]
-    return search(make, None if scenario is None else _found(module, scenario, file), checks, faults=faults, **options)
+    return search(
+        make,
+        None if scenario is None else _found(module, scenario, file),
+        checks,
+        faults=faults,
+        **options,
+    )
 
 
 def load(file: str) -> Any:
@@ -123,6 +161,12 @@ def _found(module: Any, name: str, file: str) -> Any:
 
 def _named(module: Any, name: str, file: str) -> Any:
     if not callable(getattr(module, name, None)):
-        known = [key for key, value in vars(module).items() if callable(value) and not key.startswith("_")]
-        raise LabkitError(f"{file} has no class or function {name!r}; it has {', '.join(known) or 'none'}")
+        known = [
+            key
+            for key, value in vars(module).items()
+            if callable(value) and not key.startswith("_")
+        ]
+        raise LabkitError(
+            f"{file} has no class or function {name!r}; it has {', '.join(known) or 'none'}"
+        )
     return getattr(module, name)

@@ -20,19 +20,28 @@ def export() -> None:
 @export.command()
 @click.argument("name", metavar="LAB")
 @course_option
-@click.option("--out", type=click.Path(path_type=Path), help="The file to write.  [default: LAB-gradescope.zip]")
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path),
+    help="The file to write.  [default: LAB-gradescope.zip]",
+)
 @click.option(
     "--key",
     type=click.Path(path_type=Path),
-    help=f"The file with the course's key. It is created if it does not exist.  [default: {KEY} in the course]",
+    help=(
+        f"The file with the course's key. It is created if it does not exist.  [default: {KEY} in "
+        "the course]"
+    ),
 )
 @reporting_errors()
 def gradescope(name: str, out: Path | None, key: Path | None) -> None:
     """Build a Gradescope autograder for LAB.
 
-    The zip file contains the course's key and the answers to the labs that LAB builds on. Keep it from students.
+    The zip file contains the course's key and the answers to the labs that LAB builds on. Keep it
+    from students.
     """
-    course, points = current_course(), load(name).max
+    course = current_course()
+    points = load(name).max
     target = out or Path(f"{name}-gradescope.zip")
     write(course, course.lab(name), read_key(key or course.root / KEY), target)
     click.echo(f"Wrote {target}. It contains the course's key: keep it from students.")

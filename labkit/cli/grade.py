@@ -1,4 +1,6 @@
-"""`labkit grade`: adds submissions to the gradebook, grades what is new or has changed, and writes the reports."""
+"""`labkit grade`: adds submissions to the gradebook, grades what is new or has changed, and writes
+the reports.
+"""
 
 import sys
 from collections import Counter
@@ -58,40 +60,82 @@ class Options:
 @click.command("grade")
 @click.argument("submissions", type=PATH, required=False)
 @out_option
-@click.option("--exercise", "--lab", help="The lab that was handed in.  [default: the one that the notebooks name]")
-@click.option("--roster", type=PATH, help="Canvas's gradebook export, Moodle's grading worksheet, or a CSV of ids.")
-@click.option("--column", help="The assignment in Canvas's export.  [default: the one whose title names the lab]")
-@click.option("--due", metavar="TIME", help="The deadline, as in '2027-03-01 23:59', for downloads that have times.")
-@click.option("--student", metavar="ID", help="Whose notebook it is, if SUBMISSIONS is a single file.")
+@click.option(
+    "--exercise",
+    "--lab",
+    help="The lab that was handed in.  [default: the one that the notebooks name]",
+)
+@click.option(
+    "--roster",
+    type=PATH,
+    help="Canvas's gradebook export, Moodle's grading worksheet, or a CSV of ids.",
+)
+@click.option(
+    "--column",
+    help="The assignment in Canvas's export.  [default: the one whose title names the lab]",
+)
+@click.option(
+    "--due",
+    metavar="TIME",
+    help="The deadline, as in '2027-03-01 23:59', for downloads that have times.",
+)
+@click.option(
+    "--student", metavar="ID", help="Whose notebook it is, if SUBMISSIONS is a single file."
+)
 @course_option
-@click.option("--jobs", type=click.IntRange(1), help="How many to grade at once.  [default: one for each core]")
+@click.option(
+    "--jobs",
+    type=click.IntRange(1),
+    help="How many to grade at once.  [default: one for each core]",
+)
 @click.option("--scheduler", metavar="ADDRESS", help="Grade on the workers of this Dask scheduler.")
-@click.option("--seeds", type=click.IntRange(1), help="At most this many runs for each part: quick, provisional marks.")
-@click.option("--key", type=PATH, help="The secret that decides the runs.  [default: course.key in the course]")
-@click.option("--replay", type=PATH, help="A grades.json: use the runs that are recorded there, instead of a key.")
+@click.option(
+    "--seeds",
+    type=click.IntRange(1),
+    help="At most this many runs for each part: quick, provisional marks.",
+)
+@click.option(
+    "--key",
+    type=PATH,
+    help="The secret that decides the runs.  [default: course.key in the course]",
+)
+@click.option(
+    "--replay",
+    type=PATH,
+    help="A grades.json: use the runs that are recorded there, instead of a key.",
+)
 @click.option("--sandbox", type=click.Choice(sandbox.NAMES), help="Use this sandbox and no other.")
-@click.option("--unsafe", is_flag=True, help="Grade even where no sandbox works: submissions can then read your files.")
+@click.option(
+    "--unsafe",
+    is_flag=True,
+    help="Grade even where no sandbox works: submissions can then read your files.",
+)
 @reporting_errors()
 def grade(**arguments: Any) -> None:
     """Grade a class.
 
-    SUBMISSIONS is the zip from Canvas or Moodle, nbgrader's submitted/, a folder with a notebook or a folder for each
-    student, or one notebook. They are added to the gradebook, and whatever is new or out of date in their lab is
-    graded. Without SUBMISSIONS, the gradebook is brought up to date: do that after you correct a lab or edit
-    adjustments.csv.
+    SUBMISSIONS is the zip from Canvas or Moodle, nbgrader's submitted/, a folder with a notebook or
+    a folder for each student, or one notebook. They are added to the gradebook, and whatever is new
+    or out of date in their lab is graded. Without SUBMISSIONS, the gradebook is brought up to date:
+    do that after you correct a lab or edit adjustments.csv.
 
-    After an interruption, the same command resumes. Exits with 1 if an infrastructure error has left work undone.
+    After an interruption, the same command resumes. Exits with 1 if an infrastructure error has
+    left work undone.
     """
-    options, course = Options(**arguments), current_course()
+    options = Options(**arguments)
+    course = current_course()
     out = options.out or course.root / "grades"
     if options.exercise is not None:
         course.lab(options.exercise)
     if options.submissions is None and not (out / FILE).is_file():
-        raise LabkitError(f"{out} holds no gradebook yet. Give the submissions: labkit grade submissions.zip")
+        raise LabkitError(
+            f"{out} holds no gradebook yet. Give the submissions: labkit grade submissions.zip"
+        )
     with Gradebook(out) as book:
         before = book.current()
         labs = {*(lab.name for lab in course.labs), *(one.submission.lab for one in before)}
-        read_adjustments(out / ADJUSTMENTS, sorted(labs))  # a mistake in it shows now, not after an hour
+        # a mistake in it shows now, not after an hour
+        read_adjustments(out / ADJUSTMENTS, sorted(labs))
         seeds = _seeds(course, options, before)
         wanted = _import(book, course, options)
         tasks = stale(wanted, seeds, options.seeds)
@@ -112,18 +156,30 @@ def _seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> See
     if options.replay is not None:
         return recorded_seeds(options.replay)
     file = options.key or course.root / KEY
-    if options.key is None and not file.exists() and any(one.verdict and one.verdict.secret for one in attempts):
+    if (
+        options.key is None
+        and not file.exists()
+        and any(one.verdict and one.verdict.secret for one in attempts)
+    ):
         raise LabkitError(
-            f"{file} is missing, and a new key would regrade everyone with other runs. Copy the key here from where "
-            f"the class was graded, or name its file with --key; `--key {file}` makes a new one."
+            f"{file} is missing, and a new key would regrade everyone with other runs. Copy the "
+            "key here from where the class was graded, or name its file with --key; `--key "
+            f"{file}` makes a new one."
         )
     return Seeds(read_key(file))
 
 
 def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
-    """Add the submissions, the roster and the deadline. Returns the attempts that this command is about."""
+    """Add the submissions, the roster and the deadline.
+
+    Returns the attempts that this command is about.
+    """
     roster = options.roster and Roster(options.roster.read_bytes(), str(options.roster))
-    collected = [] if options.submissions is None else collect(options.submissions, course, options.exercise)
+    collected = (
+        []
+        if options.submissions is None
+        else collect(options.submissions, course, options.exercise)
+    )
     submissions = [submission for submission, _ in collected]
     labs = {one.lab for one in submissions} or ({options.exercise} if options.exercise else set())
     if (roster or options.due) and (
@@ -132,8 +188,11 @@ def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
         raise LabkitError("--roster and --due are for one lab: name it with --exercise")
     if options.student is not None:
         if len(submissions) != 1:
-            raise LabkitError("--student is for a single notebook, but SUBMISSIONS holds several or none")
-        submissions[0].student, submissions[0].lms_id = options.student, ""
+            raise LabkitError(
+                "--student is for a single notebook, but SUBMISSIONS holds several or none"
+            )
+        submissions[0].student = options.student
+        submissions[0].lms_id = ""
     for lab in labs:
         earlier_answers(course.lab(lab))
         if options.due is not None:
@@ -146,9 +205,14 @@ def _import(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
     book.add(collected)
     labs = labs or {lab.name for lab in course.labs}
     imported = {(one.student, one.lab) for one in submissions}
-    is_trial = imported and (options.seeds or options.replay)  # which must not replace the grades of the others
+    # which must not replace the grades of the others
+    is_trial = imported and (options.seeds or options.replay)
     attempts = [one for one in book.current() if one.submission.lab in labs]
-    return [one for one in attempts if not is_trial or (one.submission.student, one.submission.lab) in imported]
+    return [
+        one
+        for one in attempts
+        if not is_trial or (one.submission.student, one.submission.lab) in imported
+    ]
 
 
 def _deadline(text: str) -> float:
@@ -207,29 +271,53 @@ def _outcome(verdict: Verdict) -> str:
     return verdict.status if verdict.score is None else f"{verdict.score:g}"
 
 
-def _summarize(marks: Sequence[Mark], before: Sequence[Attempt], out: Path, tasks: Sequence[Task]) -> None:
+def _summarize(
+    marks: Sequence[Mark], before: Sequence[Attempt], out: Path, tasks: Sequence[Task]
+) -> None:
     earlier = {
-        (one.submission.student, one.submission.lab): one for one in before if one.verdict or one.submission.error
+        (one.submission.student, one.submission.lab): one
+        for one in before
+        if one.verdict or one.submission.error
     }
     for lab in sorted({mark.lab for mark in marks}):
         those = [mark for mark in marks if mark.lab == lab]
         counts = Counter(mark.verdict.status for mark in those)
-        _say(f"{lab}: " + ", ".join(f"{counts[status]} {status}" for status in STATUSES if counts[status]), bold=True)
+        _say(
+            f"{lab}: "
+            + ", ".join(f"{counts[status]} {status}" for status in STATUSES if counts[status]),
+            bold=True,
+        )
         for mark in those:
             old = earlier.get((mark.student, lab))
             was = old and _outcome(old.verdict or Verdict(status="unreadable"))
             if old and mark.attempt and was != _outcome(mark.verdict):
                 cause = "regraded" if old.id == mark.attempt.id else "new submission"
                 _say(f"  changed: {_who(mark)}: {was} -> {_outcome(mark.verdict)} ({cause})")
-        _list("to review", [f"{_who(mark)}: {'; '.join(mark.review)}" for mark in those if mark.review])
+        _list(
+            "to review",
+            [f"{_who(mark)}: {'; '.join(mark.review)}" for mark in those if mark.review],
+        )
         adjusted = (mark for mark in those if mark.adjustments)
-        _list("adjusted", [f"{_who(one)}: {_outcome(one.verdict)} -> {_points(one.score)}" for one in adjusted])
+        _list(
+            "adjusted",
+            [f"{_who(one)}: {_outcome(one.verdict)} -> {_points(one.score)}" for one in adjusted],
+        )
         _list("late", [_who(mark) for mark in those if mark.late])
         _list("missing", [_who(mark) for mark in those if mark.attempt is None])
         for upload in (out / "upload" / f"{lab}-{name}" for name in ("marks.csv", "feedback.zip")):
             if upload.exists():
                 _say(f"  to upload: {upload}")
     ids = {task.attempt.id for task in tasks}
-    attempts = [(mark.attempt.id in ids, mark) for mark in marks if mark.attempt and not mark.submission.error]
-    done = sum(is_task and mark.verdict.status != "pending" and not mark.stale for is_task, mark in attempts)
-    _say(f"{done} graded, {sum(not is_task for is_task, _ in attempts)} unchanged. Overview: {out / 'class.html'}")
+    attempts = [
+        (mark.attempt.id in ids, mark)
+        for mark in marks
+        if mark.attempt and not mark.submission.error
+    ]
+    done = sum(
+        is_task and mark.verdict.status != "pending" and not mark.stale
+        for is_task, mark in attempts
+    )
+    _say(
+        f"{done} graded, {sum(not is_task for is_task, _ in attempts)} unchanged. Overview: "
+        f"{out / 'class.html'}"
+    )

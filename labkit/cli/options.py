@@ -14,7 +14,10 @@ from labkit.errors import LabkitError
 
 @contextmanager
 def reporting_errors(status: int = 2) -> Iterator[None]:
-    """Print a `LabkitError` or an `OSError` as one message, and exit with `status`. Also works as a decorator."""
+    """Print a `LabkitError` or an `OSError` as one message, and exit with `status`.
+
+    Also works as a decorator.
+    """
     try:
         yield
     except (LabkitError, OSError) as error:

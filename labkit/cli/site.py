@@ -19,19 +19,36 @@ FOLDER = click.Path(path_type=Path, file_okay=False, resolve_path=True)
 @click.argument("target", metavar="[DIR]", type=FOLDER, required=False)
 @course_option
 @click.option("--week", type=click.IntRange(1), help="Only the units and labs up to this week.")
-@click.option("--only", metavar="UNIT|LAB", multiple=True, help="Only this unit (a number) or lab. May be repeated.")
+@click.option(
+    "--only",
+    metavar="UNIT|LAB",
+    multiple=True,
+    help="Only this unit (a number) or lab. May be repeated.",
+)
 @click.option("--self-study", is_flag=True, help="Include every answer that a later lab builds on.")
-@click.option("--pyodide", "distribution", type=FOLDER, help="Pyodide's full distribution, unpacked: adds matplotlib.")
-@click.option("--cache", type=FOLDER, help="For downloads and executed notebooks.  [default: the user's cache folder]")
+@click.option(
+    "--pyodide",
+    "distribution",
+    type=FOLDER,
+    help="Pyodide's full distribution, unpacked: adds matplotlib.",
+)
+@click.option(
+    "--cache",
+    type=FOLDER,
+    help="For downloads and executed notebooks.  [default: the user's cache folder]",
+)
 @reporting_errors()
 def site(target: Path | None, cache: Path | None, **options: Any) -> None:
     """Build the course as a static site in DIR: a book, and JupyterLite to work in.
 
-    DIR is build/site in the course by default. The site contains only what a handout would, works under any path
-    prefix, and contacts no other host. A warning or a dead link is an error.
+    DIR is build/site in the course by default. The site contains only what a handout would, works
+    under any path prefix, and contacts no other host. A warning or a dead link is an error.
     """
     if missing := [name for name in EXTRA if importlib.util.find_spec(name) is None]:
-        raise LabkitError(f"{missing[0]} is not installed. Install labkit with its extra `site`: pip install '.[site]'")
+        raise LabkitError(
+            f"{missing[0]} is not installed. Install labkit with its extra `site`: pip install "
+            "'.[site]'"
+        )
     from platformdirs import user_cache_path
 
     from labkit.site.build import build
@@ -41,4 +58,7 @@ def site(target: Path | None, cache: Path | None, **options: Any) -> None:
     build(course, target, cache or user_cache_path("labkit"), report=click.echo, **options)
     for warning in handout.warnings(course, week=options["week"], self_study=options["self_study"]):
         click.echo(f"Warning: {warning}", err=True)
-    click.echo(f"The site is in {target}. To try it: python -m http.server --bind 127.0.0.1 --directory {target}")
+    click.echo(
+        f"The site is in {target}. To try it: python -m http.server --bind 127.0.0.1 --directory "
+        f"{target}"
+    )

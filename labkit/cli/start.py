@@ -15,19 +15,26 @@ from labkit.course.release import START
 
 @click.command(context_settings={"ignore_unknown_options": True})
 @click.argument("arguments", metavar="[DIR] [JUPYTERLAB OPTIONS]", nargs=-1, type=click.UNPROCESSED)
-@click.option("--no-lab", is_flag=True, help="Create or update the folder, but do not open JupyterLab.")
+@click.option(
+    "--no-lab", is_flag=True, help="Create or update the folder, but do not open JupyterLab."
+)
 def start(arguments: tuple[str, ...], no_lab: bool) -> None:
     """Copy the course into DIR, and open JupyterLab on its start page.
 
-    Run it again to continue. That updates the checks and the notebooks that you have not changed, and never overwrites
-    your work. If DIR is a folder that your instructor handed out, it is opened as it is.
+    Run it again to continue. That updates the checks and the notebooks that you have not changed,
+    and never overwrites your work. If DIR is a folder that your instructor handed out, it is opened
+    as it is.
 
     The default for DIR is the handout or copy that you are in, and otherwise labkit-work. Further options, such as
     --port=8890 or --no-browser, go to JupyterLab.
     """
     named = bool(arguments) and not arguments[0].startswith("-")
     with reporting_errors():
-        folder = Path(arguments[0]).expanduser().resolve() if named else self_study.default_folder(Path.cwd())
+        folder = (
+            Path(arguments[0]).expanduser().resolve()
+            if named
+            else self_study.default_folder(Path.cwd())
+        )
         is_new = not (folder / self_study.ORIGIN).exists()
         changes = self_study.prepare(folder)
         title = read_course(folder).title
@@ -42,9 +49,16 @@ def start(arguments: tuple[str, ...], no_lab: bool) -> None:
 
 def _report(folder: Path, changes: Changes) -> None:
     updated = len(changes.written) + len(changes.removed)
-    click.echo(f"Updated {updated} of the files in {folder}." if updated else f"No file in {folder} was replaced.")
+    click.echo(
+        f"Updated {updated} of the files in {folder}."
+        if updated
+        else f"No file in {folder} was replaced."
+    )
     if changes.conflicts:
-        click.echo("You have changed these files, so they were kept, although the course has changed them too:")
+        click.echo(
+            "You have changed these files, so they were kept, although the course has changed "
+            "them too:"
+        )
         click.echo("\n".join(f"  {name}" for name in changes.conflicts))
         click.echo("To get the course's version of one, rename yours and run `labkit start` again.")
 
@@ -61,4 +75,6 @@ def _open_lab(folder: Path, options: tuple[str, ...]) -> None:
         "ServerApp.allow_root": True,  # as in a container
     }
     given = {option.partition("=")[0].removeprefix("--") for option in options}
-    LabApp.launch_instance([*(f"--{name}={value}" for name, value in settings.items() if name not in given), *options])
+    LabApp.launch_instance(
+        [*(f"--{name}={value}" for name, value in settings.items() if name not in given), *options]
+    )

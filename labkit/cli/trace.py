@@ -16,16 +16,31 @@ FORMS = (".html", ".json", ".jsonl")
 
 @click.command()
 @click.argument("file", type=click.Path(path_type=Path))
-@click.option("--to", "target", type=click.Path(path_type=Path), metavar="FILE",
-              help="Write the run as a page (.html) or as JSON lines (.json).")  # fmt: skip
+@click.option(
+    "--to",
+    "target",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Write the run as a page (.html) or as JSON lines (.json).",
+)
 @click.option("--views", help='With --to run.html: what the page shows, such as "cluster,logs".')
-@click.option("--at", type=click.FloatRange(min=0), metavar="S",
-              help="Print the state at this virtual time; for a page, the time at which it opens.")  # fmt: skip
+@click.option(
+    "--at",
+    type=click.FloatRange(min=0),
+    metavar="S",
+    help="Print the state at this virtual time; for a page, the time at which it opens.",
+)
 @click.option("--story", is_flag=True, help="Print the animation's captions.")
 @click.option("--events", is_flag=True, help="Print the events, one per line.")
 @click.option("--node", help="With --events: only events at this node.")
-@click.option("--kind", "kinds", multiple=True, type=click.Choice(sorted(set(KINDS) - {"write"})), metavar="KIND",
-              help="With --events: only events of this kind. Repeatable.")  # fmt: skip
+@click.option(
+    "--kind",
+    "kinds",
+    multiple=True,
+    type=click.Choice(sorted(set(KINDS) - {"write"})),
+    metavar="KIND",
+    help="With --events: only events of this kind. Repeatable.",
+)
 def trace(
     file: Path,
     target: Path | None,
@@ -83,11 +98,18 @@ def _act(file: Path, target: Path | None, views: str | None, at: float | None, e
         click.echo(f"{target}: {len(run)} events, {target.stat().st_size / 1000:.0f} KB")
     elif events is not None:
         node, kinds = events
-        known = [*run.nodes, *dict.fromkeys(event.node for event in run.select("invoke") if event.node)]
+        known = [
+            *run.nodes,
+            *dict.fromkeys(event.node for event in run.select("invoke") if event.node),
+        ]
         if node is not None and node not in known:
-            raise LabkitError(f"there is no node or client {node!r} in this run; the ids are {', '.join(known)}")
+            raise LabkitError(
+                f"there is no node or client {node!r} in this run; the ids are {', '.join(known)}"
+            )
         for event in run.select(*kinds, node=node):
             if at is None or event.time <= at:
-                click.echo(f"{event.seq:6}  {event.time:10.6f} s  {event.kind:9}  {describe(event, run)}")
+                click.echo(
+                    f"{event.seq:6}  {event.time:10.6f} s  {event.kind:9}  {describe(event, run)}"
+                )
     else:
         click.echo(trace_text(run, at))

@@ -27,18 +27,31 @@ FILE = click.Path(dir_okay=False, path_type=Path)
 @click.argument("program")
 @click.option("--id", "id", required=True, help="This node's id, such as n1.")
 @click.option(
-    "--listen", metavar="HOST:PORT", help="The address to listen on. With port 0, the system chooses the port."
+    "--listen",
+    metavar="HOST:PORT",
+    help="The address to listen on. With port 0, the system chooses the port.",
 )
 @click.option(
-    "--peer", "peers", metavar="ID=HOST:PORT", multiple=True, help="The id and address of another node. Repeatable."
+    "--peer",
+    "peers",
+    metavar="ID=HOST:PORT",
+    multiple=True,
+    help="The id and address of another node. Repeatable.",
 )
 @click.option(
-    "--cluster", "cluster_file", type=FILE, help="Alternatively, a TOML file with all addresses under [nodes]."
+    "--cluster",
+    "cluster_file",
+    type=FILE,
+    help="Alternatively, a TOML file with all addresses under [nodes].",
 )
 @click.option("--data", type=FOLDER, help="Keep the node's disk in this directory.")
 @click.option("--tls", type=FOLDER, help="Use TLS, with the certificates in this directory.")
 @click.option("--trace", type=FILE, help="Write the trace to this file, for labkit.Trace.open.")
-@click.option("--seed", type=int, help="The seed of the node's random numbers. Default: a new seed for every run.")
+@click.option(
+    "--seed",
+    type=int,
+    help="The seed of the node's random numbers. Default: a new seed for every run.",
+)
 def node(
     program: str,
     id: str,
@@ -49,14 +62,16 @@ def node(
 ) -> None:
     """Run one node as a process of its own, on a real network.
 
-    PROGRAM is module:Class or file.py:Class. SIGTERM and Ctrl-C stop it in good order; an error of the node ends
-    it with status 1.
+    PROGRAM is module:Class or file.py:Class. SIGTERM and Ctrl-C stop it in good order; an error of
+    the node ends it with status 1.
 
     \b
     labkit node player.py:Player --id n1 --listen 127.0.0.1:7001 --peer n2=127.0.0.1:7002
     """
     try:
-        sys.exit(run(load(program, Node), id, *_addresses(id, listen, peers, cluster_file), **options))
+        sys.exit(
+            run(load(program, Node), id, *_addresses(id, listen, peers, cluster_file), **options)
+        )
     except LabkitError as error:
         raise click.ClickException(str(error)) from None
 
@@ -82,12 +97,16 @@ def _addresses(
     for peer in peers:
         name, _, address = peer.partition("=")
         if not name or not address:
-            raise LabkitError(f"--peer {peer}: specify the id and the address, such as n2=127.0.0.1:7002")
+            raise LabkitError(
+                f"--peer {peer}: specify the id and the address, such as n2=127.0.0.1:7002"
+            )
         if name == id:
             raise LabkitError(f"--peer {peer}: that is this node; list only the other nodes")
         others[name] = parse_address(address)
     if own is None:
-        raise LabkitError("no address to listen on: pass --listen 127.0.0.1:7001, or --cluster with all addresses")
+        raise LabkitError(
+            "no address to listen on: pass --listen 127.0.0.1:7001, or --cluster with all addresses"
+        )
     return own, others
 
 
@@ -95,10 +114,16 @@ def _addresses(
 @click.argument("address", metavar="HOST:PORT")
 @click.argument("message")
 @click.argument("fields", default="{}")
-@click.option("--timeout", type=float, default=5.0, help="Seconds to wait for the reply (default 5).")
-@click.option("--id", "id", help="The client's id: random by default; with --tls, the id in its certificate.")
+@click.option(
+    "--timeout", type=float, default=5.0, help="Seconds to wait for the reply (default 5)."
+)
+@click.option(
+    "--id", "id", help="The client's id: random by default; with --tls, the id in its certificate."
+)
 @click.option("--tls", type=FOLDER, help="Use TLS, with the certificates in this directory.")
-def call(address: str, message: str, fields: str, timeout: float, id: str | None, tls: Path | None) -> None:
+def call(
+    address: str, message: str, fields: str, timeout: float, id: str | None, tls: Path | None
+) -> None:
     """Ask a node that runs in another process, and print its answer as JSON.
 
     MESSAGE is module:Message or file.py:Message, FIELDS its fields as JSON.
@@ -113,7 +138,9 @@ def call(address: str, message: str, fields: str, timeout: float, id: str | None
         try:
             request = msgspec.convert({"$": kind.__struct_config__.tag} | json.loads(fields), kind)
         except (ValueError, TypeError) as error:
-            raise LabkitError(f"{fields} is not a JSON object with the fields of a {kind.__name__}: {error}") from None
+            raise LabkitError(
+                f"{fields} is not a JSON object with the fields of a {kind.__name__}: {error}"
+            ) from None
         with connect(address, id=id, tls=tls) as remote:
             click.echo(json.dumps(plain(remote.call(request, timeout=timeout))))
     except (LabkitError, TimeoutError, NodeDown) as error:
@@ -123,15 +150,19 @@ def call(address: str, message: str, fields: str, timeout: float, id: str | None
 @click.command()
 @click.argument("directory", type=FOLDER)
 @click.argument("ids", nargs=-1, required=True)
-@click.option("--days", type=int, default=365, help="How many days the certificates are valid (default 365).")
+@click.option(
+    "--days", type=int, default=365, help="How many days the certificates are valid (default 365)."
+)
 def certificates(directory: Path, ids: tuple[str, ...], days: int) -> None:
-    """Make a certificate for each of these nodes and clients, and the lab's own authority if there is none yet.
+    """Make a certificate for each of these nodes and clients, and the lab's own authority if there
+    is none yet.
 
     \b
     labkit certificates certs n1 n2 n3 c1
     """
     try:
-        from labkit.transport.certificates import make_certificates  # raises without the extra `tls`
+        # raises without the extra `tls`
+        from labkit.transport.certificates import make_certificates
 
         made = make_certificates(directory, ids, days)
     except LabkitError as error:

@@ -1,7 +1,8 @@
 """Forking a run: replay it up to some point in a new cluster, which can then diverge.
 
-A run is a function of the code, the seed and the external inputs. A cluster logs each `Input`, so a fork replays them
-and never copies state. The shared prefix is then compared event by event, to detect nondeterminism.
+A run is a function of the code, the seed and the external inputs. A cluster logs each `Input`, so a
+fork replays them and never copies state. The shared prefix is then compared event by event, to
+detect nondeterminism.
 """
 
 from __future__ import annotations
@@ -52,7 +53,9 @@ class Replayable(Protocol):
     def forget_errors(self) -> None: ...
 
 
-def replay(cluster: Replayable, other: Replayable, at: int | float | None, faults: Iterable[Fault]) -> None:
+def replay(
+    cluster: Replayable, other: Replayable, at: int | float | None, faults: Iterable[Fault]
+) -> None:
     """Bring the new cluster `other` to the point `at` of `cluster`'s run. See `Cluster.fork`."""
     time, events = _fork_point(cluster, at)
     other.scripted = cluster.scripted
@@ -77,18 +80,25 @@ def replay(cluster: Replayable, other: Replayable, at: int | float | None, fault
 
 
 def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int | None]:
-    """The time of the fork and, unless it is after all that happens at that time, how many events come before it."""
+    """The time of the fork and, unless it is after all that happens at that time, how many events
+    come before it.
+    """
     if at is None:
         return cluster.loop.now, None
     if isinstance(at, bool) or not isinstance(at, int | float):
-        raise LabkitError(f"at={at!r}: pass an event number (int) or a time in virtual seconds (float)")
+        raise LabkitError(
+            f"at={at!r}: pass an event number (int) or a time in virtual seconds (float)"
+        )
     if isinstance(at, int):
         if not 0 <= at < len(cluster.trace):
-            raise LabkitError(f"there is no event {at} yet: the trace has {len(cluster.trace)} events")
+            raise LabkitError(
+                f"there is no event {at} yet: the trace has {len(cluster.trace)} events"
+            )
         return cluster.trace[at].time, at + 1
     if not 0 <= at <= cluster.loop.now:
         raise LabkitError(
-            f"at={at:g}: the run has only reached {cluster.loop.now:g} s, and a fork cannot start in the future"
+            f"at={at:g}: the run has only reached {cluster.loop.now:g} s, and a fork cannot start "
+            "in the future"
         )
     return at, None
 
@@ -132,8 +142,9 @@ def _compare(cluster: Replayable, other: Replayable) -> None:
         return
     difference = first_difference(islice(rows(cluster.trace), size), other.trace)
     raise LabkitError(
-        f"this run cannot be forked: replaying it gives a different trace.\n{difference}\nEither the code is not "
-        "deterministic (it reads the clock, uses random instead of self.random, or loops over a set; `labkit doctor "
-        "--determinism FILE` finds the place), or a node was changed from outside (cluster.nodes[...].x = ...): only "
-        "runs, faults and client requests can be replayed."
+        f"this run cannot be forked: replaying it gives a different trace.\n{difference}\nEither "
+        "the code is not deterministic (it reads the clock, uses random instead of self.random, "
+        "or loops over a set; `labkit doctor --determinism FILE` finds the place), or a node was "
+        "changed from outside (cluster.nodes[...].x = ...): only runs, faults and client "
+        "requests can be replayed."
     )

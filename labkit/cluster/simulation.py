@@ -32,30 +32,36 @@ if TYPE_CHECKING:
 
 STEP_LIMIT = 20_000_000  # steps of one run
 _FIRST_INSTANT = (
-    5e-324  # the smallest time above zero: what is done at time 0 after the boot is not what is done before it
+    # the smallest time above zero: what is done at time 0 after the boot is not what is done before
+    # it
+    5e-324
 )
 Launch = Callable[["Cluster", Machine, str], ProcessHandle]
-Examiner = Callable[["Cluster", int], int]  # gets a new cluster and its seed, and says which seed it is to have
+# gets a new cluster and its seed, and says which seed it is to have
+Examiner = Callable[["Cluster", int], int]
 
 
 class Cluster(FaultInjection, display.Displayable):
     """A set of nodes and the simulated network between them.
 
-    `Cluster(Player, size=5)` runs five nodes n1 to n5 of one class; `nodes={"n1": A, "n2": B}` names and mixes them;
-    `topology=graph` takes nodes and links from a networkx graph (a node's class may be its attribute "node").
+    `Cluster(Player, size=5)` runs five nodes n1 to n5 of one class; `nodes={"n1": A, "n2": B}`
+    names and mixes them; `topology=graph` takes nodes and links from a networkx graph (a node's
+    class may be its attribute "node").
 
     seed: the source of all random choices. The same code, seed and faults give the same trace.
-    latency: the one-way delay in virtual seconds: a number, the two bounds of a uniform distribution, or a distribution
-    such as `latency.Exponential(mean=0.02)`.
-    bandwidth: bytes per second of a healthy link, in each direction; unlimited by default.
-    faults: the faults to inject, such as another run's `cluster.faults` or the result of `nemesis`.
-    trace: False records nothing, for speed. title: the heading of its views; by default the first node's class name.
-    launch: for the grader; a function that starts a node's process.
+    latency: the one-way delay in virtual seconds: a number, the two bounds of a uniform
+    distribution, or a distribution such as `latency.Exponential(mean=0.02)`. bandwidth: bytes per
+    second of a healthy link, in each direction; unlimited by default. faults: the faults to inject,
+    such as another run's `cluster.faults` or the result of `nemesis`. trace: False records nothing,
+    for speed. title: the heading of its views; by default the first node's class name. launch: for
+    the grader; a function that starts a node's process.
 
-    Raises LabkitError for invalid arguments, as its methods do; for an unknown node id, the subclass UnknownNode.
+    Raises LabkitError for invalid arguments, as its methods do; for an unknown node id, the
+    subclass UnknownNode.
     """
 
-    examiner: ClassVar[Examiner | None] = None  # is shown every new cluster, for `labkit doctor --determinism`
+    # is shown every new cluster, for `labkit doctor --determinism`
+    examiner: ClassVar[Examiner | None] = None
 
     def __init__(
         self,
@@ -75,9 +81,17 @@ class Cluster(FaultInjection, display.Displayable):
         if Cluster.examiner is not None:
             seed = Cluster.examiner(self, seed)
         self.arguments: dict[str, Any] = {
-            "node": node, "size": size, "nodes": None if nodes is None else dict(nodes), "topology": topology,
-            "seed": seed, "latency": latency, "bandwidth": bandwidth, "trace": trace, "title": title, "launch": launch,
-        }  # fmt: skip
+            "node": node,
+            "size": size,
+            "nodes": None if nodes is None else dict(nodes),
+            "topology": topology,
+            "seed": seed,
+            "latency": latency,
+            "bandwidth": bandwidth,
+            "trace": trace,
+            "title": title,
+            "launch": launch,
+        }
         programs, edges = assign(node, size, nodes, topology)
         if not isinstance(seed, int):
             raise LabkitError(f"seed={seed!r}: the seed must be an integer")
@@ -88,7 +102,8 @@ class Cluster(FaultInjection, display.Displayable):
         self.trace.drawn = drawings(programs)
         self.faults = Faults()
         self.schedule: Timetable | Priorities | None = None
-        self.scripted = False  # if True, fault methods do nothing and only scheduled faults take effect
+        # if True, fault methods do nothing and only scheduled faults take effect
+        self.scripted = False
         self.nodes: Mapping[str, Node] = Nodes(self)
         self.programs = programs
         self.launch = launch or _launch
@@ -129,18 +144,29 @@ class Cluster(FaultInjection, display.Displayable):
         return self.loop.now
 
     def run(
-        self, seconds: float | None = None, *, until: Callable[[Cluster], bool] | None = None, limit: float = 60.0
+        self,
+        seconds: float | None = None,
+        *,
+        until: Callable[[Cluster], bool] | None = None,
+        limit: float = 60.0,
     ) -> bool | None:
-        """Run for `seconds` of virtual time, or until `until(cluster)` is true, for at most `limit` seconds.
+        """Run for `seconds` of virtual time, or until `until(cluster)` is true, for at most `limit`
+        seconds.
 
-        `until` is evaluated before every step. Returns whether it became true (None without `until`). An exception in
-        a node crashes it and is printed. Raises BudgetExceeded if time stands still or messages multiply without end.
+        `until` is evaluated before every step. Returns whether it became true (None without
+        `until`). An exception in a node crashes it and is printed. Raises BudgetExceeded if time
+        stands still or messages multiply without end.
         """
         if (seconds is None) == (until is None):
-            raise LabkitError("specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, limit=60)")
+            raise LabkitError(
+                "specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, "
+                "limit=60)"
+            )
         span = limit if seconds is None else seconds
         if not isinstance(span, int | float) or not span >= 0:
-            raise LabkitError(f"cannot run for {span!r} s: pass a non-negative number of virtual seconds")
+            raise LabkitError(
+                f"cannot run for {span!r} s: pass a non-negative number of virtual seconds"
+            )
         try:
             if until is None:
                 self.advance(self.now + span)
@@ -152,10 +178,17 @@ class Cluster(FaultInjection, display.Displayable):
             self._report()
 
     def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
-        """Run until the virtual time `to`, or until `stop()` is true. Does not print the nodes' errors."""
+        """Run until the virtual time `to`, or until `stop()` is true.
+
+        Does not print the nodes' errors.
+        """
         self.start()
         try:
-            budget = STEP_LIMIT if self._steps_left is None else max(0, self._steps_left - self.loop.taken)
+            budget = (
+                STEP_LIMIT
+                if self._steps_left is None
+                else max(0, self._steps_left - self.loop.taken)
+            )
             self.loop.advance(to, budget, stop)
             if not (stop is not None and stop()):
                 self.loop.now = max(self.loop.now, to)
@@ -164,9 +197,15 @@ class Cluster(FaultInjection, display.Displayable):
             self.tell()
 
     def limit(self, steps: int, seconds: float, still: int) -> None:
-        """Set a budget: `steps` for the whole run, `seconds` of CPU time per step, and `still` steps at one instant. A
-        run that exceeds it raises BudgetExceeded, with the node's traceback if a step never ended."""
-        self._steps_left, self.loop.patience, self.loop.standstill = steps, seconds, still
+        """Set a budget: `steps` for the whole run, `seconds` of CPU time per step, and `still`
+        steps at one instant.
+
+        A run that exceeds it raises BudgetExceeded, with the node's traceback if a step never
+        ended.
+        """
+        self._steps_left = steps
+        self.loop.patience = seconds
+        self.loop.standstill = still
 
     def start(self) -> None:
         """Boot the nodes, unless they have been booted."""
@@ -191,7 +230,9 @@ class Cluster(FaultInjection, display.Displayable):
         """A node's program raised an error: a crash, by itself."""
         self.unreported.append((process.id, self.now, process.traceback))
         self._down(self.network.machines[process.id], "error")
-        if self._steps_left is not None and ("\nEndlessLoop" in process.traceback or "\nFlood" in process.traceback):
+        if self._steps_left is not None and (
+            "\nEndlessLoop" in process.traceback or "\nFlood" in process.traceback
+        ):
             self.endless = process.traceback
             raise BudgetExceeded(process.traceback)
 
@@ -200,7 +241,8 @@ class Cluster(FaultInjection, display.Displayable):
         stream = self.network.stream(f"disk/{machine.id}/{machine.boots}")
         faulty = type(machine.store) is not Store  # it records its damage, which follows the crash
         if not faulty and (survived := machine.store.crash(stream)) and self.network.traced:
-            self.trace.record((self.now, "disk", machine.id, None, None, None, plain(survived)))  # triggers no fault
+            # triggers no fault
+            self.trace.record((self.now, "disk", machine.id, None, None, None, plain(survived)))
         self.network.record((self.now, "crash", machine.id, None, None, None, why))
         if faulty:
             machine.store.crash(stream)
@@ -225,8 +267,11 @@ class Cluster(FaultInjection, display.Displayable):
     # --- faults
 
     def inject(self, faults: Iterable[Fault]) -> None:
-        """Schedule faults at their virtual times. A fault with `when=` is armed at its time and takes effect at that
-        event. Raises LabkitError if a time is in the past."""
+        """Schedule faults at their virtual times.
+
+        A fault with `when=` is armed at its time and takes effect at that event. Raises LabkitError
+        if a time is in the past.
+        """
         faults = Faults(faults)
         expected = self._expected.copy()
         for fault in faults:
@@ -238,8 +283,8 @@ class Cluster(FaultInjection, display.Displayable):
                     self.check_id(id)
             if fault.time < self.now or (self.started and not fault.time):
                 raise LabkitError(
-                    f"{fault!r} is in the past, because the time is {self.now:g} s; faults.shift(cluster.now) makes "
-                    "the times relative to now"
+                    f"{fault!r} is in the past, because the time is {self.now:g} s; "
+                    "faults.shift(cluster.now) makes the times relative to now"
                 )
         self._expected = expected
         if faults:
@@ -253,11 +298,13 @@ class Cluster(FaultInjection, display.Displayable):
     def follow(self, schedule: Timetable | Priorities) -> None:
         """Let a `Timetable` or `Priorities` decide when messages arrive.
 
-        A timetable overrides the links' latency, loss and duplication; partitions and cuts still apply. Raises
-        LabkitError if the run has started or already follows a schedule.
+        A timetable overrides the links' latency, loss and duplication; partitions and cuts still
+        apply. Raises LabkitError if the run has started or already follows a schedule.
         """
         if self.started or self.schedule is not None:
-            raise LabkitError("a run can follow only one schedule, from its start: pass this one to a new cluster")
+            raise LabkitError(
+                "a run can follow only one schedule, from its start: pass this one to a new cluster"
+            )
         self.remember("follow", schedule)
         self.schedule = schedule
         self.network.schedule = schedule.scheduler(self.network)
@@ -265,11 +312,16 @@ class Cluster(FaultInjection, display.Displayable):
         self.network.disturb(self.network.machines)
 
     def _injection_time(self) -> float:
-        """The time of a fault injected now. Events that are due run first, so that a replay is exact."""
+        """The time of a fault injected now.
+
+        Events that are due run first, so that a replay is exact.
+        """
         if not self.started:
             return 0.0
         if self.loop.is_running():
-            raise LabkitError("a node must not control the cluster: faults are injected from outside")
+            raise LabkitError(
+                "a node must not control the cluster: faults are injected from outside"
+            )
         self.loop.advance(self.now, STEP_LIMIT)
         self.loop.now = max(self.now, _FIRST_INSTANT)
         return self.now
@@ -289,7 +341,9 @@ class Cluster(FaultInjection, display.Displayable):
 
     def remember(self, do: str, *args: Any) -> None:
         """Internal: log the external input `do` with its `args`, so that a fork can replay it."""
-        self.inputs.append(Input(self.started, self.now, self.loop.taken, len(self.trace), do, args))
+        self.inputs.append(
+            Input(self.started, self.now, self.loop.taken, len(self.trace), do, args)
+        )
 
     def _activate(self, fault: Fault) -> None:
         self.faults.append(fault)
@@ -325,15 +379,23 @@ class Cluster(FaultInjection, display.Displayable):
             else:
                 machine.boots = 0
 
-    def _add(self, id: str, like: str | None = None, peers: Iterable[str] = (), twin: bool = False) -> None:
+    def _add(
+        self, id: str, like: str | None = None, peers: Iterable[str] = (), twin: bool = False
+    ) -> None:
         like = like or next(iter(self.programs))
         if id in self.network.machines or like not in self.programs:
             return  # as for a message that a scheduled fault does not find
         self.programs[id] = self.programs[like]
         self.ids = (*self.ids, id)
         self.trace.add_node(id, like)
-        machine = self.network.add_twin(id, self.network.machines[like]) if twin else self.network.add(id, tuple(peers))
-        self.network.record((self.now, "add", id, like, 1 if twin else None, None, list(machine.peers)))
+        machine = (
+            self.network.add_twin(id, self.network.machines[like])
+            if twin
+            else self.network.add(id, tuple(peers))
+        )
+        self.network.record(
+            (self.now, "add", id, like, 1 if twin else None, None, list(machine.peers))
+        )
         if self.started:
             self._boot(machine)
 
@@ -346,23 +408,38 @@ class Cluster(FaultInjection, display.Displayable):
 
     # --- other runs
 
-    def fork(self, at: int | float | None = None, faults: Iterable[Fault] = (), *, title: str | None = None) -> Cluster:
-        """Return a new cluster that has replayed this run up to `at`, and can continue differently from there.
+    def fork(
+        self,
+        at: int | float | None = None,
+        faults: Iterable[Fault] = (),
+        *,
+        title: str | None = None,
+    ) -> Cluster:
+        """Return a new cluster that has replayed this run up to `at`, and can continue differently
+        from there.
 
-        at: an event number (int) or virtual seconds (float); by default now. faults: additional faults from then on.
-        title: that of the new cluster. Raises LabkitError if `at` is outside this run, or if the replay differs because
-        the code is not deterministic or a node was modified from outside.
+        at: an event number (int) or virtual seconds (float); by default now. faults: additional
+        faults from then on. title: that of the new cluster. Raises LabkitError if `at` is outside
+        this run, or if the replay differs because the code is not deterministic or a node was
+        modified from outside.
         """
-        other = type(self)(**(self.arguments if title is None else self.arguments | {"title": title}))
+        other = type(self)(
+            **(self.arguments if title is None else self.arguments | {"title": title})
+        )
         replay(self, other, at, faults)
         return other
 
     # --- clients and watchers
 
     def client(self, name: str) -> Client:
-        """Return the client `name`, such as "c1", creating it on first use. Raises LabkitError for a node's id."""
+        """Return the client `name`, such as "c1", creating it on first use.
+
+        Raises LabkitError for a node's id.
+        """
         if name in self.programs:
-            raise LabkitError(f"{name} is a node of this cluster: give the client a different name, such as 'c1'")
+            raise LabkitError(
+                f"{name} is a node of this cluster: give the client a different name, such as 'c1'"
+            )
         if name not in self._clients:
             self._clients[name] = Client(self, name)
         return self._clients[name]
@@ -403,8 +480,11 @@ class Cluster(FaultInjection, display.Displayable):
             watcher()
 
     def view(self, *views: str, **options: Any) -> Any:
-        """Show the cluster live, with its controls, in a notebook: `cluster.view()`, or with the views that you name,
-        `cluster.view("cluster", "logs")`. The options are those of `labkit.view.show`."""
+        """Show the cluster live, with its controls, in a notebook: `cluster.view()`, or with the
+        views that you name, `cluster.view("cluster", "logs")`.
+
+        The options are those of `labkit.view.show`.
+        """
         from labkit.view import show
 
         return show(self, *views, **options)
@@ -412,22 +492,36 @@ class Cluster(FaultInjection, display.Displayable):
     # --- ids
 
     def check_id(self, id: Any, clients: bool = False) -> str:
-        """Return `id`. Raises UnknownNode unless it names a node or, if `clients` is true, a client."""
-        if (id in self.programs and not self.network.machines[id].removed) or (clients and id in self._clients):
+        """Return `id`. Raises UnknownNode unless it names a node or, if `clients` is true, a
+        client.
+        """
+        if (id in self.programs and not self.network.machines[id].removed) or (
+            clients and id in self._clients
+        ):
             return id  # type: ignore[no-any-return]
         why = f"{id} was removed from" if id in self.programs else f"there is no node {id!r} in"
-        also = ", and a client exists only after cluster.client(...) has been called" if clients else ""
+        also = (
+            ", and a client exists only after cluster.client(...) has been called"
+            if clients
+            else ""
+        )
         raise UnknownNode(f"{why} this cluster; the nodes are {', '.join(self.ids)}{also}")
 
     def check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
-        """Raises LabkitError if a node `id` cannot be added. expected: the ids of nodes that will be added before
-        it."""
+        """Raises LabkitError if a node `id` cannot be added.
+
+        expected: the ids of nodes that will be added before it.
+        """
         if self.trace.edges is not None:
-            raise LabkitError(f"{id} cannot join: this cluster has a topology, whose nodes and links are fixed")
+            raise LabkitError(
+                f"{id} cannot join: this cluster has a topology, whose nodes and links are fixed"
+            )
         if str(id).endswith("''"):
             raise LabkitError(f"{id[:-1]} cannot have a twin, because its name marks it as one")
         if id in self.programs or id in self._clients or id in expected:
-            raise LabkitError(f"{id} cannot join: the name has already been used in this run; choose a new one")
+            raise LabkitError(
+                f"{id} cannot join: the name has already been used in this run; choose a new one"
+            )
 
     def __repr__(self) -> str:
         down = [id for id in self.ids if self.started and not self.up(id)]
@@ -436,7 +530,10 @@ class Cluster(FaultInjection, display.Displayable):
 
 
 def _node_seed(seed: int, machine: Machine) -> str:
-    """Where one boot's random numbers come from. A hash, so that a node cannot work out the seed of the whole run."""
+    """Where one boot's random numbers come from.
+
+    A hash, so that a node cannot work out the seed of the whole run.
+    """
     return hashlib.sha256(f"{seed}/node/{machine.id}/{machine.boots}".encode()).hexdigest()
 
 
@@ -445,7 +542,9 @@ def _launch(cluster: Cluster, machine: Machine, seed: str) -> ProcessHandle:
     return _process(cluster, machine, cluster.programs[machine.id], seed)
 
 
-def _process(cluster: Cluster, machine: Machine, program: type[Node], seed: str, traced: bool = True) -> Process:
+def _process(
+    cluster: Cluster, machine: Machine, program: type[Node], seed: str, traced: bool = True
+) -> Process:
     network = cluster.network
     return Process(
         program,

@@ -34,8 +34,9 @@ class DistributedSystem:
         system.run(1.0)
         system.stop("a")
 
-    The options are those of `Cluster` (seed, latency, faults, ...). Nodes are ordinary `Node` classes, and
-    `self.connections` lists a node's neighbours. Stopping a node crashes it: it loses its state and keeps its disk.
+    The options are those of `Cluster` (seed, latency, faults, ...). Nodes are ordinary `Node`
+    classes, and `self.connections` lists a node's neighbours. Stopping a node crashes it: it loses
+    its state and keeps its disk.
     """
 
     def __init__(self, **options: Any):
@@ -45,7 +46,10 @@ class DistributedSystem:
         self._cluster: Cluster | None = None
 
     def add_node(self, id: str, node: type[Node]) -> str:
-        """Add a node and return its id. Raises LabkitError if the id is taken or the system has started."""
+        """Add a node and return its id.
+
+        Raises LabkitError if the id is taken or the system has started.
+        """
         self._check_not_started("add a node")
         if id in self._programs:
             raise LabkitError(f"the system already has a node {id!r}; each node needs a unique id")
@@ -53,18 +57,27 @@ class DistributedSystem:
         return id
 
     def connect(self, a: str, b: str) -> None:
-        """Link the nodes `a` and `b`. Raises LabkitError if one is unknown, they are equal, or the system started."""
+        """Link the nodes `a` and `b`.
+
+        Raises LabkitError if one is unknown, they are equal, or the system started.
+        """
         self._check_not_started("connect nodes")
         for id in (a, b):
             if id not in self._programs:
-                raise LabkitError(f"there is no node {id!r} to connect; add it first: system.add_node({id!r}, ...)")
+                raise LabkitError(
+                    f"there is no node {id!r} to connect; add it first: system.add_node({id!r}, "
+                    "...)"
+                )
         if a == b:
             raise LabkitError(f"{a} cannot be connected to itself")
         self._edges.append((a, b))
 
     @property
     def cluster(self) -> Cluster:
-        """The underlying `Cluster`. After the first access, no nodes or connections can be added."""
+        """The underlying `Cluster`.
+
+        After the first access, no nodes or connections can be added.
+        """
         if self._cluster is None:
             options = dict(self._options)
             if self._edges:

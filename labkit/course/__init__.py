@@ -1,5 +1,6 @@
-"""The API for learners' notebooks: `check`, `submit`, `defend` and `load_test` for labs, `step` and `predict` for
-units."""
+"""The API for learners' notebooks: `check`, `submit`, `defend` and `load_test` for labs, `step` and
+`predict` for units.
+"""
 
 from labkit.authoring.labs import load
 from labkit.course.checking import check, submit
@@ -15,6 +16,20 @@ from labkit.course.statement import system_model
 from labkit.course.steps import step
 
 __all__ = [
-    "Processes", "check", "continue_from", "defend", "draw_history", "earlier", "load", "load_test", "overview",
-    "predict", "reset_progress", "save_program", "source", "step", "submit", "system_model",
-]  # fmt: skip
+    "Processes",
+    "check",
+    "continue_from",
+    "defend",
+    "draw_history",
+    "earlier",
+    "load",
+    "load_test",
+    "overview",
+    "predict",
+    "reset_progress",
+    "save_program",
+    "source",
+    "step",
+    "submit",
+    "system_model",
+]

@@ -1,4 +1,6 @@
-"""Runs a learner's program in the notebook's own process, in a fresh namespace, and finds its classes."""
+"""Runs a learner's program in the notebook's own process, in a fresh namespace, and finds its
+classes.
+"""
 
 from __future__ import annotations
 
@@ -25,17 +27,27 @@ Find = Callable[[str], type[Node]]
 def executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> Program:
     """The program for `names` in the cells as this notebook last executed them.
 
-    Raises `CourseError` if a cell that it needs has not run, has failed, or has run out of order, or if it changes a
-    given message in a way that is not allowed.
+    Raises `CourseError` if a cell that it needs has not run, has failed, or has run out of order,
+    or if it changes a given message in a way that is not allowed.
     """
     executed = executed_cells(notebook)
     program, definitions = assemble(lab, names, executed, saved=False)
     selected = definitions.select(names)
-    unknown = {name for one in selected for name in one.reads if name not in notebook and not definitions.of(name)}
+    unknown = {
+        name
+        for one in selected
+        for name in one.reads
+        if name not in notebook and not definitions.of(name)
+    }
     needed = [*names, *sorted(unknown.union(*(one.binds for one in selected)) - {*names, "*"})]
     failed = failed_cell(needed, executed, notebook, exempt=unknown.union(program.missing))
     absent = _not_defined(lab, program, notebook) if program.missing else ""
-    if problem := failed or absent or changed_since(selected, definitions) or "".join(program.objections[:1]):
+    if (
+        problem := failed
+        or absent
+        or changed_since(selected, definitions)
+        or "".join(program.objections[:1])
+    ):
         raise CourseError(problem)
     return program
 
@@ -43,19 +55,30 @@ def executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]
 def _not_defined(lab: Lab, program: Program, notebook: Mapping[str, Any]) -> str:
     name = program.missing[0]
     if name in notebook:
-        return f"{name} comes from another file or from a trial run, so it is not graded. Define it in a cell."
-    continued = cells.continued_lab(cells.read(lab.notebook)) if lab.builds_on and lab.notebook.is_file() else None
+        return (
+            f"{name} comes from another file or from a trial run, so it is not graded. Define it "
+            "in a cell."
+        )
+    continued = (
+        cells.continued_lab(cells.read(lab.notebook))
+        if lab.builds_on and lab.notebook.is_file()
+        else None
+    )
     earlier = map(current_course().lab, [continued] if continued else unreleased(program))
     advice = next(filter(None, map(not_passed, earlier)), "")
     what = name if name[0].islower() else f"class {name}"
-    return f"This notebook has no {what} yet. {advice or 'Run the cell that defines it, then this one again.'}"
+    return (
+        f"This notebook has no {what} yet. "
+        f"{advice or 'Run the cell that defines it, then this one again.'}"
+    )
 
 
 def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
     """Run a program, and return a function that finds its node classes by name.
 
     own_earlier_labs: whether `earlier` gives the learner's own code for labs that they have passed.
-    Raises `CourseError`, with the learner's line, if it raises or imports what the grader does not provide.
+    Raises `CourseError`, with the learner's line, if it raises or imports what the grader does not
+    provide.
     """
     refuse_unavailable_imports(program.own)
     module = ModuleType("passed.__main__" if own_earlier_labs else "submitted.__main__")
@@ -78,10 +101,17 @@ def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
 def _does_not_run(error: Exception, program: Program) -> str:
     frames = traceback.extract_tb(error.__traceback__)
     own = [frame for frame in frames if frame.filename in dict(program.cells)]
-    where = f"Line {own[-1].lineno} of {own[-1].filename} (`{own[-1].line}`)" if own else "Your solution"
+    where = (
+        f"Line {own[-1].lineno} of {own[-1].filename} (`{own[-1].line}`)"
+        if own
+        else "Your solution"
+    )
     advice = "Correct it and run that cell again."
     if isinstance(error, NameError):
-        advice = "Check the spelling, and run the cell that defines that name. It must not depend on a trial run."
+        advice = (
+            "Check the spelling, and run the cell that defines that name. It must not depend on "
+            "a trial run."
+        )
     return f"{where} raises {type(error).__name__}: {str(error).rstrip('.')}. {advice}"
 
 
@@ -90,11 +120,14 @@ def _finder(namespace: Mapping[str, Any]) -> Find:
     def find(name: str) -> type[Node]:
         if name not in namespace:
             raise CourseError(
-                f"This notebook has no class {name} yet. Run the cell that defines it, then this one again."
+                f"This notebook has no class {name} yet. Run the cell that defines it, then this "
+                "one again."
             )
         found = as_node(name, namespace[name])
         if not (isinstance(found, type) and issubclass(found, Node)):
-            raise CourseError(f"{name} is not a subclass of Node. Define it as `class {name}(Node):`.")
+            raise CourseError(
+                f"{name} is not a subclass of Node. Define it as `class {name}(Node):`."
+            )
         return found
 
     return find
@@ -103,18 +136,24 @@ def _finder(namespace: Mapping[str, Any]) -> Find:
 def answer(
     lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], *, as_graded: bool = False
 ) -> tuple[Find, Program]:
-    """The classes and the program that the globals `notebook` hold for `names`. Raises `CourseError`.
+    """The classes and the program that the globals `notebook` hold for `names`.
 
-    as_graded: build on the course's answers to earlier labs, as the referee does when it marks a defence.
-    Outside IPython there are no cells, so the classes are taken as they are and the program is empty.
+    Raises `CourseError`.
+
+    as_graded: build on the course's answers to earlier labs, as the referee does when it marks a
+    defence. Outside IPython there are no cells, so the classes are taken as they are and the
+    program is empty.
     """
     program = executed_program(lab, names, notebook) if "_ih" in notebook else Program()
     if as_graded and (lacking := unreleased(program)):
         raise CourseError(
-            f"A defence in class is marked with the reference solution to {lacking[0]}, which your copy of the course "
-            f"does not include. Ask your instructor to release it. You can practise with defend({lab.name!r})."
+            f"A defence in class is marked with the reference solution to {lacking[0]}, which "
+            "your copy of the course does not include. Ask your instructor to release it. You "
+            f"can practise with defend({lab.name!r})."
         )
-    find = run_program(program, own_earlier_labs=not as_graded) if program.cells else _finder(notebook)
+    find = (
+        run_program(program, own_earlier_labs=not as_graded) if program.cells else _finder(notebook)
+    )
     for name in names:
         find(name)
     return find, program

@@ -1,7 +1,7 @@
 """Writes generated files without overwriting anyone's work.
 
-A manifest in the target folder records the digest of each file as it was generated. A file is replaced or removed only
-while it still has that digest.
+A manifest in the target folder records the digest of each file as it was generated. A file is
+replaced or removed only while it still has that digest.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ Files = dict[str, bytes]  # by POSIX path, relative to the course's folder
 class Changes(NamedTuple):
     """The paths that an update affects.
 
-    edited: changed by hand, and no update was due. conflicts: changed by hand, so the update was not applied.
+    edited: changed by hand, and no update was due. conflicts: changed by hand, so the update was
+    not applied.
     """
 
     written: list[str]
@@ -31,14 +32,21 @@ class Changes(NamedTuple):
 
 
 def update(
-    folder: Path, files: Mapping[str, bytes], manifest: str, *, prune: bool = True, dry_run: bool = False
+    folder: Path,
+    files: Mapping[str, bytes],
+    manifest: str,
+    *,
+    prune: bool = True,
+    dry_run: bool = False,
 ) -> Changes:
     """Bring the generated files in `folder` up to date.
 
-    manifest: the manifest's file name. prune: remove the files that were generated earlier and are not among `files`.
-    dry_run: only report. Raises `CourseError` if the manifest is damaged, and OSError if a file cannot be written.
+    manifest: the manifest's file name. prune: remove the files that were generated earlier and are
+    not among `files`. dry_run: only report. Raises `CourseError` if the manifest is damaged, and
+    OSError if a file cannot be written.
     """
-    recorded, changes = _read_manifest(folder / manifest), Changes([], [], [], [])
+    recorded = _read_manifest(folder / manifest)
+    changes = Changes([], [], [], [])
     for name in sorted({*files, *recorded} if prune else files):
         path = folder / name
         wanted = _digest(files[name]) if name in files else None
@@ -50,7 +58,8 @@ def update(
             (changes.removed if wanted is None else changes.written).append(name)
         recorded[name] = wanted
     if not dry_run:
-        _write(folder / manifest, b"{}\n", replace=False)  # so that an interrupted first run can be resumed
+        # so that an interrupted first run can be resumed
+        _write(folder / manifest, b"{}\n", replace=False)
         for name in changes.written:
             _write(folder / name, files[name])
         for name in changes.removed:
@@ -61,7 +70,8 @@ def update(
 
 
 def _digest(content: bytes) -> str:
-    return hashlib.sha256(content.replace(b"\r\n", b"\n")).hexdigest()[:16]  # git may convert line endings
+    # git may convert line endings
+    return hashlib.sha256(content.replace(b"\r\n", b"\n")).hexdigest()[:16]
 
 
 def _read_manifest(path: Path) -> dict[str, str | None]:
@@ -69,11 +79,16 @@ def _read_manifest(path: Path) -> dict[str, str | None]:
         return {}
     try:
         recorded = dict(json.loads(path.read_bytes()))
-        inside = all((path.parent / name).resolve().is_relative_to(path.parent.resolve()) for name in recorded)
+        inside = all(
+            (path.parent / name).resolve().is_relative_to(path.parent.resolve())
+            for name in recorded
+        )
     except (ValueError, TypeError):
         inside = False
     if not inside:
-        raise CourseError(f"{path}, the list of generated files, is corrupt. Replace its contents with {{}}.")
+        raise CourseError(
+            f"{path}, the list of generated files, is corrupt. Replace its contents with {{}}."
+        )
     return recorded
 
 

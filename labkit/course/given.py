@@ -11,7 +11,10 @@ from labkit.course.definitions import Statement
 
 
 def given_source(lab: Lab) -> str:
-    """The code of the lab's given cells, as it was released. Raises `CourseError` if it is missing."""
+    """The code of the lab's given cells, as it was released.
+
+    Raises `CourseError` if it is missing.
+    """
     try:
         return (lab.folder / "given.py").read_text("utf-8")
     except FileNotFoundError:
@@ -21,14 +24,19 @@ def given_source(lab: Lab) -> str:
 
 
 def given_names(lab: Lab) -> dict[str, Any]:
-    """The names that the lab's given cells define. Raises `CourseError`, for instance if they need an earlier lab that
-    the learner has not passed."""
+    """The names that the lab's given cells define.
+
+    Raises `CourseError`, for instance if they need an earlier lab that the learner has not passed.
+    """
     given_source(lab)
     return vars(import_file(lab, "given"))
 
 
 class GivenMessage(NamedTuple):
-    """A message class that a lab gives. fixed: whether given code uses it; that code knows only the given fields."""
+    """A message class that a lab gives.
+
+    fixed: whether given code uses it; that code knows only the given fields.
+    """
 
     name: str
     fields: list[str]
@@ -39,13 +47,13 @@ class GivenMessage(NamedTuple):
         theirs = list(fields)
         if missing := [field for field in self.fields if field not in theirs]:
             return (
-                f"{self.name} is missing the given field `{missing[0]}`: you may add fields, but not remove "
-                "or rename them"
+                f"{self.name} is missing the given field `{missing[0]}`: you may add fields, but "
+                "not remove or rename them"
             )
         if self.fixed and theirs != self.fields:
             return (
-                f"{self.name} cannot have different fields, because the lab's given code uses it: leave it "
-                "unchanged, and define a message class of your own"
+                f"{self.name} cannot have different fields, because the lab's given code uses it: "
+                "leave it unchanged, and define a message class of your own"
             )
         return ""
 
@@ -57,9 +65,16 @@ def given_messages(given: Iterable[Statement]) -> dict[str, GivenMessage]:
     fixed: set[str] = set()
     for one in given:
         code = one.code
-        if isinstance(code, ast.ClassDef) and code.bases and (base := ast.unparse(code.bases[0])) in fields:
-            own = [ast.unparse(line.target) for line in code.body if isinstance(line, ast.AnnAssign)]
-            fields[code.name], nested[code.name] = list(dict.fromkeys(fields[base] + own)), one.reads
+        if (
+            isinstance(code, ast.ClassDef)
+            and code.bases
+            and (base := ast.unparse(code.bases[0])) in fields
+        ):
+            own = [
+                ast.unparse(line.target) for line in code.body if isinstance(line, ast.AnnAssign)
+            ]
+            fields[code.name] = list(dict.fromkeys(fields[base] + own))
+            nested[code.name] = one.reads
         else:
             fixed.update(one.reads)
     for name in reversed(nested):

@@ -17,7 +17,10 @@ GRADED_MODULES = re.compile(  # what the grader's sandbox provides of labkit
 
 
 def imported_modules(tree: ast.AST) -> Iterator[str]:
-    """The modules that this code imports, at any depth. `from labkit import view` imports `labkit.view`."""
+    """The modules that this code imports, at any depth.
+
+    `from labkit import view` imports `labkit.view`.
+    """
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
@@ -28,18 +31,20 @@ def imported_modules(tree: ast.AST) -> Iterator[str]:
 
 
 def refuse_unavailable_imports(sources: Iterable[str]) -> None:
-    """Raise `CourseError` if this code imports a reference protocol, the course's code or a file of the learner's."""
+    """Raise `CourseError` if this code imports a reference protocol, the course's code or a file of
+    the learner's.
+    """
     for module in (module for source in sources for module in imported_modules(ast.parse(source))):
         package = module.partition(".")[0]
         if package == "labkit" and not GRADED_MODULES.fullmatch(module):
             raise CourseError(
-                f"Your solution imports {module}, which is not available when your notebook is graded: remove that "
-                "import and write the code yourself."
+                f"Your solution imports {module}, which is not available when your notebook is "
+                "graded: remove that import and write the code yourself."
             )
         if package != "labkit" and _is_local(package):
             raise CourseError(
-                f"Your solution imports {module}, a file outside the notebook. Only the notebook is graded: copy that "
-                "code into a cell."
+                f"Your solution imports {module}, a file outside the notebook. Only the notebook "
+                "is graded: copy that code into a cell."
             )
 
 

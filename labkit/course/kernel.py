@@ -1,4 +1,6 @@
-"""What a running notebook has executed, and mistakes in that: cells that failed, or that ran out of order."""
+"""What a running notebook has executed, and mistakes in that: cells that failed, or that ran out of
+order.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +18,25 @@ _parse = lru_cache(maxsize=4096)(Cell.parse)
 
 
 def executed_cells(notebook: Mapping[str, Any]) -> list[Cell]:
-    """The cells that a notebook with these globals has executed, in that order. IPython keeps them in `_ih`."""
-    return [_parse(f"In [{number}]", text) for number, text in enumerate(notebook.get("_ih", ())) if text.strip()]
+    """The cells that a notebook with these globals has executed, in that order.
+
+    IPython keeps them in `_ih`.
+    """
+    return [
+        _parse(f"In [{number}]", text)
+        for number, text in enumerate(notebook.get("_ih", ()))
+        if text.strip()
+    ]
 
 
 def failed_cell(
-    names: Iterable[str], executed: Sequence[Cell], notebook: Mapping[str, Any], exempt: Collection[str] = ()
+    names: Iterable[str],
+    executed: Sequence[Cell],
+    notebook: Mapping[str, Any],
+    exempt: Collection[str] = (),
 ) -> str:
-    """A message if the latest cell for one of these names did not compile, or stopped before it had defined the name.
+    """A message if the latest cell for one of these names did not compile, or stopped before it had
+    defined the name.
 
     exempt: names of which only the first is checked.
     """
@@ -32,7 +45,10 @@ def failed_cell(
         if cell is None:
             continue
         if cell.error:
-            return f"The cell that defines {name} does not compile: {cell.error}. Correct it and run it again."
+            return (
+                f"The cell that defines {name} does not compile: {cell.error}. Correct it and run "
+                "it again."
+            )
         one = next(one for one in reversed(cell.statements) if name in one.binds)
         if (
             isinstance(one.code, Defining)
@@ -40,38 +56,55 @@ def failed_cell(
             and (name not in notebook or _is_older(notebook[name], one))
         ):
             return (
-                f"The cell that defines {name} raised an error before that definition was complete (line "
-                f"{one.code.lineno}). Read the error below that cell, correct it and run it again."
+                f"The cell that defines {name} raised an error before that definition was "
+                f"complete (line {one.code.lineno}). Read the error below that cell, correct it "
+                "and run it again."
             )
     return ""
 
 
 def _is_older(value: Any, definition: Statement) -> bool:
-    """Whether a class or function in the kernel was compiled from another text than this definition."""
+    """Whether a class or function in the kernel was compiled from another text than this
+    definition.
+    """
     if not isinstance(definition.code, Defining):
         return False
     members = vars(value).values() if isinstance(value, type) else [value]
     codes = [inspect.unwrap(member).__code__ for member in members if inspect.isfunction(member)]
-    files = {code.co_filename for code in codes if code.co_qualname.partition(".")[0] == definition.code.name}
+    files = {
+        code.co_filename
+        for code in codes
+        if code.co_qualname.partition(".")[0] == definition.code.name
+    }
     texts = [text for file in files if (text := "".join(linecache.getlines(file)))]
     return bool(texts) and not any(definition.text.strip() in text for text in texts)
 
 
 def changed_since(selected: Sequence[Statement], definitions: Definitions) -> str:
-    """A message if a selected class was built from something that has been given another definition since."""
+    """A message if a selected class was built from something that has been given another definition
+    since.
+    """
     order = list(definitions.cell_of)
     for one in (one for one in selected if isinstance(one.code, ast.ClassDef)):
         for name in sorted(one.eager - one.binds):
-            used = [other for other in selected if name in other.binds and order.index(other) < order.index(one)]
+            used = [
+                other
+                for other in selected
+                if name in other.binds and order.index(other) < order.index(one)
+            ]
             latest = definitions.last(name)
-            is_newer = latest and order.index(latest) > order.index(one) and name not in latest.eager
+            is_newer = (
+                latest and order.index(latest) > order.index(one) and name not in latest.eager
+            )
             if used and latest and is_newer and ast.dump(latest.code) != ast.dump(used[-1].code):
                 return _run_again(one, name)
     return ""
 
 
 def built_from_replaced(definition: Statement, notebook: Mapping[str, Any]) -> str:
-    """A message if the class in the kernel refers to a base class or a message class that has been replaced."""
+    """A message if the class in the kernel refers to a base class or a message class that has been
+    replaced.
+    """
     kind = notebook.get(getattr(definition.code, "name", ""))
     if not isinstance(kind, type):
         return ""
@@ -85,6 +118,6 @@ def built_from_replaced(definition: Statement, notebook: Mapping[str, Any]) -> s
 def _run_again(one: Statement, name: str) -> str:
     kind = getattr(one.code, "name", "")
     return (
-        f"The cell that defines {name} has been rerun since you defined {kind} (line {one.code.lineno}), which still "
-        f"uses the old {name}. Run your cell again."
+        f"The cell that defines {name} has been rerun since you defined {kind} (line "
+        f"{one.code.lineno}), which still uses the old {name}. Run your cell again."
     )

@@ -33,8 +33,8 @@ body:is([data-jp-theme-light="false"],.vscode-dark) .labkit-overview .done{color
 .labkit-overview small{font-size:12.5px;opacity:.8}
 """
 LEGEND = (
-    "A unit is complete when you have passed its tasks or, if it has none, made its predictions. A lab shows "
-    "the points from the latest check of each part."
+    "A unit is complete when you have passed its tasks or, if it has none, made its predictions. "
+    "A lab shows the points from the latest check of each part."
 )
 
 
@@ -42,8 +42,8 @@ LEGEND = (
 class Status:
     """The learner's progress in a unit or a lab.
 
-    counts: (achieved, total) by what is counted, of which the first decides whether it is complete. updated: the time
-    of the latest work on it, or 0.
+    counts: (achieved, total) by what is counted, of which the first decides whether it is complete.
+    updated: the time of the latest work on it, or 0.
     """
 
     entry: Unit | Lab
@@ -58,23 +58,31 @@ class Status:
 
     @property
     def label(self) -> str:
-        return f"{'Unit ' + str(self.entry.number) if isinstance(self.entry, Unit) else 'Lab'}: {self.title}"
+        return (
+            f"{'Unit ' + str(self.entry.number) if isinstance(self.entry, Unit) else 'Lab'}: "
+            f"{self.title}"
+        )
 
     @property
     def summary(self) -> str:
-        counts = ", ".join(f"{achieved:g} of {total:g} {what}" for what, (achieved, total) in self.counts.items())
+        counts = ", ".join(
+            f"{achieved:g} of {total:g} {what}" for what, (achieved, total) in self.counts.items()
+        )
         return f"✓ {counts}" if self.complete else counts
 
 
 def overview(path: str | None = None) -> Card:
-    """Show the units and labs of the course, which are complete, the points so far, and what comes next.
+    """Show the units and labs of the course, which are complete, the points so far, and what comes
+    next.
 
     path: show only this path through the course, as named in `course.toml`.
     Raises `CourseError` outside a course, or if there is no such path.
     """
     course = current_course()
     entries = _entries(course, path)
-    records = [record for kind in (PartScore, PassedStep, Answer) for record in progress.load_all(kind)]
+    records = [
+        record for kind in (PartScore, PassedStep, Answer) for record in progress.load_all(kind)
+    ]
     statuses = [_status(entry, records) for entry in entries if entry.notebook.is_file()]
     if not statuses:
         empty = "This folder has no units or labs yet."
@@ -83,8 +91,15 @@ def overview(path: str | None = None) -> Card:
     if following is None:
         head = link = "You have completed everything that has been handed out."
     else:
-        verb = "Continue" if following.updated else "Next" if any(one.updated for one in statuses) else "Start here"
-        head, link = f"{verb} → {following.label}", f"{verb} → <strong>{_link(following, following.label)}</strong>"
+        verb = (
+            "Continue"
+            if following.updated
+            else "Next"
+            if any(one.updated for one in statuses)
+            else "Start here"
+        )
+        head = f"{verb} → {following.label}"
+        link = f"{verb} → <strong>{_link(following, following.label)}</strong>"
     rows = "".join(_row(status, status is following) for status in statuses)
     notes = " ".join([LEGEND, *_notes(course, entries, path)])
     html = (
@@ -98,16 +113,25 @@ def overview(path: str | None = None) -> Card:
 
 
 def reset_progress(what: int | str) -> None:
-    """Delete the recorded answers, passed tasks and points of a unit, a lab or the course. Notebooks are not changed.
+    """Delete the recorded answers, passed tasks and points of a unit, a lab or the course.
 
-    what: the number of a unit, the name of a lab, or "all". Raises `CourseError` if there is no such unit or lab.
+    Notebooks are not changed.
+
+    what: the number of a unit, the name of a lab, or "all". Raises `CourseError` if there is no
+    such unit or lab.
     """
     course = current_course()
-    records = [one for kind in (PartScore, PassedStep, Answer, DefenceState) for one in progress.load_all(kind)]
+    records = [
+        one
+        for kind in (PartScore, PassedStep, Answer, DefenceState)
+        for one in progress.load_all(kind)
+    ]
     if what != "all":
         units = {unit.number: unit for unit in course.units}
         if not isinstance(what, str) and what not in units:
-            raise CourseError(f"There is no unit {what!r}. The units are: {', '.join(map(str, units))}.")
+            raise CourseError(
+                f"There is no unit {what!r}. The units are: {', '.join(map(str, units))}."
+            )
         records = _belonging(course.lab(what) if isinstance(what, str) else units[what], records)
     for record in records:
         progress.delete(type(record), record.name, record.key)
@@ -117,13 +141,22 @@ def reset_progress(what: int | str) -> None:
 def _entries(course: Course, path: str | None) -> list[Unit | Lab]:
     """The units and labs on a path, each lab after its unit."""
     if path is not None and path not in course.paths:
-        known = f"Its paths are: {', '.join(course.paths)}." if course.paths else "Call overview() without one."
+        known = (
+            f"Its paths are: {', '.join(course.paths)}."
+            if course.paths
+            else "Call overview() without one."
+        )
         raise CourseError(f"This course has no path {path!r}. {known}")
     numbers = [unit.number for unit in course.units] if path is None else list(course.paths[path])
     for lab in course.labs if path is None else ():
         if lab.unit not in numbers:
             numbers.insert(sum(number < lab.unit for number in numbers), lab.unit)
-    return [entry for number in dict.fromkeys(numbers) for entry in course.entries if _number(entry) == number]
+    return [
+        entry
+        for number in dict.fromkeys(numbers)
+        for entry in course.entries
+        if _number(entry) == number
+    ]
 
 
 def _number(entry: Unit | Lab) -> int:
@@ -131,7 +164,9 @@ def _number(entry: Unit | Lab) -> int:
 
 
 def _next(statuses: Sequence[Status]) -> Status | None:
-    """The first incomplete entry from the latest work onwards, or else the first one that was skipped."""
+    """The first incomplete entry from the latest work onwards, or else the first one that was
+    skipped.
+    """
     latest = max(range(len(statuses)), key=lambda index: statuses[index].updated, default=0)
     candidates = [*statuses[latest:], *(status for status in statuses[:latest] if status.counts)]
     return next((status for status in candidates if not status.complete), None)
@@ -144,12 +179,22 @@ def _status(entry: Unit | Lab, records: Sequence[Record]) -> Status:
     else:
         counts = {
             what: (len({record.name for record in own if isinstance(record, kind)}), len(names))
-            for what, kind, function in (("tasks", PassedStep, "step"), ("predictions", Answer, "predict"))
+            for what, kind, function in (
+                ("tasks", PassedStep, "step"),
+                ("predictions", Answer, "predict"),
+            )
             if (names := _arguments(entry, function))
         }
-    heading = re.search(r"^# +(?:Lab: *)?(.+)", "\n".join(_sources(entry, "markdown")), re.MULTILINE)
+    heading = re.search(
+        r"^# +(?:Lab: *)?(.+)", "\n".join(_sources(entry, "markdown")), re.MULTILINE
+    )
     title = heading[1].strip().replace("`", "") if heading else entry.name
-    return Status(entry, title[:1].upper() + title[1:], counts, max((record.time for record in own), default=0))
+    return Status(
+        entry,
+        title[:1].upper() + title[1:],
+        counts,
+        max((record.time for record in own), default=0),
+    )
 
 
 def _points(lab: Lab, scores: Sequence[PartScore]) -> dict[str, tuple[float, float]]:
@@ -160,12 +205,20 @@ def _points(lab: Lab, scores: Sequence[PartScore]) -> dict[str, tuple[float, flo
     except CourseError:
         return {}  # `check` explains the error
     shares = {score.key: score.share for score in scores}
-    return {"points": (round(sum(shares.get(part.name, 0) * part.points for part in exercise.parts), 2), exercise.max)}
+    return {
+        "points": (
+            round(sum(shares.get(part.name, 0) * part.points for part in exercise.parts), 2),
+            exercise.max,
+        )
+    }
 
 
 def _belonging(entry: Unit | Lab, records: Sequence[Record]) -> list[Record]:
     """The records that were made in this unit or lab."""
-    names: dict[type[Record], set[str]] = {PassedStep: _arguments(entry, "step"), Answer: _arguments(entry, "predict")}
+    names: dict[type[Record], set[str]] = {
+        PassedStep: _arguments(entry, "step"),
+        Answer: _arguments(entry, "predict"),
+    }
     if isinstance(entry, Lab):
         names |= {PartScore: {entry.name}, DefenceState: {entry.name}}
     return [record for record in records if record.name in names.get(type(record), ())]
@@ -178,7 +231,9 @@ def _arguments(entry: Unit | Lab, function: str) -> set[str]:
         with suppress(SyntaxError, ValueError):
             for node in ast.walk(ast.parse(cells.python_only(source))):
                 match node:
-                    case ast.Call(ast.Name(name), [ast.Constant(str(text)), *_]) if name == function:
+                    case ast.Call(ast.Name(name), [ast.Constant(str(text)), *_]) if (
+                        name == function
+                    ):
                         found.add(text)
     return found
 
@@ -198,25 +253,34 @@ def _totals(statuses: Sequence[Status]) -> str:
         if complete := [status.complete for status in statuses if isinstance(status.entry, kind)]:
             totals.append(f"{sum(complete)} of {len(complete)} {what} complete")
     if points := [status.counts["points"] for status in statuses if "points" in status.counts]:
-        totals.append(f"{sum(achieved for achieved, _ in points):g} of {sum(total for _, total in points):g} points")
+        totals.append(
+            f"{sum(achieved for achieved, _ in points):g} of "
+            f"{sum(total for _, total in points):g} points"
+        )
     return " · ".join(totals)
 
 
 def _notes(course: Course, entries: Sequence[Unit | Lab], path: str | None) -> Iterator[str]:
     if later := [entry for entry in entries if not entry.notebook.is_file()]:
         first = min(entry.week for entry in later)
-        yield f"Units and labs that are not in this folder yet: {len(later)}, from week {first} onwards."
+        yield (
+            f"Units and labs that are not in this folder yet: {len(later)}, from week {first} "
+            "onwards."
+        )
     if path is None and course.paths:
         calls = " or ".join(f'overview("{name}")' for name in course.paths)
         yield f"For a shorter path through the course, run {calls}."
 
 
 def _row(status: Status, current: bool) -> str:
-    entry, title = status.entry, _link(status, status.title)
+    entry = status.entry
+    title = _link(status, status.title)
     if isinstance(entry, Unit):
-        number, title = str(entry.number), f"<strong>{title}</strong><br><small>{escape(entry.question)}</small>"
+        number = str(entry.number)
+        title = f"<strong>{title}</strong><br><small>{escape(entry.question)}</small>"
     else:
-        number, title = "", f"Lab: {title}"
+        number = ""
+        title = f"Lab: {title}"
     summary = status.summary if status.updated else f"<small>{status.summary}</small>"
     return (
         f'<tr class="{"lab" * isinstance(entry, Lab)} {"current" * current}"><td>{number}</td><td>{title}</td>'

@@ -1,4 +1,6 @@
-"""`predict`: a question whose answer is revealed only after the learner has committed to a prediction."""
+"""`predict`: a question whose answer is revealed only after the learner has committed to a
+prediction.
+"""
 
 from __future__ import annotations
 
@@ -18,25 +20,31 @@ from labkit.view import Replay
 from labkit.view.kernel import main_loop
 from labkit.view.question import Question, QuestionPanel
 
-DARK = b"<style>@media (prefers-color-scheme:dark){svg{filter:invert(1) hue-rotate(180deg)}}</style>"  # of a figure
+# of a figure
+DARK = (
+    b"<style>@media (prefers-color-scheme:dark){svg{filter:invert(1) hue-rotate(180deg)}}</style>"
+)
 CLOSE = 0.1  # the relative error up to which a typed number counts as correct
 
 
 def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None:
     """Ask a question, written in Markdown, and reveal the answer once the learner has given one.
 
-    The learner's answer is recorded, and is shown again whenever the cell is run, until the learner resets it.
+    The learner's answer is recorded, and is shown again whenever the cell is run, until the learner
+    resets it.
 
-    options: words or numbers to choose from, or one cluster to choose a node of. With none, the learner types a number,
-    and may be off by 10%. answer: the correct value; among numeric options, the nearest one counts. show: displayed
-    below the answer: a cluster, a trace, a figure, Markdown, a displayable object, or a tuple of these.
-    Raises `LabkitError` if the answer is not among the options, unless all of them are numbers. For example::
+    options: words or numbers to choose from, or one cluster to choose a node of. With none, the
+    learner types a number, and may be off by 10%. answer: the correct value; among numeric options,
+    the nearest one counts. show: displayed below the answer: a cluster, a trace, a figure,
+    Markdown, a displayable object, or a tuple of these. Raises `LabkitError` if the answer is not
+    among the options, unless all of them are numbers. For example::
 
         predict("How many of 100 coffees does Ann get?", 100, 80, 65, 50, answer=year.nodes["ann"].cups, show=year)
     """
     picture = ""
     if len(options) == 1 and isinstance(options[0], Cluster):
-        picture, options = Replay(options[0], at=float(options[0].now)).poster(), tuple(options[0].ids)
+        picture = Replay(options[0], at=float(options[0].now)).poster()
+        options = tuple(options[0].ids)
     prediction = Prediction(question, options, answer, show)
     _hold_back(show)
     if sealed.solved():
@@ -53,8 +61,13 @@ class Prediction:
     """A question with its options, its answer and what to show afterwards."""
 
     def __init__(self, question: str, options: tuple[Any, ...], answer: Any, show: Any):
-        self.question, self.options, self.answer, self.show = question, options, answer, show
-        self.numbers = all(isinstance(one, int | float) and not isinstance(one, bool) for one in (answer, *options))
+        self.question = question
+        self.options = options
+        self.answer = answer
+        self.show = show
+        self.numbers = all(
+            isinstance(one, int | float) and not isinstance(one, bool) for one in (answer, *options)
+        )
         if not self.numbers and answer not in options:
             raise LabkitError(f"the answer to “{question}” is not among its options")
 
@@ -81,24 +94,41 @@ class Prediction:
         comment = ""
         if self.numbers and self.options:
             distance = min(abs(option - self.answer) for option in self.options)
-            comment = ", so you chose the closest option" * (abs(float(given) - self.answer) == distance)
+            comment = ", so you chose the closest option" * (
+                abs(float(given) - self.answer) == distance
+            )
         elif self.numbers:
-            comment = ", so you were close" * (abs(float(given) - self.answer) <= CLOSE * abs(self.answer))
+            comment = ", so you were close" * (
+                abs(float(given) - self.answer) <= CLOSE * abs(self.answer)
+            )
         if self.numbers:
             return f"You predicted {given}. The answer is {truth}{comment}."
         return f"You predicted “{given}”. The answer is “{truth}”."
 
     def revealed(self, given: str | None) -> Card:
-        """A card with the question, its answer and the explanation. `given` is None in a solved notebook."""
-        verdict = f"The answer: {_formatted(self.answer)}." if given is None else self.verdict(given)
+        """A card with the question, its answer and the explanation.
+
+        `given` is None in a solved notebook.
+        """
+        verdict = (
+            f"The answer: {_formatted(self.answer)}." if given is None else self.verdict(given)
+        )
         below = self.evidence if given is None else self.explanation
         body = f"{sealed.rendered(self.question)}<p><strong>{escape(verdict)}</strong></p>{below}"
-        return Card(f'<div class="labkit-result"><style>{STYLE}</style><div class="said">{body}</div></div>', verdict)
+        return Card(
+            f'<div class="labkit-result"><style>{STYLE}</style><div class="said">{body}</div></div>',
+            verdict,
+        )
 
     def folded(self) -> Card:
-        """The options for a page without widgets. Each one unfolds to its verdict, and then offers the explanation."""
+        """The options for a page without widgets.
+
+        Each one unfolds to its verdict, and then offers the explanation.
+        """
         verdicts = {str(option): self.verdict(str(option)) for option in self.options}
-        verdicts = verdicts or {"Make a prediction, then click here": f"The answer is {_formatted(self.answer)}."}
+        verdicts = verdicts or {
+            "Make a prediction, then click here": f"The answer is {_formatted(self.answer)}."
+        }
         options = "".join(
             f"<details><summary>{escape(option)}</summary><strong>{escape(verdict)}</strong></details>"
             for option, verdict in verdicts.items()
@@ -111,12 +141,17 @@ class Prediction:
 
 
 class _Session:
-    """Shows a prediction in the current cell: open, or with the answer that the learner has given before."""
+    """Shows a prediction in the current cell: open, or with the answer that the learner has given
+    before.
+    """
 
     def __init__(self, prediction: Prediction, picture: str, loop: asyncio.AbstractEventLoop):
         options = list(map(str, prediction.options))
-        self._prediction, self._key = prediction, "\n".join(options)
-        self._question = Question(sealed.rendered(prediction.question), options, prediction.folded(), picture)
+        self._prediction = prediction
+        self._key = "\n".join(options)
+        self._question = Question(
+            sealed.rendered(prediction.question), options, prediction.folded(), picture
+        )
         self._panel = QuestionPanel(loop, self._answer, self._reset)
         self._show()
 
@@ -126,10 +161,14 @@ class _Session:
             self._panel.show([], self._question)
         else:
             warnings = [Card(f"<p>{escape(warning)}</p>", warning)] if warning else []
-            self._panel.show([self._prediction.revealed(saved.given), *warnings], reset="Reset this prediction")
+            self._panel.show(
+                [self._prediction.revealed(saved.given), *warnings], reset="Reset this prediction"
+            )
 
     def _answer(self, given: str) -> None:
-        self._show(progress.save(progress.Answer(given, name=self._prediction.question, key=self._key)))
+        self._show(
+            progress.save(progress.Answer(given, name=self._prediction.question, key=self._key))
+        )
 
     def _reset(self) -> None:
         progress.delete(progress.Answer, self._prediction.question, self._key)

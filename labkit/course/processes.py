@@ -13,7 +13,9 @@ MODULE = "passed.now.py"  # so that `earlier` gives the learner's own labs there
 
 
 class Processes(NodeProcesses):
-    """A context manager that runs each node as a local process. nodes: node id to a class defined in the notebook::
+    """A context manager that runs each node as a local process.
+
+    nodes: node id to a class defined in the notebook::
 
         with Processes({"n1": Server, "n2": Server, "client": Clerk}) as computers:
             computers.kill("n1")                                # kill -9
@@ -26,4 +28,6 @@ class Processes(NodeProcesses):
     def __init__(self, nodes: Mapping[str, type[Node]]):
         names = {id: program.__name__ for id, program in nodes.items()}
         text = as_module(sorted(set(names.values())), sys._getframe(1).f_globals)
-        super().__init__({id: f"{MODULE}:{name}" for id, name in names.items()}, files={MODULE: text})
+        super().__init__(
+            {id: f"{MODULE}:{name}" for id, name in names.items()}, files={MODULE: text}
+        )

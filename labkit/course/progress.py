@@ -1,8 +1,8 @@
 """The learner's progress: scores, passed tasks, and answers to questions.
 
-It is stored in `.progress/` in the course's folder, or in the folder that `LABKIT_PROGRESS` names. Each record is a
-file of its own and is replaced atomically, so kernels need no lock and a damaged file loses one record. Records that
-cannot be stored are kept in memory until the kernel stops.
+It is stored in `.progress/` in the course's folder, or in the folder that `LABKIT_PROGRESS` names.
+Each record is a file of its own and is replaced atomically, so kernels need no lock and a damaged
+file loses one record. Records that cannot be stored are kept in memory until the kernel stops.
 """
 
 from __future__ import annotations
@@ -27,7 +27,10 @@ VARIABLE = "LABKIT_PROGRESS"
 
 
 class Record(msgspec.Struct, frozen=True, kw_only=True):
-    """One fact about the learner's work. Its class, `name` and `key` identify it; `time` is when it was made."""
+    """One fact about the learner's work.
+
+    Its class, `name` and `key` identify it; `time` is when it was made.
+    """
 
     name: str
     key: str = ""
@@ -35,7 +38,9 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PartScore(Record, frozen=True):
-    """The share of its points, from 0 to 1, that the part `key` of the lab `name` earned in its latest check."""
+    """The share of its points, from 0 to 1, that the part `key` of the lab `name` earned in its
+    latest check.
+    """
 
     share: float
 
@@ -51,7 +56,9 @@ class Answer(Record, frozen=True):
 
 
 class DefenceState(Record, frozen=True):
-    """A defence of the lab `name` with the word `key`: the seed of its questions, and a code for each answer."""
+    """A defence of the lab `name` with the word `key`: the seed of its questions, and a code for
+    each answer.
+    """
 
     seed: str
     codes: tuple[str, ...] = ()
@@ -60,14 +67,16 @@ class DefenceState(Record, frozen=True):
 
 R = TypeVar("R", bound=Record)
 
-_unsaved: dict[tuple[Path | None, str], Record | None] = {}  # by folder and file name; None if it was deleted
+# by folder and file name; None if it was deleted
+_unsaved: dict[tuple[Path | None, str], Record | None] = {}
 _warned: set[Path] = set()
 
 
 def record_lab(result: ExerciseResult, notebook: Container[str], *, all_runs: bool = True) -> None:
     """Record the score of each part that `check` has judged in the namespace `notebook`.
 
-    all_runs: False if the learner chose the seeds. Such a result is not a score, and is not recorded.
+    all_runs: False if the learner chose the seeds. Such a result is not a score, and is not
+    recorded.
     """
     for part in result.parts if all_runs else ():
         share = part.points / part.max if part.max else 1.0
@@ -75,19 +84,27 @@ def record_lab(result: ExerciseResult, notebook: Container[str], *, all_runs: bo
 
 
 def record_step(name: str, passed: bool, notebook: Container[str]) -> None:
-    """Record the verdict on the step `name` in the namespace `notebook`. A step that has passed once stays passed."""
+    """Record the verdict on the step `name` in the namespace `notebook`.
+
+    A step that has passed once stays passed.
+    """
     if passed:
         _record(PassedStep(name=name), notebook)
 
 
 def _record(record: Record, notebook: Container[str]) -> None:
-    if "_ih" in notebook and (warning := save(record)):  # only IPython's namespace has `_ih`; an audit's does not
+    # only IPython's namespace has `_ih`; an audit's does not
+    if "_ih" in notebook and (warning := save(record)):
         print(warning)
 
 
 def save(record: Record) -> str:
-    """Store a record. Returns a warning for the learner the first time that this fails, and otherwise ""."""
-    folder, name = _folder(), _file_name(type(record), record.name, record.key)
+    """Store a record.
+
+    Returns a warning for the learner the first time that this fails, and otherwise "".
+    """
+    folder = _folder()
+    name = _file_name(type(record), record.name, record.key)
     _unsaved[folder, name] = record
     if folder is None:
         return ""
@@ -98,15 +115,18 @@ def save(record: Record) -> str:
             return ""
         _warned.add(folder)
         return (
-            f"Your progress is not being saved, because {folder} cannot be written ({error.strerror}). To save it, "
-            "work in a copy of the course in a folder of your own."
+            f"Your progress is not being saved, because {folder} cannot be written "
+            f"({error.strerror}). To save it, work in a copy of the course in a folder of your "
+            "own."
         )
     del _unsaved[folder, name]
     return ""
 
 
 def load(kind: type[R], name: str, key: str = "") -> R | None:
-    """The record of this class with this name and key; None if there is none, or its file is damaged."""
+    """The record of this class with this name and key; None if there is none, or its file is
+    damaged.
+    """
     return _read(kind, _folder(), _file_name(kind, name, key))
 
 
@@ -116,13 +136,16 @@ def load_all(kind: type[R]) -> list[R]:
     names = {name for place, name in _unsaved if place == folder}
     with suppress(OSError):
         names.update(os.listdir(folder) if folder else ())
-    records = (_read(kind, folder, name) for name in sorted(names) if name.startswith(f"{kind.__name__}-"))
+    records = (
+        _read(kind, folder, name) for name in sorted(names) if name.startswith(f"{kind.__name__}-")
+    )
     return [record for record in records if record is not None]
 
 
 def delete(kind: type[Record], name: str, key: str = "") -> None:
     """Delete a record, if it exists. In a read-only folder it is hidden until the kernel stops."""
-    folder, file = _folder(), _file_name(kind, name, key)
+    folder = _folder()
+    file = _file_name(kind, name, key)
     _unsaved[folder, file] = None
     if folder is not None:
         with suppress(OSError):
@@ -139,7 +162,9 @@ def _folder() -> Path | None:
 
 
 def _file_name(kind: type[Record], name: str, key: str) -> str:
-    return f"{kind.__name__}-{hashlib.sha256(msgspec.json.encode([name, key])).hexdigest()[:16]}.json"
+    return (
+        f"{kind.__name__}-{hashlib.sha256(msgspec.json.encode([name, key])).hexdigest()[:16]}.json"
+    )
 
 
 def _read(kind: type[R], folder: Path | None, name: str) -> R | None:

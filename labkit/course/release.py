@@ -1,7 +1,8 @@
 """Generates what learners get from the solved notebooks in `solutions/`.
 
-A lab yields its notebook and `given.py`, the code of its given cells. A unit yields its notebook and `sealed.json`: the
-explanations, hints and code that learners see only after trying for themselves.
+A lab yields its notebook and `given.py`, the code of its given cells. A unit yields its notebook
+and `sealed.json`: the explanations, hints and code that learners see only after trying for
+themselves.
 """
 
 import ast
@@ -22,7 +23,10 @@ START = "notebooks/00-start.ipynb"
 
 
 def release(course: Course, dry_run: bool = False) -> Changes:
-    """Update the generated files of the current course in place. Raises `CourseError` if a notebook is unusable."""
+    """Update the generated files of the current course in place.
+
+    Raises `CourseError` if a notebook is unusable.
+    """
     files = start_notebook(course)
     for owner in course.entries:
         files |= generated_files(course, owner)
@@ -37,7 +41,11 @@ def start_notebook(course: Course) -> Files:
     if any(unit.notebook == course.root / START for unit in course.units):
         return {}
     template = (Path(__file__).parent / "template" / "start.ipynb").read_text("utf-8")
-    return {START: template.replace("COURSE_TITLE", json.dumps(course.title, ensure_ascii=False)[1:-1]).encode()}
+    return {
+        START: template.replace(
+            "COURSE_TITLE", json.dumps(course.title, ensure_ascii=False)[1:-1]
+        ).encode()
+    }
 
 
 def generated_files(course: Course, owner: Unit | Lab) -> Files:
@@ -51,7 +59,9 @@ def generated_files(course: Course, owner: Unit | Lab) -> Files:
         _validate(course, owner, solved)
         load(owner.name)  # raises if its checks are unusable
         notebook = cells.for_students(solved, owner.solved)
-        header = f'"""The given cells of {owner.notebook.name}. `labkit release` generates this file."""'
+        header = (
+            f'"""The given cells of {owner.notebook.name}. `labkit release` generates this file."""'
+        )
         texts = {owner.folder / "given.py": f"{header}\n\n{cells.sources(solved)[0]}\n"}
     else:
         notebook = cells.without_outputs(solved)
@@ -69,24 +79,37 @@ def generated_files(course: Course, owner: Unit | Lab) -> Files:
 def _validate(course: Course, lab: Lab, solved: Any) -> None:
     """Raise `CourseError` for a lab that would work in a notebook but not in the grader."""
     for cell in solved.cells:
-        where, role = f"{lab.solved}, cell {cell.id!r}", cell.metadata.get("labkit", {}).get("role")
+        where = f"{lab.solved}, cell {cell.id!r}"
+        role = cell.metadata.get("labkit", {}).get("role")
         if role not in (None, *cells.ROLES):
-            raise CourseError(f"{where}: there is no role {role!r}. Use one of: {', '.join(cells.ROLES)}.")
+            raise CourseError(
+                f"{where}: there is no role {role!r}. Use one of: {', '.join(cells.ROLES)}."
+            )
         called = re.findall(r"""^(?:check|defend)\(\s*["']([^"']+)""", cell.source, re.MULTILINE)
         if cell.cell_type == "code" and set(called) - {lab.name}:
-            raise CourseError(f"{where}: it checks the lab {called[0]!r}. Change that name to {lab.name!r}.")
+            raise CourseError(
+                f"{where}: it checks the lab {called[0]!r}. Change that name to {lab.name!r}."
+            )
     source = "\n".join(cells.sources(solved))
     try:
         tree = ast.parse(source)
     except SyntaxError as error:
-        raise CourseError(f"{lab.solved}: {error.msg} in `{(error.text or '').strip()}`. Correct that cell.") from None
+        raise CourseError(
+            f"{lab.solved}: {error.msg} in `{(error.text or '').strip()}`. Correct that cell."
+        ) from None
     for module in imported_modules(tree):
         if module.startswith("labkit.") and not GRADED_MODULES.fullmatch(module):
             raise CourseError(
-                f"{lab.solved}: a given cell or a solution cell imports {module}, which does not exist when a "
-                "submission is graded. Put the code into the cell, or the import into a cell without a role."
+                f"{lab.solved}: a given cell or a solution cell imports {module}, which does not "
+                "exist when a submission is graded. Put the code into the cell, or the import "
+                "into a cell without a role."
             )
     declared = {earlier.name for earlier in course.prerequisites(lab)}
-    for name in (*re.findall(r"""\bearlier\(\s*["']([^"']+)""", source), cells.continued_lab(solved)):
+    for name in (
+        *re.findall(r"""\bearlier\(\s*["']([^"']+)""", source),
+        cells.continued_lab(solved),
+    ):
         if name and name not in declared:
-            raise CourseError(f"{lab.solved} uses the lab {name!r}. Add it to `builds_on` in {course.file}.")
+            raise CourseError(
+                f"{lab.solved} uses the lab {name!r}. Add it to `builds_on` in {course.file}."
+            )

@@ -18,8 +18,8 @@ PLACEHOLDER = b"LAB_NAME"
 def new_course(folder: Path, source: Path | None = None) -> Course:
     """Create a course in `folder` and make it the current one.
 
-    source: a course to copy, with its solutions but without learners' work. Raises `CourseError`, before anything is
-    written, if a file exists already or `source` is not a complete course.
+    source: a course to copy, with its solutions but without learners' work. Raises `CourseError`,
+    before anything is written, if a file exists already or `source` is not a complete course.
     """
     folder = folder.resolve()
     if source is None:
@@ -29,7 +29,8 @@ def new_course(folder: Path, source: Path | None = None) -> Course:
         files = _copy_of(use_course(source))
     _refuse_existing(folder / name for name in files)
     _create({folder / name: content for name, content in files.items()})
-    if not (folder / ".gitignore").exists():  # so that no secret and no mark is committed by accident
+    # so that no secret and no mark is committed by accident
+    if not (folder / ".gitignore").exists():
         _create({folder / ".gitignore": f"{handout.KEY}\nbuild/\ngrades/\nlabkit-work/\n".encode()})
     course = use_course(folder)
     release.release(course)
@@ -49,33 +50,50 @@ def _copy_of(course: Course) -> generated.Files:
 def new_lab(course: Course, name: str, unit: int | None = None) -> Lab:
     """Add the template lab to the current course under this name.
 
-    unit: the number of its unit; by default the next free one. Raises `CourseError`, before anything is written, if the
-    name is invalid or taken.
+    unit: the number of its unit; by default the next free one. Raises `CourseError`, before
+    anything is written, if the name is invalid or taken.
     """
     if (course.root / handout.MANIFEST).exists():
         raise CourseError(f"{course.root} is a handout. Add the lab in the course's own folder.")
     if name in (lab.name for lab in course.labs):
         raise CourseError(f"{course.file} already has a lab {name!r}. Choose another name.")
     if unit is None:
-        unit = max([0, *(unit.number for unit in course.units), *(lab.unit for lab in course.labs)]) + 1
+        unit = (
+            max([0, *(unit.number for unit in course.units), *(lab.unit for lab in course.labs)])
+            + 1
+        )
     entry = f"\n[[labs]]\nname = {json.dumps(name)}\nunit = {unit}\nreleased = false\n"
     extended = read_course(course.root, course.file.read_text(encoding="utf-8-sig") + entry)
     lab = extended.lab(name)
     _refuse_existing([lab.folder, lab.solved.parent])
-    targets = {TEMPLATE / "checks.py": lab.folder / "checks.py", TEMPLATE / "solved.ipynb": lab.solved}
+    targets = {
+        TEMPLATE / "checks.py": lab.folder / "checks.py",
+        TEMPLATE / "solved.ipynb": lab.solved,
+    }
     for kind in ("correct", "mutants", "cheats"):
-        targets |= {path: lab.solved.parent / kind / path.name for path in source_files(TEMPLATE / kind)}
-    _create({target: path.read_bytes().replace(PLACEHOLDER, name.encode()) for path, target in targets.items()})
+        targets |= {
+            path: lab.solved.parent / kind / path.name for path in source_files(TEMPLATE / kind)
+        }
+    _create(
+        {
+            target: path.read_bytes().replace(PLACEHOLDER, name.encode())
+            for path, target in targets.items()
+        }
+    )
     with course.file.open("a", encoding="utf-8") as file:
         file.write(entry)
-    generated.update(course.root, release.generated_files(extended, lab), release.MANIFEST, prune=False)
+    generated.update(
+        course.root, release.generated_files(extended, lab), release.MANIFEST, prune=False
+    )
     return lab
 
 
 def _refuse_existing(paths: Iterable[Path]) -> None:
     for path in paths:
         if path.exists() or path.is_symlink():
-            raise CourseError(f"{path} already exists, so nothing was written. Move it, or choose another name.")
+            raise CourseError(
+                f"{path} already exists, so nothing was written. Move it, or choose another name."
+            )
 
 
 def _create(files: dict[Path, bytes]) -> None:

@@ -1,5 +1,9 @@
-"""Reads a unit's `sealed.json`: the explanations of predictions, and the hints and reference code of steps. `labkit
-release` moves these out of the solved notebook, so that the learner's copy gives no answer away."""
+"""Reads a unit's `sealed.json`: the explanations of predictions, and the hints and reference code
+of steps.
+
+`labkit release` moves these out of the solved notebook, so that the learner's copy gives no answer
+away.
+"""
 
 from __future__ import annotations
 
@@ -24,12 +28,15 @@ class SealedStep:
 
 def _sealed(section: str) -> Mapping[str, Any]:
     """The "answers" or the "steps" of all units in the current course; nothing outside a course."""
-    course, found = find_course(), dict[str, Any]()
+    course = find_course()
+    found: dict[str, Any] = {}
     for file in (unit.folder / "sealed.json" for unit in (course.units if course else ())):
         try:
             found |= json.loads(file.read_bytes())[section] if file.exists() else {}
         except (ValueError, LookupError, TypeError):
-            raise CourseError(f"{file} is corrupt. Delete it and run `labkit release`, or download it again.") from None
+            raise CourseError(
+                f"{file} is corrupt. Delete it and run `labkit release`, or download it again."
+            ) from None
     return found
 
 

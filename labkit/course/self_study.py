@@ -10,11 +10,14 @@ from labkit.course import handout, release
 from labkit.course.generated import Changes
 
 DEFAULT = "labkit-work"
-ORIGIN = ".labkit-origin"  # marks a copy, and holds the folder of its course; empty for the stock course
+# marks a copy, and holds the folder of its course; empty for the stock course
+ORIGIN = ".labkit-origin"
 
 
 def default_folder(here: Path) -> Path:
-    """The folder to open from the working directory `here`: the handout or copy around it, or else `DEFAULT`."""
+    """The folder to open from the working directory `here`: the handout or copy around it, or else
+    `DEFAULT`.
+    """
     around = _course_around(here)
     if around is None:
         return here / DEFAULT
@@ -22,11 +25,14 @@ def default_folder(here: Path) -> Path:
 
 
 def prepare(folder: Path) -> Changes | None:
-    """Create or update a self-study copy in `folder`. A file that the learner has changed is never overwritten.
+    """Create or update a self-study copy in `folder`.
 
-    A new copy is made of the course whose source contains `folder`, or else of the stock course. Returns None, and
-    changes nothing, if `folder` is an instructor's handout or another course, or if its source has gone. Raises
-    `CourseError` if it holds other files, and `OSError` if it cannot be written.
+    A file that the learner has changed is never overwritten.
+
+    A new copy is made of the course whose source contains `folder`, or else of the stock course.
+    Returns None, and changes nothing, if `folder` is an instructor's handout or another course, or
+    if its source has gone. Raises `CourseError` if it holds other files, and `OSError` if it cannot
+    be written.
     """
     folder = folder.resolve()
     if (folder / ORIGIN).is_file():
@@ -40,7 +46,11 @@ def prepare(folder: Path) -> Changes | None:
     if not (source / FILE).is_file():
         return None
     return handout.write(
-        use_course(source), folder, self_study=True, hide_answers=True, extra={ORIGIN: origin.encode()}
+        use_course(source),
+        folder,
+        self_study=True,
+        hide_answers=True,
+        extra={ORIGIN: origin.encode()},
     )
 
 

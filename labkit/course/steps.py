@@ -1,4 +1,6 @@
-"""`step`: checks a short coding task in a unit, as specified by a `StepCheck` in the unit's `steps.py`."""
+"""`step`: checks a short coding task in a unit, as specified by a `StepCheck` in the unit's
+`steps.py`.
+"""
 
 from __future__ import annotations
 
@@ -26,18 +28,23 @@ from labkit.display import STYLE, Card
 from labkit.engine.trace import Trace
 from labkit.view import Replay
 
-LENT = "_labkit_lent"  # in a notebook's globals: for each step that has not passed, its cells, our objects and its card
+# in a notebook's globals: for each step that has not passed, its cells, our objects and its card
+LENT = "_labkit_lent"
 RUN_ABOVE = "Run the cells above in order (Run ▸ Run All Above Selected Cell), then this one again."
 
 
 def find_step(name: str) -> StepCheck:
-    """The step with this name in the current course. Raises `CourseError`, listing the steps that exist."""
+    """The step with this name in the current course.
+
+    Raises `CourseError`, listing the steps that exist.
+    """
     return _steps_up_to(name)[-1]
 
 
 def _steps_up_to(name: str) -> Sequence[StepCheck]:
     """The steps of a unit up to the one with this name."""
-    course, known = current_course(), list[str]()
+    course = current_course()
+    known: list[str] = []
     files = {unit: unit.folder / "steps.py" for unit in course.units}
     units = [unit for unit, file in files.items() if file.is_file()]
     # The likely unit comes first, so that the others need not be imported.
@@ -47,14 +54,17 @@ def _steps_up_to(name: str) -> Sequence[StepCheck]:
         if name in names:
             return steps[: names.index(name) + 1]
         known += names
-    raise CourseError(f"the course in {course.root} has no step {name!r}. Its steps are: {', '.join(sorted(known))}")
+    raise CourseError(
+        f"the course in {course.root} has no step {name!r}. Its steps are: "
+        f"{', '.join(sorted(known))}"
+    )
 
 
 def step(name: str) -> Card:
     """Check the notebook's code for the step `name`, and return a card with the verdict and hints.
 
-    If the code does not pass, the reference code replaces it in the notebook's namespace, so that later cells work.
-    Raises `CourseError` if there is no such step.
+    If the code does not pass, the reference code replaces it in the notebook's namespace, so that
+    later cells work. Raises `CourseError` if there is no such step.
     """
     notebook = sys._getframe(1).f_globals
     *earlier, wanted = _steps_up_to(name)
@@ -65,8 +75,11 @@ def step(name: str) -> Card:
 
 
 def check_step(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
-    """Check a step in the namespace `notebook`, and install the reference code there if it does not pass."""
-    cells, lent = _cells(wanted, notebook), notebook.setdefault(LENT, {})
+    """Check a step in the namespace `notebook`, and install the reference code there if it does not
+    pass.
+    """
+    cells = _cells(wanted, notebook)
+    lent = notebook.setdefault(LENT, {})
     before, ours, card = lent.pop(wanted.name, (None, {}, None))
     if before != cells or not ours or any(notebook.get(name) is not ours[name] for name in ours):
         is_ours = any(notebook.get(name) is ours[name] for name in ours)
@@ -75,7 +88,11 @@ def check_step(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
         if found.passed:
             return _card(wanted, found, "")
         ours = _lend(wanted, notebook)
-        then = f"Until it passes, the cells below use the reference {' and '.join(wanted.writes)}." if ours else ""
+        then = (
+            f"Until it passes, the cells below use the reference {' and '.join(wanted.writes)}."
+            if ours
+            else ""
+        )
         card = _card(wanted, found, then)
     lent[wanted.name] = cells, ours, card
     return card  # type: ignore[no-any-return]
@@ -83,7 +100,10 @@ def check_step(wanted: StepCheck, notebook: dict[str, Any]) -> Card:
 
 @dataclass(frozen=True)
 class StepVerdict:
-    """The verdict on a step. If it is neither `passed` nor `wrong`, the code was not judged. `picture` is HTML."""
+    """The verdict on a step.
+
+    If it is neither `passed` nor `wrong`, the code was not judged. `picture` is HTML.
+    """
 
     said: str
     passed: bool = False
@@ -95,7 +115,11 @@ class StepVerdict:
 def _card(wanted: StepCheck, found: StepVerdict, then: str) -> Card:
     help = sealed.step(wanted.name)
     head = f"<strong>{'✓ ' if found.passed else ''}{with_code(found.said)}</strong>"
-    ladder = _ladder(tuple(filter(None, (found.hint, *help.hints))), _written(help.code, wanted.writes), found.passed)
+    ladder = _ladder(
+        tuple(filter(None, (found.hint, *help.hints))),
+        _written(help.code, wanted.writes),
+        found.passed,
+    )
     state = "holds" if found.passed else "violated" if found.wrong else ""
     body = f'<div class="said {state}">{head}{ladder}{found.picture}{then and f"<p>{escape(then)}</p>"}</div>'
     return Card(f'<div class="labkit-result"><style>{STYLE}</style>{body}</div>', found.said)
@@ -104,7 +128,9 @@ def _card(wanted: StepCheck, found: StepVerdict, then: str) -> Card:
 def _cells(wanted: StepCheck, notebook: Mapping[str, Any]) -> list[Cell]:
     """The cells that last defined what the learner writes in this step."""
     executed = executed_cells(notebook)[::-1]
-    found = (next((cell for cell in executed if cell.defines(name)), None) for name in wanted.writes)
+    found = (
+        next((cell for cell in executed if cell.defines(name)), None) for name in wanted.writes
+    )
     return [cell for cell in dict.fromkeys(found) if cell is not None]
 
 
@@ -115,22 +141,32 @@ def _is_unwritten(wanted: StepCheck, notebook: Mapping[str, Any]) -> bool:
 
 def _verdict(wanted: StepCheck, notebook: Mapping[str, Any], is_ours: bool) -> StepVerdict:
     """is_ours: whether the notebook still holds reference code in place of the learner's."""
-    executed, names = executed_cells(notebook), " and ".join(wanted.writes)
+    executed = executed_cells(notebook)
+    names = " and ".join(wanted.writes)
     if failed := failed_cell(wanted.writes, executed, notebook):
         return StepVerdict(failed, wrong=True)
     if _is_unwritten(wanted, notebook):
-        return StepVerdict(f"Your turn: write {names} in the cell above, run that cell, then run this one again.")
+        return StepVerdict(
+            f"Your turn: write {names} in the cell above, run that cell, then run this one again."
+        )
     if is_ours:
         return StepVerdict(
-            f"The cell that defines {names} did not run to completion. Run it again, then this one.", wrong=True
+            f"The cell that defines {names} did not run to completion. Run it again, then this "
+            "one.",
+            wrong=True,
         )
     found = _judged(wanted, notebook)
     if found.passed:
         return found
-    own, definitions = _cells(wanted, notebook), Definitions(executed)
+    own = _cells(wanted, notebook)
+    definitions = Definitions(executed)
     selected = definitions.select(wanted.writes)
     replaced = (built_from_replaced(one, notebook) for cell in own for one in cell.statements)
-    used = [one for one in selected if definitions.cell_of[one] in own or (one.replaces and not one.reads - one.eager)]
+    used = [
+        one
+        for one in selected
+        if definitions.cell_of[one] in own or (one.replaces and not one.reads - one.eager)
+    ]
     texts = [cell.only(used) for cell in dict.fromkeys(map(definitions.cell_of.__getitem__, used))]
     mistake = find_mistake(texts, found.said) or next(filter(None, replaced), "")
     return StepVerdict(sentence(mistake), wrong=True) if mistake else found
@@ -154,7 +190,9 @@ def _judged(wanted: StepCheck, notebook: Mapping[str, Any]) -> StepVerdict:
 
 def _simulated(wanted: StepCheck, part: Part, find: Any) -> StepVerdict:
     build = builder(find, wanted.writes[0])
-    failure = part.judge(Judge(build, wanted.writes, shrinking=wanted.shrinking), wanted.seeds).failure
+    failure = part.judge(
+        Judge(build, wanted.writes, shrinking=wanted.shrinking), wanted.seeds
+    ).failure
     if failure is not None:
         said = sentence(failure.message, failure.document["nodes"])
         return StepVerdict(said, wrong=True, hint=ended(failure.hint), picture=stopped(failure))
@@ -164,13 +202,22 @@ def _simulated(wanted: StepCheck, part: Part, find: Any) -> StepVerdict:
 
 def _raised(error: Exception, notebook: Mapping[str, Any]) -> str:
     """What to say about an exception in a check: the learner's line, if it was raised there."""
-    frames = [(frame, line) for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_globals is notebook]
+    frames = [
+        (frame, line)
+        for frame, line in traceback.walk_tb(error.__traceback__)
+        if frame.f_globals is notebook
+    ]
     if frames:
         frame, line = frames[-1]
-        return ended(f"Line {line}, in `{frame.f_code.co_name}`, raises {type(error).__name__}: {error}")
+        return ended(
+            f"Line {line}, in `{frame.f_code.co_name}`, raises {type(error).__name__}: {error}"
+        )
     if isinstance(error, AssertionError | CourseError):
         return ended(str(error))
-    return f"Your code did something that this check does not expect ({type(error).__name__}: {error})."
+    return (
+        f"Your code did something that this check does not expect ({type(error).__name__}: "
+        f"{error})."
+    )
 
 
 def _watch(trace: Trace | None) -> str:
@@ -181,11 +228,14 @@ def _watch(trace: Trace | None) -> str:
 
 
 def _lend(wanted: StepCheck, notebook: dict[str, Any]) -> dict[str, Any]:
-    """Install all of the reference code in the notebook, because its nodes know only their own message classes.
+    """Install all of the reference code in the notebook, because its nodes know only their own
+    message classes.
 
-    Returns its versions of what the learner writes; nothing if it cannot run, because earlier cells have not.
+    Returns its versions of what the learner writes; nothing if it cannot run, because earlier cells
+    have not.
     """
-    names, code = dict(notebook), sealed.step(wanted.name).code
+    names = dict(notebook)
+    code = sealed.step(wanted.name).code
     with suppress(Exception):
         exec(compile(code, "<reference code>", "exec", dont_inherit=True), names)
         new = {name: value for name, value in names.items() if value is not notebook.get(name)}

@@ -1,4 +1,5 @@
-"""One process of `labkit doctor --determinism`: runs the program, and writes down what its clusters did.
+"""One process of `labkit doctor --determinism`: runs the program, and writes down what its clusters
+did.
 
 Started as `python -m labkit.determinism.probe`, with what to do as JSON on standard input.
 """
@@ -26,7 +27,10 @@ UNRUN = 10.0  # virtual seconds for a cluster that the program makes and does no
 
 
 def cells_of(path: Path) -> list[tuple[str, str]]:
-    """The program's name and text; of a notebook, those of its code cells. Raises ValueError if it is neither."""
+    """The program's name and text; of a notebook, those of its code cells.
+
+    Raises ValueError if it is neither.
+    """
     text = path.read_text(encoding="utf-8")
     if path.suffix != ".ipynb":
         return [(str(path), text)]
@@ -40,11 +44,15 @@ def cells_of(path: Path) -> list[tuple[str, str]]:
 
 def _execute(cells: list[tuple[str, str]]) -> None:
     module = types.ModuleType("__main__")
-    vars(module).update(__file__=cells[0][0] if cells else "", display=lambda *_, **__: None, get_ipython=_Shell)
+    vars(module).update(
+        __file__=cells[0][0] if cells else "", display=lambda *_, **__: None, get_ipython=_Shell
+    )
     sys.modules["__main__"] = module
     for name, source in cells:
         linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
-        code = compile(source, name, "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
+        code = compile(
+            source, name, "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True
+        )
         if code.co_flags & inspect.CO_COROUTINE:
             asyncio.run(eval(code, vars(module)))
         else:
@@ -59,10 +67,14 @@ class _Shell:
 
 
 def main() -> None:
-    """Run the program, and write `clusters.json` and a trace for each cluster into the folder given."""
+    """Run the program, and write `clusters.json` and a trace for each cluster into the folder
+    given.
+    """
     asked = json.load(sys.stdin)
-    path, folder = Path(asked["file"]), Path(asked["folder"])
-    clutter = [bytearray(97 * number) for number in range(asked["clutter"])]  # so that addresses differ
+    path = Path(asked["file"])
+    folder = Path(asked["folder"])
+    # so that addresses differ
+    clutter = [bytearray(97 * number) for number in range(asked["clutter"])]
     clusters: list[Cluster] = []
 
     def examine(cluster: Cluster, seed: int) -> int:
@@ -78,23 +90,39 @@ def main() -> None:
         suspects.watch()
         _execute(cells)
         for cluster in clusters:
-            end = asked["seconds"] if asked["seconds"] is not None else (0.0 if cluster.now else UNRUN)
+            end = (
+                asked["seconds"]
+                if asked["seconds"] is not None
+                else (0.0 if cluster.now else UNRUN)
+            )
             if cluster.now < end:
                 cluster.advance(end)
     except SystemExit:
         pass
     except BaseException as error:
-        own = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename.startswith(str(path))]
+        own = [
+            frame
+            for frame in traceback.extract_tb(error.__traceback__)
+            if frame.filename.startswith(str(path))
+        ]
         why = "".join([*traceback.format_list(own), *traceback.format_exception_only(error)])
-    clusters = [cluster for cluster in clusters if hasattr(cluster, "started")]  # the others' arguments were refused
+    # the others' arguments were refused
+    clusters = [cluster for cluster in clusters if hasattr(cluster, "started")]
     found = [
-        {"title": cluster.title, "seed": cluster.seed, "events": len(cluster.trace), "digest": cluster.trace.digest()}
+        {
+            "title": cluster.title,
+            "seed": cluster.seed,
+            "events": len(cluster.trace),
+            "digest": cluster.trace.digest(),
+        }
         for cluster in clusters
     ]
     for number, cluster in enumerate(clusters[:KEPT]):
         cluster.trace.save(folder / f"{number}.jsonl")
     texts = [] if why else cells
-    loops = [{"file": name, **vars(loop)} for name, source in texts for loop in loops_over_sets(source)]
+    loops = [
+        {"file": name, **vars(loop)} for name, source in texts for loop in loops_over_sets(source)
+    ]
     report = {"clusters": found, "suspects": suspects.found(), "loops": loops, "why": why}
     (folder / "clusters.json").write_text(json.dumps(report), encoding="utf-8")
     sys.stdout.flush()

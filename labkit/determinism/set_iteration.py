@@ -7,7 +7,20 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 _OPERATIONS = {"union", "intersection", "difference", "symmetric_difference", "copy"}
-_IN_ORDER = {"list", "tuple", "iter", "enumerate", "zip", "map", "filter", "reversed", "join", "next", "deque", "dict"}
+_IN_ORDER = {
+    "list",
+    "tuple",
+    "iter",
+    "enumerate",
+    "zip",
+    "map",
+    "filter",
+    "reversed",
+    "join",
+    "next",
+    "deque",
+    "dict",
+}
 _CHOOSING = {"choice", "sample", "choices", "shuffle"}
 _HARMLESS = {"sorted", "sum", "len", "min", "max", "any", "all", "set", "frozenset"}
 
@@ -22,7 +35,9 @@ class Loop:
 
 
 def loops_over_sets(text: str) -> list[Loop]:
-    """The places in a program where the order of a set may decide what happens, as far as its source tells."""
+    """The places in a program where the order of a set may decide what happens, as far as its
+    source tells.
+    """
     try:
         tree = ast.parse(text)
     except SyntaxError:
@@ -84,9 +99,13 @@ def _is_set(value: ast.expr, names: set[str]) -> bool:
         if called in ("set", "frozenset"):
             return True
         return (
-            called in _OPERATIONS and isinstance(value.func, ast.Attribute) and _is_set(value.func.value, names)
+            called in _OPERATIONS
+            and isinstance(value.func, ast.Attribute)
+            and _is_set(value.func.value, names)
         ) or (called in ("list", "tuple") and bool(value.args) and _is_set(value.args[0], names))
-    if isinstance(value, ast.BinOp) and isinstance(value.op, ast.BitOr | ast.BitAnd | ast.Sub | ast.BitXor):
+    if isinstance(value, ast.BinOp) and isinstance(
+        value.op, ast.BitOr | ast.BitAnd | ast.Sub | ast.BitXor
+    ):
         return _is_set(value.left, names) or _is_set(value.right, names)
     if isinstance(value, ast.IfExp):
         return _is_set(value.body, names) or _is_set(value.orelse, names)
@@ -94,7 +113,13 @@ def _is_set(value: ast.expr, names: set[str]) -> bool:
 
 
 def _name(node: ast.AST) -> str:
-    return node.attr if isinstance(node, ast.Attribute) else node.id if isinstance(node, ast.Name) else ""
+    return (
+        node.attr
+        if isinstance(node, ast.Attribute)
+        else node.id
+        if isinstance(node, ast.Name)
+        else ""
+    )
 
 
 def _called(call: ast.Call) -> str:

@@ -1,7 +1,8 @@
-"""Detects calls whose results differ between processes: clocks, unseeded random numbers, addresses and hashes.
+"""Detects calls whose results differ between processes: clocks, unseeded random numbers, addresses
+and hashes.
 
-`watch` replaces those functions with wrappers that record their callers. It cannot be undone, so it is meant for a
-dedicated process.
+`watch` replaces those functions with wrappers that record their callers. It cannot be undone, so it
+is meant for a dedicated process.
 """
 
 from __future__ import annotations
@@ -20,12 +21,30 @@ from typing import Any
 
 from labkit.engine import process
 
-Suspect = dict[str, Any]  # what, file, line, function, node (None: outside of every node), time, count
+# what, file, line, function, node (None: outside of every node), time, count
+Suspect = dict[str, Any]
 
-_CLOCKS = ("time", "time_ns", "monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns", "process_time")
-_DRAWS = [name for name in random.__all__ if name[0].islower() and name not in ("seed", "getstate", "setstate")]
+_CLOCKS = (
+    "time",
+    "time_ns",
+    "monotonic",
+    "monotonic_ns",
+    "perf_counter",
+    "perf_counter_ns",
+    "process_time",
+)
+_DRAWS = [
+    name
+    for name in random.__all__
+    if name[0].islower() and name not in ("seed", "getstate", "setstate")
+]
 _PACKAGE = process.__file__.rsplit("/engine/", 1)[0] + "/"
-_INSIDE = tuple(path for path in {sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")})
+_INSIDE = tuple(
+    path
+    for path in {
+        sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")
+    }
+)
 
 
 class SourceMonitor:
@@ -37,9 +56,14 @@ class SourceMonitor:
         self._found: dict[tuple[Any, ...], Suspect] = {}
 
     def found(self) -> list[Suspect]:
-        """Those found, in the order of their first call. Random numbers of a seeded generator are none."""
+        """Those found, in the order of their first call.
+
+        Random numbers of a seeded generator are none.
+        """
         return [
-            suspect for suspect in self._found.values() if not (self._seeded and suspect["what"].startswith("random."))
+            suspect
+            for suspect in self._found.values()
+            if not (self._seeded and suspect["what"].startswith("random."))
         ]
 
     def watch(self) -> None:
@@ -64,8 +88,15 @@ class SourceMonitor:
 
     def note(self, what: str, frame: FrameType | None, direct: bool = False) -> None:
         """Remember who asks, if it is the examined program."""
-        while frame is not None and not direct and frame.f_code.co_filename.startswith((_PACKAGE, *_INSIDE)):
-            if frame.f_code.co_filename.startswith(_PACKAGE) and "/protocols/" not in frame.f_code.co_filename:
+        while (
+            frame is not None
+            and not direct
+            and frame.f_code.co_filename.startswith((_PACKAGE, *_INSIDE))
+        ):
+            if (
+                frame.f_code.co_filename.startswith(_PACKAGE)
+                and "/protocols/" not in frame.f_code.co_filename
+            ):
                 return  # labkit's own doing
             frame = frame.f_back
         if frame is None or not frame.f_code.co_filename.startswith(self._watched):
@@ -74,7 +105,12 @@ class SourceMonitor:
         if place not in self._found:
             node, now = _where(frame)
             self._found[place] = {
-                **{"what": what, "file": place[1], "line": place[2], "function": frame.f_code.co_name},
+                **{
+                    "what": what,
+                    "file": place[1],
+                    "line": place[2],
+                    "function": frame.f_code.co_name,
+                },
                 **{"node": node, "time": now, "count": 0},
             }
         self._found[place]["count"] += 1
@@ -93,7 +129,8 @@ class SourceMonitor:
         setattr(owner, name, watched)
 
     def _watch_seeds(self) -> None:
-        seed, suspects = random.seed, self
+        seed = random.seed
+        suspects = self
 
         def seeding(value: Any = None, *rest: Any) -> None:
             suspects._seeded = suspects._seeded or value is not None
@@ -111,7 +148,9 @@ class SourceMonitor:
         random.seed, random.Random = seeding, Random  # type: ignore[misc,assignment]
 
     def _watch_dates(self) -> None:
-        suspects, real, real_date = self, datetime.datetime, datetime.date
+        suspects = self
+        real = datetime.datetime
+        real_date = datetime.date
 
         class Kind(type):
             def __instancecheck__(cls, value: object) -> bool:
@@ -139,7 +178,8 @@ class SourceMonitor:
                 suspects.note("date.today()", sys._getframe(1))
                 return real_date.today()
 
-        Watched.__name__, WatchedDate.__name__ = "datetime", "date"
+        Watched.__name__ = "datetime"
+        WatchedDate.__name__ = "date"
         datetime.datetime, datetime.date = Watched, WatchedDate  # type: ignore[misc]
 
 

@@ -1,4 +1,6 @@
-"""One end of a stream: a small TCP (see `labkit.engine.streams`), and asyncio's transport on top of it."""
+"""One end of a stream: a small TCP (see `labkit.engine.streams`), and asyncio's transport on top of
+it.
+"""
 
 from __future__ import annotations
 
@@ -18,16 +20,23 @@ if TYPE_CHECKING:
 
 SEGMENT = 16 * 1024  # bytes of data in a segment, at most
 WINDOW = 64 * 1024  # bytes that a connection holds for a reader who does not read
-HIGH_WATER = 64 * 1024  # bytes waiting to be sent, above which drain() waits; it waits no more below a quarter of it
+# bytes waiting to be sent, above which drain() waits; it waits no more below a quarter of it
+HIGH_WATER = 64 * 1024
 CONNECT_TRIES = 4  # after 1, 2, 4 and 8 s: an attempt to connect is given up after 15 s
-FIRST_TIMEOUT, SHORTEST_TIMEOUT, LONGEST_TIMEOUT = 1.0, 0.2, 60.0
-TRIES = 9  # from 0.2 s on: a connection is given up after 102 s (RFC 9293, 3.8.3, asks for 100 at least)
+FIRST_TIMEOUT = 1.0
+SHORTEST_TIMEOUT = 0.2
+LONGEST_TIMEOUT = 60.0
+# from 0.2 s on: a connection is given up after 102 s (RFC 9293, 3.8.3, asks for 100 at least)
+TRIES = 9
 ACK_DELAY = 0.04  # an acknowledgement waits so long for data to travel with
 TIME_WAIT = 60.0  # a closed connection still answers a peer whose last segments were lost
 
 
 class Segment(Message):
-    """A TCP segment. `seq` numbers its first byte (a SYN or FIN counts as one), `ack` the next byte expected."""
+    """A TCP segment.
+
+    `seq` numbers its first byte (a SYN or FIN counts as one), `ack` the next byte expected.
+    """
 
     from_port: int
     to_port: int
@@ -63,27 +72,41 @@ class RST(Segment):
 
 def length(segment: Segment) -> int:
     """How many sequence numbers the segment occupies."""
-    return len(segment.data) if isinstance(segment, DATA) else isinstance(segment, SYN | SYN_ACK | FIN)
+    return (
+        len(segment.data) if isinstance(segment, DATA) else isinstance(segment, SYN | SYN_ACK | FIN)
+    )
 
 
 class Connection(asyncio.Transport):
     """One end of a connection, and its asyncio transport."""
 
-    def __init__(self, stack: Streams, peer: str, port: int, peer_port: int, server: Server | None = None):
+    def __init__(
+        self, stack: Streams, peer: str, port: int, peer_port: int, server: Server | None = None
+    ):
         super().__init__({"peername": (peer, peer_port), "sockname": (stack.id, port)})
-        self.stack, self.id, self.peer, self.server = stack, stack.id, peer, server
-        self.port, self.peer_port = port, peer_port
+        self.stack = stack
+        self.id = stack.id
+        self.peer = peer
+        self.server = server
+        self.port = port
+        self.peer_port = peer_port
         self.key = (port, peer, peer_port)
         self.protocol: Any = None
         self.opened: asyncio.Future[None] | None = None  # who waits for the connection to be made
         self.established = False
-        self.first = self.next = int(stack.world.now * 250_000)  # the initial sequence number, from a 4 µs clock
+        # the initial sequence number, from a 4 µs clock
+        self.first = self.next = int(stack.world.now * 250_000)
         self.window = WINDOW
         self._unsent = bytearray()
-        self._unacked: deque[tuple[Segment, float]] = deque()  # and when it was sent; below 0: more than once
-        self._timeout, self._smooth, self._varies = FIRST_TIMEOUT, 0.0, 0.0
-        self._tries = self._armed = self._recover = 0  # _recover: what comes before it was lost, as far as we know
-        self.peer_first = self.expected = -1  # the peer's initial number, and its next; -1 until it is known
+        # and when it was sent; below 0: more than once
+        self._unacked: deque[tuple[Segment, float]] = deque()
+        self._timeout = FIRST_TIMEOUT
+        self._smooth = 0.0
+        self._varies = 0.0
+        # _recover: what comes before it was lost, as far as we know
+        self._tries = self._armed = self._recover = 0
+        # the peer's initial number, and its next; -1 until it is known
+        self.peer_first = self.expected = -1
         self._early: dict[int, Segment] = {}
         self._unread = bytearray()
         self._acks_owed = 0
@@ -91,7 +114,8 @@ class Connection(asyncio.Transport):
         self._closing = self._lost = False
         self._ending = self._ended = False  # our direction: a Fin is to be sent; it was
         self._peer_ended = self._eof_told = False
-        self._high, self._low = HIGH_WATER, HIGH_WATER // 4
+        self._high = HIGH_WATER
+        self._low = HIGH_WATER // 4
 
     # --- sending
 
@@ -140,7 +164,11 @@ class Connection(asyncio.Transport):
         self.stack.world.wake(self.stack.world.now + self._timeout, self._overdue, self._armed)
 
     def _overdue(self, armed: int) -> None:
-        if armed == self._armed and self.stack.process.alive and self.stack.connections.get(self.key) is self:
+        if (
+            armed == self._armed
+            and self.stack.process.alive
+            and self.stack.connections.get(self.key) is self
+        ):
             self.stack.process.step(self._send_again)
 
     def _send_again(self) -> None:
@@ -153,10 +181,12 @@ class Connection(asyncio.Transport):
         self._timeout = min(2 * self._timeout, LONGEST_TIMEOUT)
         if self._unacked:
             self._recover = self.next
-            self._unacked = deque((segment, -1.0) for segment, _ in self._unacked)  # they measure no round trip
+            # they measure no round trip
+            self._unacked = deque((segment, -1.0) for segment, _ in self._unacked)
             self._repeat()
         else:
-            self._transmit(DATA(self.port, self.peer_port, self.next))  # empty: the answer tells the window
+            # empty: the answer tells the window
+            self._transmit(DATA(self.port, self.peer_port, self.next))
         self._arm()
 
     def _repeat(self) -> None:
@@ -190,7 +220,8 @@ class Connection(asyncio.Transport):
 
     def synchronize(self, segment: Segment) -> None:
         """Take the number from which the peer counts."""
-        self.peer_first, self.expected = segment.seq, segment.seq + 1
+        self.peer_first = segment.seq
+        self.expected = segment.seq + 1
 
     def _establish(self) -> None:
         self.established = True
@@ -216,7 +247,8 @@ class Connection(asyncio.Transport):
             self._armed += 1  # the old timeout is void
             if self._unacked:
                 self._timeout = self._patience()
-                if self._unacked[0][0].seq < self._recover:  # it was sent before the timeout, and lost too (RFC 6582)
+                # it was sent before the timeout, and lost too (RFC 6582)
+                if self._unacked[0][0].seq < self._recover:
                     self._repeat()
                 self._arm()
             elif self._ended and self._peer_ended:
@@ -225,18 +257,27 @@ class Connection(asyncio.Transport):
     def _measure(self, trip: float) -> None:
         """The retransmission timeout from a round trip: RFC 6298, section 2."""
         if self._smooth == 0.0:
-            self._smooth, self._varies = trip, trip / 2
+            self._smooth = trip
+            self._varies = trip / 2
         else:
             self._varies += (abs(self._smooth - trip) - self._varies) / 4
             self._smooth += (trip - self._smooth) / 8
         self._timeout = self._patience()
 
     def _patience(self) -> float:
-        return max(SHORTEST_TIMEOUT, self._smooth + 4 * self._varies) if self._smooth else FIRST_TIMEOUT
+        return (
+            max(SHORTEST_TIMEOUT, self._smooth + 4 * self._varies)
+            if self._smooth
+            else FIRST_TIMEOUT
+        )
 
     def _take(self, segment: Segment) -> None:
         """Put a segment in its place, and hand on what is now in order."""
-        if self._closing and isinstance(segment, DATA) and segment.seq + len(segment.data) > self.expected:
+        if (
+            self._closing
+            and isinstance(segment, DATA)
+            and segment.seq + len(segment.data) > self.expected
+        ):
             self.stack.reset(self.peer, segment)  # nobody will read it
             self.fail(None)
             return
@@ -259,7 +300,9 @@ class Connection(asyncio.Transport):
             self._forget()
 
     def _owe(self, delay: float = ACK_DELAY, at_once: bool = False) -> None:
-        """An acknowledgement, with the next data; at once for every second segment, for a gap and for the end."""
+        """An acknowledgement, with the next data; at once for every second segment, for a gap and
+        for the end.
+        """
         self._acks_owed += 1
         if self._acks_owed >= 2 or at_once:
             self._acknowledge()
@@ -272,12 +315,19 @@ class Connection(asyncio.Transport):
 
     def _hand_over(self) -> None:
         if self._unread and not self._paused and not self._closing:
-            data, full = bytes(self._unread), len(self._unread) >= WINDOW - SEGMENT
+            data = bytes(self._unread)
+            full = len(self._unread) >= WINDOW - SEGMENT
             self._unread.clear()
             self.protocol.data_received(data)
             if full and self.expected >= 0:
                 self._acknowledge()  # there is room again
-        if self._peer_ended and not self._unread and not self._eof_told and not self._closing and not self._paused:
+        if (
+            self._peer_ended
+            and not self._unread
+            and not self._eof_told
+            and not self._closing
+            and not self._paused
+        ):
             self._eof_told = True
             if not self.protocol.eof_received():
                 self.close()
@@ -346,7 +396,8 @@ class Connection(asyncio.Transport):
         low = high // 4 if low is None else low
         if not high >= low >= 0:
             raise ValueError(f"high ({high!r}) must be >= low ({low!r}) must be >= 0")
-        self._high, self._low = high, low
+        self._high = high
+        self._low = low
         self._mind_the_limit()
 
     def _mind_the_limit(self) -> None:
@@ -356,7 +407,9 @@ class Connection(asyncio.Transport):
 
     def write(self, data: bytes | bytearray | memoryview) -> None:
         if not isinstance(data, bytes | bytearray | memoryview):
-            raise TypeError(f"data argument must be a bytes-like object, not {type(data).__name__!r}")
+            raise TypeError(
+                f"data argument must be a bytes-like object, not {type(data).__name__!r}"
+            )
         if self._ending and not self._closing:
             raise RuntimeError("Cannot call write() after write_eof()")
         if not self.is_closing() and data:
@@ -374,7 +427,9 @@ class Connection(asyncio.Transport):
 
     def close(self) -> None:
         if self.is_closing() or sys._getframe(2).f_code.co_name == "__del__":
-            return  # a StreamWriter closes itself when it is collected, from Python 3.12 on: chance has no part here
+            # a StreamWriter closes itself when it is collected, from Python 3.12 on: chance has no
+            # part here
+            return
         self._closing = self._ending = True
         if self._unread:  # RFC 9293, 3.10.4: closed without having read everything
             self.stack.reset(self.peer, DATA(self.peer_port, self.port, self.expected))

@@ -13,7 +13,8 @@ Path = tuple[Any, ...]
 
 
 def alter(value: Any, rng: random.Random) -> Any:
-    """The value with one scalar in it changed to another of the same type; the value itself if there is none.
+    """The value with one scalar in it changed to another of the same type; the value itself if
+    there is none.
 
     Enums, keys of dicts and members of sets stay as they are.
     """
@@ -25,7 +26,8 @@ def alter(value: Any, rng: random.Random) -> Any:
 
 
 def mix(old: Any, new: Any, rng: random.Random) -> Any:
-    """Return the result of a torn write: a prefix of the new value followed by the rest of the old one.
+    """Return the result of a torn write: a prefix of the new value followed by the rest of the old
+    one.
 
     Returns None for values that are written atomically, such as numbers.
     """
@@ -62,7 +64,8 @@ def _put(value: Any, path: Path, scalar: Any) -> Any:
     """A copy of the value with another scalar at this place."""
     if not path:
         return scalar
-    first, rest = path[0], path[1:]
+    first = path[0]
+    rest = path[1:]
     if isinstance(value, Message):
         fields = {field: getattr(value, field) for field in type(value).__struct_fields__}
         return type(value)(**fields | {first: _put(fields[first], rest, scalar)})
@@ -84,6 +87,8 @@ def _flip(scalar: Any, rng: random.Random) -> Any:
         return -scalar if rng.random() < 0.5 else scalar * 2
     place = rng.randrange(len(scalar))
     if isinstance(scalar, bytes):
-        return scalar[:place] + bytes([scalar[place] ^ (1 << rng.randrange(8))]) + scalar[place + 1 :]
+        return (
+            scalar[:place] + bytes([scalar[place] ^ (1 << rng.randrange(8))]) + scalar[place + 1 :]
+        )
     letters = [letter for letter in "abcdefghijklmnopqrstuvwxyz" if letter != scalar[place]]
     return scalar[:place] + rng.choice(letters) + scalar[place + 1 :]

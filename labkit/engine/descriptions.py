@@ -15,24 +15,39 @@ if TYPE_CHECKING:
     from labkit.engine.trace import Trace
 
 _LOST = {
-    "loss": "the network dropped it", "partition": "a partition blocked it", "cut": "the link is cut",
-    "down": "the receiver was not running", "corrupt": "its checksum did not match", "queue": "the queue was full",
-}  # fmt: skip
+    "loss": "the network dropped it",
+    "partition": "a partition blocked it",
+    "cut": "the link is cut",
+    "down": "the receiver was not running",
+    "corrupt": "its checksum did not match",
+    "queue": "the queue was full",
+}
 _WAITS = {
-    "pause": "the node is paused", "slow": "the node is busy", "disk": "the node is waiting for its disk",
-    "clog": "the link is clogged", "withhold": "the network withholds it",
-}  # fmt: skip
+    "pause": "the node is paused",
+    "slow": "the node is busy",
+    "disk": "the node is waiting for its disk",
+    "clog": "the link is clogged",
+    "withhold": "the network withholds it",
+}
 _PLAIN = {
     "heal": "the partition heals", "pause": "{node} pauses", "resume": "{node} resumes", "note": "{node} notes: {data}",
     "timer": "{node}'s timer {data} fires", "set": "{node} sets its timer {data}", "cancel": "{node} cancels a timer",
-    "remove": "{node} is removed from the cluster", "info": "{node} does not know the outcome: {data}",
+    "remove": "{node} is removed from the cluster", "info": (
+"{node} does not know the outcome: {data}"
+),
 }  # fmt: skip
 _SET = {"clock": "clock", "slow": "speed", "faulty": "disk"}
 
 
 def describe(event: Event, trace: Trace | None = None) -> str:
-    """An event in words. With its trace, the words tell which message was delivered, dropped or held."""
-    node, peer, data, kind = event.node, event.peer, event.data, event.kind
+    """An event in words.
+
+    With its trace, the words tell which message was delivered, dropped or held.
+    """
+    node = event.node
+    peer = event.peer
+    data = event.data
+    kind = event.kind
     if kind in _PLAIN:
         return _PLAIN[kind].format(node=node, data=data)
     if kind in ("deliver", "drop", "wait"):
@@ -48,7 +63,10 @@ def describe(event: Event, trace: Trace | None = None) -> str:
     if kind == "send":
         return f"{node} sends {brief(data)} to {peer}"
     if kind in ("duplicate", "corrupt"):
-        return f"the network {'duplicates' if kind == 'duplicate' else 'corrupts'} a message to {peer}: {brief(data)}"
+        return (
+            f"the network {'duplicates' if kind == 'duplicate' else 'corrupts'} a message to "
+            f"{peer}: {brief(data)}"
+        )
     if kind == "start":
         return f"{node} restarts" if (event.id or 2) > 1 else f"{node} starts"
     if kind == "crash":
@@ -86,7 +104,11 @@ def sides(groups: Iterable[Iterable[str]], most: int = 6) -> str:
 
 def id_list(ids: Sequence[str], most: int = 6) -> str:
     """Join node ids as "n1, n2", abbreviating a list of more than `most`."""
-    return ", ".join(ids) if len(ids) <= most else f"{', '.join(ids[: most - 1])} and {len(ids) - most + 1} more"
+    return (
+        ", ".join(ids)
+        if len(ids) <= most
+        else f"{', '.join(ids[: most - 1])} and {len(ids) - most + 1} more"
+    )
 
 
 def _message(event: Event, trace: Trace | None) -> str:
@@ -101,7 +123,9 @@ def _settings(data: Any) -> str:
 
 
 def brief(value: Any, length: int = 90) -> str:
-    """Format `value` in one line of at most `length` characters: messages as constructor calls, strings unquoted."""
+    """Format `value` in one line of at most `length` characters: messages as constructor calls,
+    strings unquoted.
+    """
     text = " ".join((value if isinstance(value, str) else _python(value)).split())
     if len(text) <= length:
         return text

@@ -16,7 +16,9 @@ Row = list[Any]  # time, kind, node, peer, id, due, data: an event as JSON
 
 @dataclass(frozen=True)
 class Difference:
-    """The event number `seq` at which two runs differ, and that event in each (None: that run has ended)."""
+    """The event number `seq` at which two runs differ, and that event in each (None: that run has
+    ended).
+    """
 
     seq: int
     first: Row | None
@@ -33,11 +35,16 @@ class Difference:
         return sorted({row[2] for row in (self.first, self.second) if row is not None and row[2]})
 
     def __str__(self) -> str:
-        first, second = describe(self.first), describe(self.second)
+        first = describe(self.first)
+        second = describe(self.second)
         if first == second:  # what differs is too small, or too far on, for a sentence
-            first, second = json.dumps(self.first), json.dumps(self.second)
+            first = json.dumps(self.first)
+            second = json.dumps(self.second)
         where = f" on {' and '.join(self.nodes)}" if self.nodes else ""
-        return f"event {self.seq}, at {self.time:.6g} s{where}\n  one run:     {first}\n  the other:   {second}"
+        return (
+            f"event {self.seq}, at {self.time:.6g} s{where}\n  one run:     {first}\n  the other: "
+            f"  {second}"
+        )
 
 
 def rows(trace: Trace) -> Iterable[Row]:
@@ -45,7 +52,9 @@ def rows(trace: Trace) -> Iterable[Row]:
     return (json.loads(json.dumps([*event[1:-1], plain(event.data)])) for event in trace)
 
 
-def first_difference(first: Iterable[Row] | Trace, second: Iterable[Row] | Trace) -> Difference | None:
+def first_difference(
+    first: Iterable[Row] | Trace, second: Iterable[Row] | Trace
+) -> Difference | None:
     """The first event in which two runs differ, or None if there is none."""
     a, b = (rows(run) if isinstance(run, Trace) else run for run in (first, second))
     for seq, (one, other) in enumerate(zip_longest(a, b)):
@@ -61,7 +70,9 @@ def describe(row: Row | None) -> str:
     time, kind, node, peer, id, due, data = row
     what = {
         "send": lambda: f"{node} sends {_value(data)} to {peer}, to arrive at {due:.6g} s",
-        "duplicate": lambda: f"the network duplicates {_value(data)} from {node} to {peer}, to arrive at {due:.6g} s",
+        "duplicate": lambda: (
+            f"the network duplicates {_value(data)} from {node} to {peer}, to arrive at {due:.6g} s"
+        ),
         "deliver": lambda: f"{node} receives message {id} from {peer}",
         "drop": lambda: f"message {id} from {peer} to {node} is lost ({data})",
         "start": lambda: f"{node} starts (boot {id})",
@@ -75,7 +86,12 @@ def describe(row: Row | None) -> str:
         "crash": lambda: f"{node} crashes ({data})",
         "invoke": lambda: f"{node} asks {peer} for {_value(data)}",
         "ok": lambda: f"{node} gets {_value(data)} from {peer}",
-    }.get(kind, lambda: " ".join([kind, *(_value(part) for part in (node, peer, data) if part is not None)]))
+    }.get(
+        kind,
+        lambda: " ".join(
+            [kind, *(_value(part) for part in (node, peer, data) if part is not None)]
+        ),
+    )
     return f"{time:.6g} s: {what()}"
 
 

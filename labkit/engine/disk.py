@@ -17,7 +17,10 @@ Write = tuple[Any, Any, bool]  # key, value, deleted
 
 
 class Store:
-    """The contents of a machine's disk: durable data and pending writes. It outlives the machine's processes."""
+    """The contents of a machine's disk: durable data and pending writes.
+
+    It outlives the machine's processes.
+    """
 
     full = False
     broken: tuple[Any, ...] = ()  # keys whose values can no longer be read
@@ -25,7 +28,8 @@ class Store:
     def __init__(self) -> None:
         self.durable: dict[Any, Any] = {}
         self.pending: list[Write] = []
-        self.survive: int | None = None  # how many of the pending writes a crash leaves; None: chance decides
+        # how many of the pending writes a crash leaves; None: chance decides
+        self.survive: int | None = None
 
     def write(self, key: Any, value: Any, deleted: bool) -> None:
         self.pending.append((key, value, deleted))
@@ -34,7 +38,10 @@ class Store:
         """The machine boots, and its node is about to read what is there."""
 
     def sync(self) -> dict[Any, Any]:
-        """Make the pending writes durable. Returns what they changed, for the trace (None: deleted)."""
+        """Make the pending writes durable.
+
+        Returns what they changed, for the trace (None: deleted).
+        """
         changed = {}
         for key, value, deleted in self.pending:
             changed[key] = None if deleted else value
@@ -47,25 +54,35 @@ class Store:
 
     def wipe(self) -> list[Any]:
         """Lose all contents. Returns the keys."""
-        keys, self.durable, self.broken = list(self.durable), {}, ()
+        keys = list(self.durable)
+        self.durable = {}
+        self.broken = ()
         return keys
 
     def crash(self, rng: random.Random) -> dict[Any, Any]:
-        """Keep a prefix of the pending writes and lose the rest. Returns what they changed, as `sync` does."""
+        """Keep a prefix of the pending writes and lose the rest.
+
+        Returns what they changed, as `sync` does.
+        """
         if self.pending:
-            del self.pending[rng.randint(0, len(self.pending)) if self.survive is None else self.survive :]
+            del self.pending[
+                rng.randint(0, len(self.pending)) if self.survive is None else self.survive :
+            ]
             return self.sync()
         return {}
 
 
 class Disk(MutableMapping[Any, Any]):
-    """A node's disk: a mapping of plain data that survives a crash. Values are copied on read and on write.
+    """A node's disk: a mapping of plain data that survives a crash.
 
-    Every write is durable at once, unless `autosync` is False. Then writes are durable when `sync()` returns, and a
-    crash may lose any suffix of the writes since the last sync.
+    Values are copied on read and on write.
 
-    A faulty disk (`Cluster.disk`) raises OSError: ENOSPC for a write when it is full, EIO for a read of corrupt data. A
-    running node reads its own writes from memory, as from a page cache, so corruption shows only after a restart.
+    Every write is durable at once, unless `autosync` is False. Then writes are durable when
+    `sync()` returns, and a crash may lose any suffix of the writes since the last sync.
+
+    A faulty disk (`Cluster.disk`) raises OSError: ENOSPC for a write when it is full, EIO for a
+    read of corrupt data. A running node reads its own writes from memory, as from a page cache, so
+    corruption shows only after a restart.
     """
 
     def __init__(self, process: Process, stored: dict[Any, Any]):
@@ -81,7 +98,8 @@ class Disk(MutableMapping[Any, Any]):
 
     def __setitem__(self, key: Any, value: Any) -> None:
         if not self._process.traced:
-            values.plain(value)  # as a trace would: so a log's entries are copied once, however often it is written
+            # as a trace would: so a log's entries are copied once, however often it is written
+            values.plain(value)
         value = values.copy(value, f"disk[{key!r}]")
         self._write(key, value, False)
         self._data[key] = value
@@ -96,7 +114,13 @@ class Disk(MutableMapping[Any, Any]):
         if self._corners and isinstance(key, str) and key.startswith(self._corners):
             raise LabkitError(f"disk[{key!r}] belongs to a part of this node: choose another key")
         if self._process.alive:
-            place = key if not self._prefix else self._prefix + key if type(key) is str else (self._prefix, key)
+            place = (
+                key
+                if not self._prefix
+                else self._prefix + key
+                if type(key) is str
+                else (self._prefix, key)
+            )
             self._process.world.store(self._process, place, value, deleted)
             if self.autosync:
                 self.sync()
@@ -108,11 +132,14 @@ class Disk(MutableMapping[Any, Any]):
 
     def corner(self, name: str) -> Disk:
         """Split off the disk of a part, which owns all keys that start with `name.` from now on."""
-        prefix, stored, broken = f"{name}.", {}, []
+        prefix = f"{name}."
+        stored = {}
+        broken = []
         for key in list(self._data):
             if type(key) is str and key.startswith(prefix):
                 inner: Any = key[len(prefix) :]
-            elif type(key) is tuple and len(key) == 2 and str(key[0]).startswith(prefix):  # of a key that is no string
+            elif type(key) is tuple and len(key) == 2 and str(key[0]).startswith(prefix):
+                # of a key that is no string
                 inner = (key[0][len(prefix) :], key[1]) if key[0] != prefix else key[1]
             else:
                 continue
@@ -135,7 +162,9 @@ class Disk(MutableMapping[Any, Any]):
 
 
 class CorruptDisk(Disk):
-    """A disk some of whose values cannot be read: they fail their checksum until they are written anew."""
+    """A disk some of whose values cannot be read: they fail their checksum until they are written
+    anew.
+    """
 
     def __init__(self, process: Process, stored: dict[Any, Any], broken: Collection[Any]):
         super().__init__(process, stored | dict.fromkeys(broken))

@@ -8,10 +8,12 @@ from typing import Any, NamedTuple
 class Envelope(NamedTuple):
     """A message in transit from `sender` to `receiver`.
 
-    For speed, the heap of a fault-free run holds bare tuples of the same six values; `Envelope._make` names them.
+    For speed, the heap of a fault-free run holds bare tuples of the same six values;
+    `Envelope._make` names them.
     """
 
-    id: int  # unique within a run; 0 in an exhaustive search, where equal messages are interchangeable
+    # unique within a run; 0 in an exhaustive search, where equal messages are interchangeable
+    id: int
     sender: str
     receiver: str
     message: Any

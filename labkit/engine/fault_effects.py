@@ -1,4 +1,7 @@
-"""The effect of each fault on the network and its machines. `labkit.cluster` handles crashes and membership."""
+"""The effect of each fault on the network and its machines.
+
+`labkit.cluster` handles crashes and membership.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,8 @@ def apply(network: Network, fault: Fault) -> None:
 
 
 def _partition(network: Network, fault: Fault) -> None:
-    groups, one_way = [list(group) for group in fault.args], fault.options.get("one_way", False)
+    groups = [list(group) for group in fault.args]
+    one_way = fault.options.get("one_way", False)
     network.record((network.now, "partition", None, None, 1 if one_way else None, None, groups))
     network.links.partition(groups, one_way)
 
@@ -54,14 +58,18 @@ def _resume(network: Network, fault: Fault) -> None:
 
 
 def _slow(network: Network, fault: Fault) -> None:
-    machine, seconds = _machine(network, fault), fault.options.get("seconds")
+    machine = _machine(network, fault)
+    seconds = fault.options.get("seconds")
     network.record((network.now, "slow", machine.id, None, None, None, {"seconds": plain(seconds)}))
     network.gate(machine).slow(seconds)
 
 
 def _clock(network: Network, fault: Fault) -> None:
-    """Set the clock, or change it from what it shows: a jump moves it, a drift only changes how fast it goes."""
-    machine, options = _machine(network, fault), fault.options
+    """Set the clock, or change it from what it shows: a jump moves it, a drift only changes how
+    fast it goes.
+    """
+    machine = _machine(network, fault)
+    options = fault.options
     clock = machine.clock
     if "jump" in options or "drift" in options:
         shown = clock.offset + clock.rate * network.now + options.get("jump", 0.0)
@@ -69,7 +77,8 @@ def _clock(network: Network, fault: Fault) -> None:
             clock.rate = 1.0 + options["drift"]
         clock.offset = shown - clock.rate * network.now
     else:
-        clock.offset, clock.rate = float(options.get("offset", 0.0)), float(options.get("rate", 1.0))
+        clock.offset = float(options.get("offset", 0.0))
+        clock.rate = float(options.get("rate", 1.0))
     data = {"offset": clock.offset, "rate": clock.rate}
     if "jump" in options:
         data["jump"] = options["jump"]

@@ -1,5 +1,6 @@
-"""Disks that are slow, full or faulty, after what is known of real ones (Pillai et al., "All File Systems Are Not
-Created Equal", OSDI 2014; Bairavasundaram et al., "An Analysis of Data Corruption in the Storage Stack", FAST 2008).
+"""Disks that are slow, full or faulty, after what is known of real ones (Pillai et al., "All File
+Systems Are Not Created Equal", OSDI 2014; Bairavasundaram et al., "An Analysis of Data Corruption
+in the Storage Stack", FAST 2008).
 
 Every fault of every disk draws from a stream of its own.
 """
@@ -21,9 +22,15 @@ if TYPE_CHECKING:
     from labkit.engine.network import Machine, Network
 
 HEALTHY: dict[str, Any] = {
-    "latency": None, "full": False, "survive": "prefix", "torn": 0.0, "lost": 0.0, "misdirect": 0.0, "rot": 0.0,
+    "latency": None,
+    "full": False,
+    "survive": "prefix",
+    "torn": 0.0,
+    "lost": 0.0,
+    "misdirect": 0.0,
+    "rot": 0.0,
     "checksum": True,
-}  # fmt: skip
+}
 SURVIVE = ("prefix", "subset", "none")
 
 
@@ -41,22 +48,30 @@ def check_settings(settings: dict[str, Any]) -> None:
         elif name == "survive":
             if value not in SURVIVE:
                 raise LabkitError(f"survive={value!r}: pass one of {', '.join(map(repr, SURVIVE))}")
-        elif not (isinstance(value, int | float) and not isinstance(value, bool) and 0 <= value <= 1):
+        elif not (
+            isinstance(value, int | float) and not isinstance(value, bool) and 0 <= value <= 1
+        ):
             raise LabkitError(f"{name}={value!r}: pass a probability between 0 and 1")
 
 
 class FaultyStore(Store):
-    """A slow or faulty store. A running node's reads are unaffected: corruption shows after a restart."""
+    """A slow or faulty store.
+
+    A running node's reads are unaffected: corruption shows after a restart.
+    """
 
     def __init__(self, network: Network, machine: Machine):
         super().__init__()
-        self._network, self._machine = network, machine
-        self.durable, self.pending = machine.store.durable, machine.store.pending
+        self._network = network
+        self._machine = machine
+        self.durable = machine.store.durable
+        self.pending = machine.store.pending
         self.broken: tuple[Any, ...] = ()
         self._settings = dict(HEALTHY)
         self._streams: dict[str, random.Random] = {}
         self._sample: Callable[[], float] | None = None
-        self._landing: list[list[Write]] = []  # writes that a slow disk is busy with, a list for each sync
+        # writes that a slow disk is busy with, a list for each sync
+        self._landing: list[list[Write]] = []
 
     def set(self, settings: dict[str, Any]) -> None:
         self._settings |= settings
@@ -102,7 +117,9 @@ class FaultyStore(Store):
     def _land(self, writes: list[Write]) -> None:
         """The writes reach the disk: all of them, if the disk is to be believed."""
         believed = {key: None if deleted else value for key, value, deleted in writes}
-        self._network.record((self._network.now, "disk", self._machine.id, None, None, None, plain(believed)))
+        self._network.record(
+            (self._network.now, "disk", self._machine.id, None, None, None, plain(believed))
+        )
         for key, value, deleted in writes:
             if self._happens("lost"):
                 self._record_corruption("lost", key)
@@ -126,9 +143,12 @@ class FaultyStore(Store):
     # --- damage
 
     def crash(self, rng: random.Random) -> dict[Any, Any]:
-        """Of the writes that were not durable yet, some survive; the first that does not may be torn."""
+        """Of the writes that were not durable yet, some survive; the first that does not may be
+        torn.
+        """
         writes = [write for landing in self._landing for write in landing] + self.pending
-        self._landing, self.pending[:] = [], []
+        self._landing = []
+        self.pending[:] = []
         if not writes:
             return {}
         how = self._settings["survive"]
@@ -171,7 +191,9 @@ class FaultyStore(Store):
     def _record_corruption(self, how: str, key: Any) -> None:
         there = "unreadable" if key in self.broken else self.durable.get(key)
         data = {"how": how, "disk": plain({key: there})}
-        self._network.record((self._network.now, "damage", self._machine.id, None, None, None, data))
+        self._network.record(
+            (self._network.now, "damage", self._machine.id, None, None, None, data)
+        )
 
 
 def disk_full() -> OSError:

@@ -1,8 +1,10 @@
-"""Converts a program's state into a hashable key, so that a search can recognize states that it has visited.
+"""Converts a program's state into a hashable key, so that a search can recognize states that it has
+visited.
 
-Equal keys imply equal future behaviour. A key therefore distinguishes 1 from True and 1.0, and two aliases of one list
-from two equal lists. A suspended coroutine is a chain of frames, each identified by its instruction, its local
-variables and its value stack (such as the iterator of a `for`), which CPython exposes to the garbage collector.
+Equal keys imply equal future behaviour. A key therefore distinguishes 1 from True and 1.0, and two
+aliases of one list from two equal lists. A suspended coroutine is a chain of frames, each
+identified by its instruction, its local variables and its value stack (such as the iterator of a
+`for`), which CPython exposes to the garbage collector.
 """
 
 from __future__ import annotations
@@ -25,7 +27,10 @@ class NotComparable(Exception):
 
 
 def freeze(value: Any, known: Mapping[int, Any] | None = None) -> Any:
-    """The value as a key. `known` maps the `id` of some objects to what stands for them. Raises NotComparable."""
+    """The value as a key.
+
+    `known` maps the `id` of some objects to what stands for them. Raises NotComparable.
+    """
     return value if type(value) in _PLAIN else _Freezer(known or {}).freeze(value)
 
 
@@ -40,7 +45,8 @@ class _Freezer:
         if kind in _PLAIN:
             return value
         if kind is bool or kind is float:
-            return (kind, repr(value))  # repr, because NaN is not equal to itself, and 0.0 is equal to -0.0
+            # repr, because NaN is not equal to itself, and 0.0 is equal to -0.0
+            return (kind, repr(value))
         if kind is tuple:
             return (tuple, *map(self.freeze, value))
         if id(value) in self._known:
@@ -58,7 +64,10 @@ class _Freezer:
         if kind is list:
             return (kind, *map(freeze, value))
         if kind is dict:
-            return (kind, *sorted([(freeze(key), freeze(item)) for key, item in value.items()], key=repr))
+            return (
+                kind,
+                *sorted([(freeze(key), freeze(item)) for key, item in value.items()], key=repr),
+            )
         if kind is set or kind is frozenset:
             return (kind, *sorted(map(freeze, value), key=repr))
         if isinstance(value, msgspec.Struct):
@@ -95,7 +104,9 @@ class _Freezer:
 
 
 def _chain(here: Any) -> Iterator[tuple[types.FrameType, Any]]:
-    """The frames of a coroutine, from the outermost in, each with the coroutine or generator that it is of."""
+    """The frames of a coroutine, from the outermost in, each with the coroutine or generator that
+    it is of.
+    """
     while isinstance(here, _SUSPENDED):
         frame, awaited = next(names for names in _FRAMES if hasattr(here, names[0]))
         found = getattr(here, frame)

@@ -1,4 +1,6 @@
-"""The queue of events at a node that is paused, slow, or blocked on its disk. Events leave it in order.
+"""The queue of events at a node that is paused, slow, or blocked on its disk.
+
+Events leave it in order.
 
 A node that never had such a fault has no gate, and no overhead.
 """
@@ -19,10 +21,15 @@ Call = tuple[float, Callable[[Any], Any], Any]  # when it was due, what to call,
 
 
 class Gate:
-    """The event queue of one node. It admits one message or timer at a time, when the node is free."""
+    """The event queue of one node.
+
+    It admits one message or timer at a time, when the node is free.
+    """
 
     def __init__(self, network: Network, machine: Machine):
-        self._network, self._machine, self.id = network, machine, machine.id
+        self._network = network
+        self._machine = machine
+        self.id = machine.id
         self.paused = False
         self.blocked_until = 0.0  # by a slow disk
         self._work: Callable[[], float] | None = None  # how long a message or a timer takes
@@ -41,7 +48,9 @@ class Gate:
         self._next()
 
     def slow(self, work: latency.Latency | None) -> None:
-        self._work = latency.sampler(work, self._network.stream(f"slow/{self.id}")) if work else None
+        self._work = (
+            latency.sampler(work, self._network.stream(f"slow/{self.id}")) if work else None
+        )
 
     def block(self, seconds: float) -> float:
         """The node does nothing for so long. Returns until when."""
@@ -49,8 +58,13 @@ class Gate:
         return self.blocked_until
 
     def crash(self) -> None:
-        """The node crashed: what waits is lost with it. It will be no less slow after a restart, but not paused."""
-        self.paused, self.blocked_until, self._serving = False, 0.0, 0
+        """The node crashed: what waits is lost with it.
+
+        It will be no less slow after a restart, but not paused.
+        """
+        self.paused = False
+        self.blocked_until = 0.0
+        self._serving = 0
         waited = list(self._queue)
         self._queue.clear()
         for _, callback, argument in waited:
@@ -60,7 +74,10 @@ class Gate:
     # --- what is due
 
     def holds(self, callback: Callable[[Any], Any], argument: Any) -> str | None:
-        """Keep a call that is due now, if it has to wait. Returns why: "pause", "disk" or "slow"."""
+        """Keep a call that is due now, if it has to wait.
+
+        Returns why: "pause", "disk" or "slow".
+        """
         if self._letting_in or self._is_open():
             return None
         now = self._network.now
@@ -69,9 +86,14 @@ class Gate:
         return "pause" if self.paused else "disk" if self.blocked_until > now else "slow"
 
     def show(self, event: Event) -> None:
-        """Record a state change once the preceding writes are durable. A crash before then discards it."""
+        """Record a state change once the preceding writes are durable.
+
+        A crash before then discards it.
+        """
         if self.blocked_until > self._network.now:
-            self._network.loop.push(self.blocked_until, self._show_late, (event, self._machine.process))
+            self._network.loop.push(
+                self.blocked_until, self._show_late, (event, self._machine.process)
+            )
         else:
             self._network.record(event)
 
@@ -98,7 +120,9 @@ class Gate:
         self._network.loop.push(begin, self._serve, self._served)
 
     def _awaited(self, call: Call) -> bool | None:
-        """Whether it is a message, or a timer that is still set; None for other calls, which take no time."""
+        """Whether it is a message, or a timer that is still set; None for other calls, which take
+        no time.
+        """
         due, callback, argument = call
         process = self._machine.process
         if process is None or callback == self._network.let_in:

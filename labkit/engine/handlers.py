@@ -19,14 +19,17 @@ def mark(method: Callable[..., Any], kinds: tuple[type, ...]) -> None:
 
 
 def own(program: type) -> dict[type, str]:
-    """The messages that a class handles itself, each with the name of the method. Raises HandlerError if two methods
-    handle the same."""
+    """The messages that a class handles itself, each with the name of the method.
+
+    Raises HandlerError if two methods handle the same.
+    """
     found: dict[type, str] = {}
     for name, method in vars(program).items():
         for kind in getattr(method, _MARK, ()):
             if found.get(kind, name) != name:
                 raise HandlerError(
-                    f"{program.__name__} has two handlers for {kind.__name__}: {found[kind]} and {name}; keep one"
+                    f"{program.__name__} has two handlers for {kind.__name__}: {found[kind]} and "
+                    f"{name}; keep one"
                 )
             found[kind] = name
     return found
@@ -56,11 +59,15 @@ def by_base(program: type, kind: type) -> Handler | None:
 
 def why_none(program: type, kind: type) -> str:
     """The error text for a message class that `program` has no handler for."""
-    name, known = kind.__name__, handled(program)
+    name = kind.__name__
+    known = handled(program)
     if any(other.__name__ == name for other in known):
         return (
-            f"{program.__name__} handles an outdated version of {name}: {name} has since been redefined, so run the "
-            f"cell that defines {program.__name__} again"
+            f"{program.__name__} handles an outdated version of {name}: {name} has since been "
+            f"redefined, so run the cell that defines {program.__name__} again"
         )
     names = ", ".join(sorted(other.__name__ for other in known))
-    return f"{program.__name__} has no handler for {name} (it handles {names}): add a method with @on({name})"
+    return (
+        f"{program.__name__} has no handler for {name} (it handles {names}): add a method with "
+        f"@on({name})"
+    )

@@ -1,8 +1,10 @@
-"""Message latencies: a number of virtual seconds, a pair of uniform bounds, or one of the distributions below. All are
-plain data that print as Python and serialize as JSON.
+"""Message latencies: a number of virtual seconds, a pair of uniform bounds, or one of the
+distributions below.
 
-The distributions sample by inverse transform and round to a nanosecond, so that platforms whose logarithms differ in
-the last bit give the same run.
+All are plain data that print as Python and serialize as JSON.
+
+The distributions sample by inverse transform and round to a nanosecond, so that platforms whose
+logarithms differ in the last bit give the same run.
 """
 
 from __future__ import annotations
@@ -27,7 +29,10 @@ class Model(msgspec.Struct, frozen=True, tag_field="$", tag=True, forbid_unknown
         raise NotImplementedError
 
     def sampler(self, draw: Callable[[], float]) -> Callable[[], float]:
-        """Return a function that samples latencies. `draw()` must return uniform random numbers in [0, 1)."""
+        """Return a function that samples latencies.
+
+        `draw()` must return uniform random numbers in [0, 1).
+        """
         quantile = self.quantile
         return lambda: round(quantile(draw()), 9)
 
@@ -37,7 +42,9 @@ class Model(msgspec.Struct, frozen=True, tag_field="$", tag=True, forbid_unknown
 
 
 class Exponential(Model, frozen=True):
-    """An exponential distribution, shifted to start at `floor` seconds, with an overall mean of `mean` seconds."""
+    """An exponential distribution, shifted to start at `floor` seconds, with an overall mean of
+    `mean` seconds.
+    """
 
     mean: float
     floor: float = 0.0
@@ -51,8 +58,11 @@ class Exponential(Model, frozen=True):
 
 
 class LogNormal(Model, frozen=True):
-    """A log-normal distribution, typical of wide-area networks. `median` and `floor` are in seconds. `sigma` is the
-    standard deviation of the logarithm (at 0.5, one message in a hundred takes 3.2 times the median)."""
+    """A log-normal distribution, typical of wide-area networks.
+
+    `median` and `floor` are in seconds. `sigma` is the standard deviation of the logarithm (at 0.5,
+    one message in a hundred takes 3.2 times the median).
+    """
 
     median: float
     sigma: float
@@ -66,13 +76,17 @@ class LogNormal(Model, frozen=True):
     def quantile(self, u: float) -> float:
         from statistics import NormalDist
 
-        return self.floor + (self.median - self.floor) * math.exp(self.sigma * NormalDist().inv_cdf(max(u, 1e-18)))
+        return self.floor + (self.median - self.floor) * math.exp(
+            self.sigma * NormalDist().inv_cdf(max(u, 1e-18))
+        )
 
 
 class Pareto(Model, frozen=True):
-    """A heavy-tailed distribution (Dean and Barroso, "The Tail at Scale", CACM 2013). No message takes less than
-    `shortest` seconds, and a fraction (shortest / t) ** alpha takes longer than t. The variance is infinite for alpha
-    <= 2, and the mean for alpha <= 1."""
+    """A heavy-tailed distribution (Dean and Barroso, "The Tail at Scale", CACM 2013).
+
+    No message takes less than `shortest` seconds, and a fraction (shortest / t) ** alpha takes
+    longer than t. The variance is infinite for alpha <= 2, and the mean for alpha <= 1.
+    """
 
     shortest: float
     alpha: float
@@ -88,16 +102,23 @@ class Pareto(Model, frozen=True):
 
 
 class Measured(Model, frozen=True):
-    """Measured latencies in seconds, replayed cyclically. Each sender starts at its own random position."""
+    """Measured latencies in seconds, replayed cyclically.
+
+    Each sender starts at its own random position.
+    """
 
     samples: tuple[float, ...]
 
     def __post_init__(self) -> None:
         if not isinstance(self.samples, list | tuple) or not self.samples:
-            raise LabkitError("latency.Measured(samples): pass a non-empty list of durations in seconds")
+            raise LabkitError(
+                "latency.Measured(samples): pass a non-empty list of durations in seconds"
+            )
         for sample in self.samples:
             _number(self, "each sample", sample, 0.0)
-        msgspec.structs.force_setattr(self, "samples", tuple(float(sample) for sample in self.samples))
+        msgspec.structs.force_setattr(
+            self, "samples", tuple(float(sample) for sample in self.samples)
+        )
 
     def quantile(self, u: float) -> float:
         return sorted(self.samples)[int(u * len(self.samples))]
@@ -126,8 +147,8 @@ def check(value: Any, name: str = "latency") -> None:
     low, high = value if isinstance(value, tuple | list) and len(value) == 2 else (value, value)
     if not (_is_number(low) and _is_number(high) and 0 <= low <= high < math.inf):
         raise LabkitError(
-            f"{name}={value!r}: pass a number of seconds, a pair (shortest, longest), or a distribution such as "
-            "latency.Exponential(mean=0.02)"
+            f"{name}={value!r}: pass a number of seconds, a pair (shortest, longest), or a "
+            "distribution such as latency.Exponential(mean=0.02)"
         )
 
 
@@ -140,7 +161,9 @@ def parts(value: Latency, stream: random.Random) -> tuple[float, float, Callable
 
 
 def sampler(value: Latency, stream: random.Random) -> Callable[[], float]:
-    """Return a function that samples the latency `value`, in seconds, with random numbers from `stream`."""
+    """Return a function that samples the latency `value`, in seconds, with random numbers from
+    `stream`.
+    """
     low, span, draw = parts(value, stream)
     return lambda: low + span * draw()
 
@@ -153,7 +176,8 @@ def _number(model: Model, name: str, value: Any, least: float) -> None:
     if not (_is_number(value) and least <= value < math.inf):
         shown = f"{type(model).__name__}: {name} is {value!r}"
         raise LabkitError(
-            f"latency.{shown}; pass a number of {'seconds, ' if name != 'alpha' else ''}{least:g} or more"
+            f"latency.{shown}; pass a number of {'seconds, ' if name != 'alpha' else ''}{least:g} "
+            "or more"
         )
 
 
@@ -165,7 +189,9 @@ def to_json(value: Any) -> Any:
 
 
 def from_json(data: dict[str, Any]) -> Any:
-    """For `json.loads(object_hook=...)`: the distribution that `to_json` wrote; other objects as they are."""
+    """For `json.loads(object_hook=...)`: the distribution that `to_json` wrote; other objects as
+    they are.
+    """
     if "$" not in data:
         return data
     if data["$"] not in MODELS:

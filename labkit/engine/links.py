@@ -1,7 +1,9 @@
-"""Link faults: latency, loss, duplication, corruption, limited bandwidth, withholding, clogs, cuts and partitions.
+"""Link faults: latency, loss, duplication, corruption, limited bandwidth, withholding, clogs, cuts
+and partitions.
 
-Messages between nodes that no fault has touched bypass this module, unless the cluster has a bandwidth. Each link has
-its own random streams, so a fault on one link does not change what happens on another.
+Messages between nodes that no fault has touched bypass this module, unless the cluster has a
+bandwidth. Each link has its own random streams, so a fault on one link does not change what happens
+on another.
 """
 
 from __future__ import annotations
@@ -23,9 +25,19 @@ if TYPE_CHECKING:
     from labkit.engine.network import Network
 
 SETTINGS = (
-    "latency", "loss", "burst", "duplicate", "reorder", "corrupt", "checksum", "bandwidth", "queue", "cut", "clog",
+    "latency",
+    "loss",
+    "burst",
+    "duplicate",
+    "reorder",
+    "corrupt",
+    "checksum",
+    "bandwidth",
+    "queue",
+    "cut",
+    "clog",
     "withhold",
-)  # fmt: skip
+)
 SCOPE = ("one_way", "clients")  # options that say which links are meant
 HEALTHY: dict[str, Any] = {
     "latency": None, "loss": 0.0, "burst": None, "duplicate": 0.0, "reorder": 0.0, "corrupt": 0.0, "checksum": True,
@@ -48,21 +60,30 @@ def check_settings(settings: dict[str, Any]) -> None:
             if not isinstance(value, bool):
                 raise LabkitError(f"{name}={value!r}: pass True or False")
         elif name == "withhold":
-            if not (isinstance(value, list) and all(isinstance(pattern, dict) for pattern in value)):
+            if not (
+                isinstance(value, list) and all(isinstance(pattern, dict) for pattern in value)
+            ):
                 raise LabkitError(
-                    f"withhold={value!r}: pass a list of patterns, such as [{{'$': 'Vote', 'term': 2}}], or None"
+                    f"withhold={value!r}: pass a list of patterns, such as [{{'$': 'Vote', "
+                    "'term': 2}], or None"
                 )
         elif name == "burst":
             if not (number and value >= 1):
-                raise LabkitError(f"burst={value!r}: pass the mean number of consecutive losses, at least 1")
+                raise LabkitError(
+                    f"burst={value!r}: pass the mean number of consecutive losses, at least 1"
+                )
         elif name == "bandwidth":
             if not (number and value > 0):
                 raise LabkitError(
-                    f"bandwidth={value!r}: pass a positive number of bytes per second, or None for no limit"
+                    f"bandwidth={value!r}: pass a positive number of bytes per second, or None "
+                    "for no limit"
                 )
         elif name == "queue":
             if not (isinstance(value, int) and number and value >= 0):
-                raise LabkitError(f"queue={value!r}: pass the maximum number of queued messages as an integer, or None")
+                raise LabkitError(
+                    f"queue={value!r}: pass the maximum number of queued messages as an integer, "
+                    "or None"
+                )
         elif not (number and 0 <= value <= 1):
             raise LabkitError(f"{name}={value!r}: pass a probability between 0 and 1")
 
@@ -71,7 +92,8 @@ class Link:
     """The settings and state of one direction of a link."""
 
     def __init__(self, stream: Callable[[str], random.Random], name: str):
-        self._stream, self._name = stream, name
+        self._stream = stream
+        self._name = name
         self._streams: dict[str, random.Random] = {}
         self.draw = stream(name).random
         self.sample: Callable[[], float] | None = None  # its own latency, if it has one
@@ -85,7 +107,8 @@ class Link:
         self.held: list[Envelope] = []  # what is withheld, or waits for a clogged link
         self._failing = False  # in a burst of losses
         self._free = 0.0  # when the last message has gone out on the wire
-        self._waiting: deque[float] = deque()  # when each message that waited for the wire began to go out
+        # when each message that waited for the wire began to go out
+        self._waiting: deque[float] = deque()
 
     def stream(self, fault: str) -> random.Random:
         if fault not in self._streams:
@@ -97,7 +120,9 @@ class Link:
             if name != "latency":
                 setattr(self, name, value)
             else:
-                self.sample = None if value is None else latency.sampler(value, self.stream("latency"))
+                self.sample = (
+                    None if value is None else latency.sampler(value, self.stream("latency"))
+                )
 
     def withholds(self, message: Any) -> bool:
         """Whether the message, or one inside it, has all the field values of one of the patterns."""
@@ -108,22 +133,28 @@ class Link:
         return False
 
     def loses(self, chance: float) -> bool:
-        """Whether the next message is lost. In bursts, the link is either good or bad and changes between the two with
-        fixed probabilities (Gilbert, "Capacity of a Burst-Noise Channel", 1960), such that `loss` are lost in all, and
-        `burst` in a row on average."""
+        """Whether the next message is lost.
+
+        In bursts, the link is either good or bad and changes between the two with fixed
+        probabilities (Gilbert, "Capacity of a Burst-Noise Channel", 1960), such that `loss` are
+        lost in all, and `burst` in a row on average.
+        """
         if self.burst is None or not 0 < self.loss < 1:
             return chance < self.loss
         leave = 1 / self.burst
         enter = self.loss * leave / (1 - self.loss)
         if enter > 1:
-            enter, leave = 1.0, (1 - self.loss) / self.loss
+            enter = 1.0
+            leave = (1 - self.loss) / self.loss
         chance = self.stream("burst").random()
         self._failing = chance >= leave if self._failing else chance < enter
         return self._failing
 
     def transmit(self, now: float, message: Any, bandwidth: float) -> float | None:
-        """Put the message on a wire that takes one after the other. Returns the seconds until its last byte is out, or
-        None if the queue is full."""
+        """Put the message on a wire that takes one after the other.
+
+        Returns the seconds until its last byte is out, or None if the queue is full.
+        """
         waiting = self._waiting
         while waiting and waiting[0] <= now:
             waiting.popleft()
@@ -155,19 +186,28 @@ class Links:
     # --- messages
 
     def send(self, envelope: Envelope, due: float) -> None:
-        """A send from or to a node that a fault touched. `due` is when it would arrive if its link were like the rest.
+        """A send from or to a node that a fault touched.
+
+        `due` is when it would arrive if its link were like the rest.
 
         Loss, duplication and reordering each draw once for each message, whether or not they occur.
         """
-        network, src, to, message = self._network, envelope.sender, envelope.receiver, envelope.message
+        network = self._network
+        src = envelope.sender
+        to = envelope.receiver
+        message = envelope.message
         now = network.loop.now
         link = self._links.get((src, to)) or self.link(src, to)
         draw = link.draw
-        late, lost, twice, again = draw(), draw(), draw(), draw()
+        late = draw()
+        lost = draw()
+        twice = draw()
+        again = draw()
         if link.sample is not None:
             due = now + link.sample()
         if late < link.reorder:
-            due += (due - now) * (1 + 4 * late / link.reorder)  # held back, so that later ones overtake it
+            # held back, so that later ones overtake it
+            due += (due - now) * (1 + 4 * late / link.reorder)
         why = self.obstacle(src, to) if link.cut or self._groups else None
         if (bandwidth := link.bandwidth or self._bandwidth) and not why:
             wait = link.transmit(now, message, bandwidth)
@@ -196,7 +236,8 @@ class Links:
 
     def stops(self, envelope: Envelope) -> bool:
         """Whether a message that would arrive now does not: it is dropped, or waits."""
-        src, to = envelope.sender, envelope.receiver
+        src = envelope.sender
+        to = envelope.receiver
         why = self.obstacle(src, to)
         if why:
             self._network.drop(envelope, why)
@@ -215,7 +256,8 @@ class Links:
             return "cut"
         if not self._groups:
             return None
-        mine, theirs = self._groups.get(src), self._groups.get(to)
+        mine = self._groups.get(src)
+        theirs = self._groups.get(to)
         if mine is None or theirs is None or mine & theirs or (self._one_way and mine > theirs):
             return None
         return "partition"
@@ -237,17 +279,26 @@ class Links:
             found.set(self.everywhere)
         return found
 
-    def set(self, src: str | None, to: str | None, settings: dict[str, Any], clients: bool = True) -> None:
-        """Change one direction of a link. None for either end matches every node, and with `clients` every client."""
+    def set(
+        self, src: str | None, to: str | None, settings: dict[str, Any], clients: bool = True
+    ) -> None:
+        """Change one direction of a link.
+
+        None for either end matches every node, and with `clients` every client.
+        """
         check_settings(settings)
-        machines = [id for id, machine in self._network.machines.items() if clients or not machine.is_client]
+        machines = [
+            id for id, machine in self._network.machines.items() if clients or not machine.is_client
+        ]
         if src is None and to is None and clients:
             self.everywhere |= settings
             pairs: Iterable[tuple[str, str]] = list(self._links)
             self._network.disturb(machines)
         else:
             sources = [src] if src is not None else [id for id in machines if id != to]
-            pairs = [(a, b) for a in sources for b in ([to] if to is not None else machines) if a != b]
+            pairs = [
+                (a, b) for a in sources for b in ([to] if to is not None else machines) if a != b
+            ]
             self._network.disturb({id for pair in pairs for id in pair})
         for a, b in pairs:
             link = self.link(a, b)
@@ -256,8 +307,10 @@ class Links:
                 self._release(link)
 
     def partition(self, groups: list[list[str]], one_way: bool = False) -> None:
-        """Only nodes that share a group reach each other; clients reach everyone. One way: later groups also reach
-        earlier ones."""
+        """Only nodes that share a group reach each other; clients reach everyone.
+
+        One way: later groups also reach earlier ones.
+        """
         self._groups = {}
         for number, group in enumerate(groups):
             for id in group:
@@ -276,7 +329,8 @@ class Links:
 
     def _release(self, link: Link) -> None:
         network = self._network
-        held, link.held = link.held, []
+        held = link.held
+        link.held = []
         for envelope in held:
             if link.withhold and link.withholds(envelope.message):
                 link.held.append(envelope)
@@ -285,7 +339,9 @@ class Links:
 
 
 def _altered(message: Any, rng: random.Random) -> Any:
-    """A message like this one with one field changed, which its receiver cannot tell from a good one; or None."""
+    """A message like this one with one field changed, which its receiver cannot tell from a good
+    one; or None.
+    """
     for _ in range(8):
         try:
             altered = alter(message, rng)

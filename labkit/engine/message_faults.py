@@ -1,7 +1,8 @@
 """Faults that target one message in flight: drop, deliver now, delay and duplicate.
 
-A fault identifies the message by sender, receiver, class name, and position among such messages in flight, in sending
-order. That often still matches when earlier faults change, and needs no bookkeeping in runs without these faults.
+A fault identifies the message by sender, receiver, class name, and position among such messages in
+flight, in sending order. That often still matches when earlier faults change, and needs no
+bookkeeping in runs without these faults.
 """
 
 from __future__ import annotations
@@ -19,7 +20,9 @@ if TYPE_CHECKING:
 
 
 class PendingDelivery(NamedTuple):
-    """Where an envelope waits (on the heap as `entry`, or in a clogged `link`), and the name that faults know it by."""
+    """Where an envelope waits (on the heap as `entry`, or in a clogged `link`), and the name that
+    faults know it by.
+    """
 
     sender: str
     receiver: str
@@ -38,10 +41,14 @@ class PendingDelivery(NamedTuple):
 
 
 def in_flight(network: Network) -> list[PendingDelivery]:
-    """The messages in flight in `network`, in sending order, except those that are queued at their receiver."""
+    """The messages in flight in `network`, in sending order, except those that are queued at their
+    receiver.
+    """
     arrivals = (network.arrive, network.arrive_corrupted, network.arrive_past_clog)
     found: list[tuple[Envelope, Any, Link | None]] = [
-        (Envelope._make(entry[3]), entry, None) for entry in network.loop.heap if entry[2] in arrivals
+        (Envelope._make(entry[3]), entry, None)
+        for entry in network.loop.heap
+        if entry[2] in arrivals
     ]
     found += [(envelope, None, link) for link in network.links for envelope in link.held]
     found.sort(key=lambda one: one[0].id)
@@ -57,7 +64,10 @@ def in_flight(network: Network) -> list[PendingDelivery]:
 def find_pending(
     network: Network, sender: str, receiver: str, kind: str | None = None, number: int = 1
 ) -> PendingDelivery | None:
-    """The message in flight that these arguments identify, or None. A `kind` of None matches every class."""
+    """The message in flight that these arguments identify, or None.
+
+    A `kind` of None matches every class.
+    """
     which = 0
     for one in in_flight(network):
         if one[:2] == (sender, receiver) and kind in (None, one.kind):
@@ -72,9 +82,12 @@ def interfere(network: Network, fault: Fault) -> None:
     one = find_pending(network, *fault.args)
     if one is None:
         return
-    now, envelope = network.now, one.envelope
+    now = network.now
+    envelope = one.envelope
     planned = now if one.entry is None else max(one.entry[0], now)
-    arrive: Callable[[Envelope], None] = network.arrive_past_clog if one.entry is None else one.entry[2]
+    arrive: Callable[[Envelope], None] = (
+        network.arrive_past_clog if one.entry is None else one.entry[2]
+    )
     if fault.action == "duplicate":
         seconds = fault.options.get("seconds")
         due = planned if seconds is None else now + seconds

@@ -12,12 +12,16 @@ from labkit.errors import LabkitError
 def of_part(trace: Trace, part: str) -> Trace:
     """See `Trace.part`."""
     prefix = f"{part}."
-    found = Trace(title=f"{trace.title}, {part}", seed=trace.seed, nodes=trace.nodes, edges=trace.edges)
+    found = Trace(
+        title=f"{trace.title}, {part}", seed=trace.seed, nodes=trace.nodes, edges=trace.edges
+    )
     found.now = trace.now
     messages: set[Any] = set()
     timers: set[Any] = set()
     for event in trace:
-        kind, data, which = event.kind, event.data, (event.node, event.id)
+        kind = event.kind
+        data = event.data
+        which = (event.node, event.id)
         if kind in ("send", "duplicate", "corrupt"):
             data = _message(data, prefix)
             if data is None:
@@ -35,7 +39,11 @@ def of_part(trace: Trace, part: str) -> Trace:
             if which not in timers:
                 continue
         elif kind in ("state", "disk"):
-            data = {name[len(prefix) :]: value for name, value in data.items() if name.startswith(prefix)}
+            data = {
+                name[len(prefix) :]: value
+                for name, value in data.items()
+                if name.startswith(prefix)
+            }
             if not data:
                 continue
         elif kind in ("invoke", "ok", "info"):  # clients talk to whole nodes

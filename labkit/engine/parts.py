@@ -1,7 +1,8 @@
 """Parts: several node programs in one process, each with its own messages, timers and disk keys.
 
-Everything that belongs to a part is prefixed with its name: the message `log.Vote`, the attribute `log.term`, the timer
-`log.tick`, the disk key `log.vote`. The network, the disk and the trace therefore need no support for parts.
+Everything that belongs to a part is prefixed with its name: the message `log.Vote`, the attribute
+`log.term`, the timer `log.tick`, the disk key `log.vote`. The network, the disk and the trace
+therefore need no support for parts.
 """
 
 from __future__ import annotations
@@ -25,7 +26,8 @@ from labkit.message import Error, Message
 if TYPE_CHECKING:
     from labkit.engine.process import Process
 
-_named: dict[tuple[type, str], type] = {}  # a class of messages, a part -> the class of the same messages for that part
+# a class of messages, a part -> the class of the same messages for that part
+_named: dict[tuple[type, str], type] = {}
 _original: dict[type, tuple[type, str]] = {}  # the other way round
 
 
@@ -37,14 +39,21 @@ def kind_for(kind: type, part: str) -> type:
     found = _named.get((kind, part))
     if found is None:
         name = f"{part}.{kind.__name__}"
-        options: dict[str, Any] = {"frozen": True, "gc": False, "module": kind.__module__, "tag": name}
+        options: dict[str, Any] = {
+            "frozen": True,
+            "gc": False,
+            "module": kind.__module__,
+            "tag": name,
+        }
         found = _named[kind, part] = msgspec.defstruct(name, [], bases=(kind,), **options)
         _original[found] = kind, part
     return found
 
 
 def original(kind: type) -> tuple[type, str] | None:
-    """The class of a part's messages as the programs know it, and the part; None if they are for a whole node."""
+    """The class of a part's messages as the programs know it, and the part; None if they are for a
+    whole node.
+    """
     return _original.get(kind)
 
 
@@ -76,10 +85,13 @@ class Parts(dict[str, "PartProcess"]):
     def __init__(self, seed: str):
         super().__init__()
         self.seed = seed
-        self._nodes: set[int] = set()  # an attribute that holds the node or one of its parts says nothing new
+        # an attribute that holds the node or one of its parts says nothing new
+        self._nodes: set[int] = set()
 
     def add(self, part: PartProcess) -> None:
-        """From now on, messages for this part are handed to it, and each step shows what changed of it."""
+        """From now on, messages for this part are handed to it, and each step shows what changed of
+        it.
+        """
         self[part.path] = part
         self._nodes |= {id(part.main.node), id(part.node)}
 
@@ -100,21 +112,31 @@ class Parts(dict[str, "PartProcess"]):
 
 
 class PartProcess:
-    """The process interface of a part. It delegates to the node's process, `main`, under the prefix `path`."""
+    """The process interface of a part.
+
+    It delegates to the node's process, `main`, under the prefix `path`.
+    """
 
     def __init__(
-        self, outer: Process | PartProcess, name: str, program: type[NodeProgram], peers: Collection[str] | None
+        self,
+        outer: Process | PartProcess,
+        name: str,
+        program: type[NodeProgram],
+        peers: Collection[str] | None,
     ):
         self.main: Process = outer.main
         main = self.main
         self.path: str = f"{outer.path}.{name}" if outer.path else name
-        self.id, self.identity = main.id, main.identity
+        self.id = main.id
+        self.identity = main.identity
         self.peers: tuple[str, ...] = (
             outer.peers if peers is None else tuple(peer for peer in peers if peer != self.identity)
         )
         self.random = random.Random(f"{main.parts.seed}/{self.path}")
         self.disk: Disk = outer.disk.corner(name)
-        self.clock, self.sleep, self.note = main.clock, main.sleep, main.note
+        self.clock = main.clock
+        self.sleep = main.sleep
+        self.note = main.note
         self._handlers = handlers.table(program)
         self.node = program.__new__(program)
         self.node._process = self
@@ -133,7 +155,9 @@ class PartProcess:
         return answer
 
     async def receive(self) -> Any:
-        raise HandlerError(f"the part {self.path} cannot receive(): give it a handler for each message, with @on")
+        raise HandlerError(
+            f"the part {self.path} cannot receive(): give it a handler for each message, with @on"
+        )
 
     def deliver(self, message: Any, sender: str) -> Any:
         """Let the part handle a message. Returns its answer."""
@@ -170,10 +194,15 @@ def add_part(
     main = outer.main
     main.world.open_parts()
     if not (isinstance(name, str) and name.isidentifier()):
-        raise HandlerError(f"{name!r} is not a valid name for a part: use a single word, as in self.part('log', Raft)")
+        raise HandlerError(
+            f"{name!r} is not a valid name for a part: use a single word, as in self.part('log', "
+            "Raft)"
+        )
     part = PartProcess(outer, name, program, peers)
     if part.path in main.parts:
-        raise HandlerError(f"{main.id} already has a part {part.path!r}: each part needs a unique name")
+        raise HandlerError(
+            f"{main.id} already has a part {part.path!r}: each part needs a unique name"
+        )
     main.parts.add(part)
     node = part.node
     node.__init__()  # type: ignore[misc]

@@ -1,8 +1,10 @@
-"""Operations that a simulated node must not use. Each raises an error that names the alternative.
+"""Operations that a simulated node must not use.
 
-`LOOP` lists the methods of asyncio's loop that need the operating system. Calls that bypass the loop (`time.sleep`,
-threads, sockets, subprocesses) are refused only while a node's code runs. An audit hook (PEP 578) would catch a little
-more, but would slow down the creation of every future.
+Each raises an error that names the alternative.
+
+`LOOP` lists the methods of asyncio's loop that need the operating system. Calls that bypass the
+loop (`time.sleep`, threads, sockets, subprocesses) are refused only while a node's code runs. An
+audit hook (PEP 578) would catch a little more, but would slow down the creation of every future.
 """
 
 from __future__ import annotations
@@ -21,7 +23,10 @@ from typing import Any, NoReturn
 
 from labkit.errors import LabkitError
 
-_SOCKETS = "nodes communicate with self.send and self.call, or with asyncio.open_connection and asyncio.start_server"
+_SOCKETS = (
+    "nodes communicate with self.send and self.call, or with asyncio.open_connection and "
+    "asyncio.start_server"
+)
 _PROGRAMS = "a simulated node cannot start programs"
 _HOST = "nodes are identified by their ids, not by addresses"
 _SIGNALS = "a simulated node receives no signals; crash it with cluster.crash"
@@ -29,31 +34,48 @@ _FILES = "a simulated node has no access to real pipes or files; store data in s
 
 LOOP = {
     **dict.fromkeys(("add_reader", "add_writer", "remove_reader", "remove_writer"), _SOCKETS),
-    **dict.fromkeys(("sock_accept", "sock_connect", "sock_recv", "sock_recv_into", "sock_recvfrom"), _SOCKETS),
-    **dict.fromkeys(("sock_recvfrom_into", "sock_sendall", "sock_sendfile", "sock_sendto"), _SOCKETS),
-    **dict.fromkeys(("create_unix_connection", "create_unix_server", "connect_accepted_socket"), _SOCKETS),
+    **dict.fromkeys(
+        ("sock_accept", "sock_connect", "sock_recv", "sock_recv_into", "sock_recvfrom"), _SOCKETS
+    ),
+    **dict.fromkeys(
+        ("sock_recvfrom_into", "sock_sendall", "sock_sendfile", "sock_sendto"), _SOCKETS
+    ),
+    **dict.fromkeys(
+        ("create_unix_connection", "create_unix_server", "connect_accepted_socket"), _SOCKETS
+    ),
     **dict.fromkeys(("connect_read_pipe", "connect_write_pipe", "sendfile"), _FILES),
     **dict.fromkeys(("subprocess_exec", "subprocess_shell"), _PROGRAMS),
     **dict.fromkeys(("getaddrinfo", "getnameinfo"), _HOST),
     **dict.fromkeys(("add_signal_handler", "remove_signal_handler"), _SIGNALS),
-    "create_datagram_endpoint": "use self.send: like a datagram, a message may be lost, duplicated or reordered",
+    "create_datagram_endpoint": (
+        "use self.send: like a datagram, a message may be lost, duplicated or reordered"
+    ),
     "start_tls": "streams between simulated nodes are not encrypted; leave TLS out",
     "call_soon_threadsafe": "a node is simulated in one thread; use call_soon",
-    "set_default_executor": "there are no threads; run_in_executor and to_thread run the function immediately",
+    "set_default_executor": (
+        "there are no threads; run_in_executor and to_thread run the function immediately"
+    ),
     "set_task_factory": "labkit numbers the tasks, so that runs are deterministic",
     "set_exception_handler": "an uncaught exception crashes the node; catch it where it is raised",
-    "stop": "the loop belongs to the whole cluster; return from start, or crash the node with cluster.crash",
+    "stop": (
+        "the loop belongs to the whole cluster; return from start, or crash the node with "
+        "cluster.crash"
+    ),
     "run_forever": "use cluster.run(seconds)",
-    "run_until_complete": "it is already running: await the coroutine, or start it with asyncio.create_task",
+    "run_until_complete": (
+        "it is already running: await the coroutine, or start it with asyncio.create_task"
+    ),
 }
 
 _THREADS = "use asyncio.create_task; asyncio.to_thread runs immediately"
-_AROUND: list[tuple[Any, str, str, str]] = [  # where it is, its name, what it does, and what to do instead
+# where it is, its name, what it does, and what to do instead
+_AROUND: list[tuple[Any, str, str, str]] = [
     (
         time,
         "sleep",
         "time.sleep",
-        "it would block the whole simulation without advancing virtual time; use await self.sleep(seconds)",
+        "it would block the whole simulation without advancing virtual time; use await "
+        "self.sleep(seconds)",
     ),
     (threading, "_start_new_thread", "starting a thread", _THREADS),
     (threading, "_start_joinable_thread", "starting a thread", _THREADS),  # from Python 3.13 on
@@ -96,7 +118,9 @@ def _watched(what: str, instead: str, function: Callable[..., Any]) -> Callable[
 
 
 def _in_order(items: Iterable[Any] = ()) -> Any:
-    """A set for asyncio.as_completed; of coroutines, a dict, since their order in a set differs from run to run."""
+    """A set for asyncio.as_completed; of coroutines, a dict, since their order in a set differs
+    from run to run.
+    """
     items = list(items)
     return dict.fromkeys(items) if any(map(iscoroutine, items)) else set(items)
 
@@ -112,8 +136,11 @@ _SWAPS = [
 
 @contextmanager
 def guarded() -> Iterator[None]:
-    """Refuse what a node's code does around the loop, while a cluster runs, and keep coroutines in order."""
-    before = [(owner, name, getattr(owner, name)) for owner, name, _ in _SWAPS]  # one cluster may run within another
+    """Refuse what a node's code does around the loop, while a cluster runs, and keep coroutines in
+    order.
+    """
+    # one cluster may run within another
+    before = [(owner, name, getattr(owner, name)) for owner, name, _ in _SWAPS]
     for owner, name, watched in _SWAPS:
         setattr(owner, name, watched)
     try:

@@ -1,8 +1,9 @@
 """Simulated digital signatures.
 
-No node holds a key. A process asks its world to sign or to verify, and the world signs only in that process's own name.
-In the grader the world is the referee, so the key never enters a sandbox. A signature is a keyed hash under the run's
-seed: it is deterministic, takes microseconds, and verifying one reveals nothing about what other nodes have signed.
+No node holds a key. A process asks its world to sign or to verify, and the world signs only in that
+process's own name. In the grader the world is the referee, so the key never enters a sandbox. A
+signature is a keyed hash under the run's seed: it is deterministic, takes microseconds, and
+verifying one reveals nothing about what other nodes have signed.
 """
 
 from __future__ import annotations
@@ -25,13 +26,17 @@ _encode = msgspec.json.Encoder(order="sorted").encode
 
 
 def digest(fields: Mapping[str, Any]) -> str:
-    """A hash of what a signature covers: the class name and the fields of a message, given as plain data."""
+    """A hash of what a signature covers: the class name and the fields of a message, given as plain
+    data.
+    """
     return hashlib.blake2s(_encode({**fields, "signature": ""}), digest_size=16).hexdigest()
 
 
 def signature(seed: int, signer: str, digest: str) -> str:
     """The signature of `signer` on a digest, in the run with this seed."""
-    return hashlib.blake2s(_encode(["signature", str(seed), signer, digest]), digest_size=8).hexdigest()
+    return hashlib.blake2s(
+        _encode(["signature", str(seed), signer, digest]), digest_size=8
+    ).hexdigest()
 
 
 def sign(process: Process, message: Kind) -> Kind:
@@ -50,7 +55,7 @@ def verify(process: Process, message: Signed) -> bool:
 def _signable(message: Kind, verb: str) -> Kind:
     if not isinstance(message, Signed):
         raise MessageError(
-            f"cannot {verb} a {type(message).__name__}: pass a message whose class derives from Signed, as in "
-            "`class Vote(Signed): ...`"
+            f"cannot {verb} a {type(message).__name__}: pass a message whose class derives from "
+            "Signed, as in `class Vote(Signed): ...`"
         )
     return message

@@ -1,4 +1,6 @@
-"""`Event`, one entry of a trace, and `ClusterState`, the state of the cluster after a prefix of the trace."""
+"""`Event`, one entry of a trace, and `ClusterState`, the state of the cluster after a prefix of the
+trace.
+"""
 
 from __future__ import annotations
 
@@ -9,8 +11,11 @@ from labkit.display import Displayable, bundle
 
 
 class Event(NamedTuple):
-    """One event of a trace, at the position `seq`. `time` and `due` are virtual seconds. docs/trace.md lists what
-    `node`, `peer`, `id` and `data` hold for each `kind`."""
+    """One event of a trace, at the position `seq`.
+
+    `time` and `due` are virtual seconds. docs/trace.md lists what `node`, `peer`, `id` and `data`
+    hold for each `kind`.
+    """
 
     seq: int
     time: float
@@ -34,8 +39,9 @@ CHANGING = frozenset(
 class ClusterState(Displayable):
     """The state of the cluster just after `event`, reconstructed from the trace.
 
-    `state` maps each running node to its public attributes. `sides` maps nodes to their side of the partition, if any.
-    `links` maps pairs of nodes (None: any) to changed link settings. `paused`, `added` and `removed` are sets of ids.
+    `state` maps each running node to its public attributes. `sides` maps nodes to their side of the
+    partition, if any. `links` maps pairs of nodes (None: any) to changed link settings. `paused`,
+    `added` and `removed` are sets of ids.
     """
 
     event: Event | None = None
@@ -49,7 +55,8 @@ class ClusterState(Displayable):
     def apply(self, event: Event) -> None:
         """Update the state with the next event."""
         self.event = event
-        node, data = event.node or "", event.data
+        node = event.node or ""
+        data = event.data
         if event.kind == "state":
             self.state[node] = {**self.state.get(node, {}), **data}
         elif event.kind == "start":
@@ -69,13 +76,22 @@ class ClusterState(Displayable):
             self.sides = {id: side for side, group in enumerate(data) for id in group}
         elif event.kind == "heal":
             self.sides = {}
-            self.links = {pair: {**settings, "cut": False, "clog": False} for pair, settings in self.links.items()}
+            self.links = {
+                pair: {**settings, "cut": False, "clog": False}
+                for pair, settings in self.links.items()
+            }
         elif event.kind == "link":
-            pairs = [(event.node, event.peer)] if event.node or event.peer else [(None, None), *self.links]
+            pairs = (
+                [(event.node, event.peer)]
+                if event.node or event.peer
+                else [(None, None), *self.links]
+            )
             for pair in pairs:
                 self.links[pair] = {**self.links.get(pair, {}), **data}
 
     def copy(self) -> ClusterState:
         """Return a copy that can be updated independently."""
-        state, sides, links = dict(self.state), dict(self.sides), dict(self.links)
+        state = dict(self.state)
+        sides = dict(self.sides)
+        links = dict(self.links)
         return ClusterState(self.event, state, sides, self.paused, links, self.added, self.removed)

@@ -1,13 +1,14 @@
 """Streams: `asyncio.open_connection` and `asyncio.start_server` between simulated nodes.
 
-Each boot of a node has a small TCP of its own, after RFC 9293: a connection is opened by three segments, every byte has
-a number, what is not acknowledged is sent again after a timeout that doubles (RFC 6298), the receiver's window bounds
-what may be on its way, and each direction is closed by itself. So cuts and losses delay bytes and lose none. Segments
-cross the same links as messages and are in the trace as sends of `SYN`, `SYN_ACK`, `DATA`, `ACK`, `FIN` and `RST`.
+Each boot of a node has a small TCP of its own, after RFC 9293: a connection is opened by three
+segments, every byte has a number, what is not acknowledged is sent again after a timeout that
+doubles (RFC 6298), the receiver's window bounds what may be on its way, and each direction is
+closed by itself. So cuts and losses delay bytes and lose none. Segments cross the same links as
+messages and are in the trace as sends of `SYN`, `SYN_ACK`, `DATA`, `ACK`, `FIN` and `RST`.
 
-As in reality, a crashed machine says nothing: its peers find out when what they write is not acknowledged
-(TimeoutError, after 102 s), or when it is up again and answers `RST` (ConnectionResetError). A node that only reads
-waits for ever.
+As in reality, a crashed machine says nothing: its peers find out when what they write is not
+acknowledged (TimeoutError, after 102 s), or when it is up again and answers `RST`
+(ConnectionResetError). A node that only reads waits for ever.
 
 What is left out: congestion control, urgent data, options, and the checks against forged segments.
 """
@@ -25,7 +26,10 @@ from labkit.errors import LabkitError
 if TYPE_CHECKING:
     from labkit.engine.process import Process
 
-FIRST_PORT, PORTS, PORTS_OF_A_BOOT = 49152, 16384, 1000  # what a connecting node is given (RFC 6335)
+# what a connecting node is given (RFC 6335)
+FIRST_PORT = 49152
+PORTS = 16384
+PORTS_OF_A_BOOT = 1000
 HERE = ("localhost", "127.0.0.1", "::1")
 ANY = (None, "", "0.0.0.0", "::")
 
@@ -34,12 +38,17 @@ class Streams:
     """The connections and listening ports of one boot of a node."""
 
     def __init__(self, process: Process):
-        self.process, self.loop, self.world, self.id = process, process.loop, process.world, process.id
+        self.process = process
+        self.loop = process.loop
+        self.world = process.world
+        self.id = process.id
         self.servers: dict[int, Server] = {}
         self.connections: dict[tuple[int, str, int], Connection] = {}  # own port, peer, its port
         self._given = process.boots * PORTS_OF_A_BOOT
 
-    async def connect(self, factory: Callable[[], Any], host: Any, port: Any) -> tuple[Connection, Any]:
+    async def connect(
+        self, factory: Callable[[], Any], host: Any, port: Any
+    ) -> tuple[Connection, Any]:
         """loop.create_connection: raises ConnectionRefusedError, TimeoutError, UnknownNode."""
         peer = self.id if host in HERE or host in ANY else host
         connection = Connection(self, peer, self._free_port(), _port(port))
@@ -55,22 +64,34 @@ class Streams:
         return connection, connection.protocol
 
     def listen(self, factory: Callable[[], Any], host: Any, port: Any) -> Server:
-        """loop.create_server: raises OSError if the port is taken, LabkitError if the address is not this node's."""
+        """loop.create_server: raises OSError if the port is taken, LabkitError if the address is
+        not this node's.
+        """
         hosts = host if isinstance(host, list | tuple) else [host]
         for name in hosts:
             if name not in ANY and name not in HERE and name != self.id:
-                raise LabkitError(f"{self.id} cannot listen as {name!r}: omit the host, or pass the node's own id")
+                raise LabkitError(
+                    f"{self.id} cannot listen as {name!r}: omit the host, or pass the node's own id"
+                )
         number = _port(port or 0) or self._free_port()
         if number in self.servers:
-            where = f"error while attempting to bind on address ({self.id!r}, {number}): address already in use"
+            where = (
+                f"error while attempting to bind on address ({self.id!r}, {number}): address "
+                "already in use"
+            )
             raise OSError(errno.EADDRINUSE, where)
         return Server(self, factory, number)
 
     def arrived(self, peer: str, segment: Segment) -> None:
         """A segment has come in: a step of this node."""
         connection = self.connections.get((segment.to_port, peer, segment.from_port))
-        if isinstance(segment, SYN) and connection is not None and connection.peer_first != segment.seq:
-            connection.fail(ConnectionResetError(errno.ECONNRESET, "Connection reset by peer"))  # it has rebooted since
+        if (
+            isinstance(segment, SYN)
+            and connection is not None
+            and connection.peer_first != segment.seq
+        ):
+            # it has rebooted since
+            connection.fail(ConnectionResetError(errno.ECONNRESET, "Connection reset by peer"))
             connection = None
         server = self.servers.get(segment.to_port)
         if connection is not None:
@@ -115,7 +136,9 @@ class Server(asyncio.AbstractServer):
     """What `asyncio.start_server` returns: a port that listens."""
 
     def __init__(self, stack: Streams, factory: Callable[[], Any], port: int):
-        self._stack, self._factory, self.port = stack, factory, port
+        self._stack = stack
+        self._factory = factory
+        self.port = port
         self._clients: list[Connection] = []
         self._closed = False
         self._waiters: list[asyncio.Future[None]] = []
@@ -200,7 +223,9 @@ class Server(asyncio.AbstractServer):
             await waiter
 
     def __repr__(self) -> str:
-        return f"<Server {self._stack.id} port {self.port}{'' if self.is_serving() else ', closed'}>"
+        return (
+            f"<Server {self._stack.id} port {self.port}{'' if self.is_serving() else ', closed'}>"
+        )
 
 
 def _port(port: Any) -> int:

@@ -1,4 +1,7 @@
-"""The asyncio tasks of one process. They are closed when it crashes, and unretrieved exceptions are raised."""
+"""The asyncio tasks of one process.
+
+They are closed when it crashes, and unretrieved exceptions are raised.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +14,14 @@ from labkit.engine.loop import Task, VirtualLoop
 
 
 class Tasks:
-    """The tasks that the node `id` has started since it booted. Finished tasks are pruned periodically."""
+    """The tasks that the node `id` has started since it booted.
+
+    Finished tasks are pruned periodically.
+    """
 
     def __init__(self, id: str, loop: VirtualLoop):
-        self._id, self._loop = id, loop
+        self._id = id
+        self._loop = loop
         self._tasks: list[Task] = []
         self._prune_at = 64
         self._named = 0
@@ -24,11 +31,19 @@ class Tasks:
         """Start a handler's coroutine, which takes care of its own errors."""
         self._keep(Task(coroutine, loop=self._loop, name=self._id))
 
-    def create(self, coroutine: Any, name: str | None, context: Context | None, unwatched: bool = False) -> Task:
-        """asyncio.create_task, inside a node. A task that fails while nobody waits for it is an error of the node,
-        unless it is `unwatched`."""
+    def create(
+        self, coroutine: Any, name: str | None, context: Context | None, unwatched: bool = False
+    ) -> Task:
+        """asyncio.create_task, inside a node.
+
+        A task that fails while nobody waits for it is an error of the node, unless it is
+        `unwatched`.
+        """
         self._named += 1
-        options: dict[str, Any] = {"loop": self._loop, "name": name or f"{self._id}-task-{self._named}"}
+        options: dict[str, Any] = {
+            "loop": self._loop,
+            "name": name or f"{self._id}-task-{self._named}",
+        }
         if context is not None:
             options["context"] = context
         task = Task(coroutine, **options)
@@ -53,13 +68,16 @@ class Tasks:
             self.failed.append(task)
 
     def _awaited(self, task: asyncio.Task[Any]) -> bool:
-        """Whether a gather, wait or as_completed is about to be told of this task's end: it looks when all are done."""
+        """Whether a gather, wait or as_completed is about to be told of this task's end: it looks
+        when all are done.
+        """
         told = (handle.callback for handle in self._loop.ready if handle.args[:1] == (task,))
         return any(getattr(callback, "__module__", None) == "asyncio.tasks" for callback in told)
 
     def raise_unseen(self) -> None:
         """Raise the first of the exceptions that nobody has looked at."""
-        failed, self.failed = self.failed, []
+        failed = self.failed
+        self.failed = []
         for task in failed:
             if task._log_traceback:  # type: ignore[attr-defined]
                 error = task.exception()
@@ -73,7 +91,8 @@ class Tasks:
                 task._log_destroy_pending = False  # type: ignore[attr-defined]
                 try:
                     task.get_coro().close()  # type: ignore[union-attr]
-                except BaseException as error:  # a `finally` or `except` of the student's that goes on after the end
+                except BaseException as error:
+                    # a `finally` or `except` of the student's that goes on after the end
                     if isinstance(error, KeyboardInterrupt):
                         raise
         self._tasks.clear()

@@ -1,4 +1,6 @@
-"""Node timers. A reset or cancelled timer leaves a stale entry on the heap, which is ignored when it is due."""
+"""Node timers. A reset or cancelled timer leaves a stale entry on the heap, which is ignored when
+it is due.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +15,23 @@ if TYPE_CHECKING:
 
 
 class Timer:
-    """A timer that calls `method(*args)` on its `process` after `delay` seconds of local time, and then every
-    `interval` if given. Create one with `Node.after` or `Node.every`. Raises HandlerError if `method` is not
-    callable."""
+    """A timer that calls `method(*args)` on its `process` after `delay` seconds of local time, and
+    then every `interval` if given.
 
-    __slots__ = ("_process", "args", "cancelled", "delay", "due", "id", "interval", "method", "name")
+    Create one with `Node.after` or `Node.every`. Raises HandlerError if `method` is not callable.
+    """
+
+    __slots__ = (
+        "_process",
+        "args",
+        "cancelled",
+        "delay",
+        "due",
+        "id",
+        "interval",
+        "method",
+        "name",
+    )
 
     def __init__(
         self,
@@ -29,16 +43,20 @@ class Timer:
     ):
         if not callable(method):
             raise HandlerError(
-                f"a timer needs a method to call, such as self.tick (without parentheses), not {method!r}"
+                "a timer needs a method to call, such as self.tick (without parentheses), not "
+                f"{method!r}"
             )
         self.name = getattr(method, "__name__", type(method).__name__)
         if process.path:  # of a part
-            self.name, process = f"{process.path}.{self.name}", process.main
+            self.name = f"{process.path}.{self.name}"
+            process = process.main
         self._process: Process = process  # type: ignore[assignment]
         self._process.timers += 1
         self.id = self._process.timers
-        self.method, self.args = method, args
-        self.delay, self.interval = delay, interval
+        self.method = method
+        self.args = args
+        self.delay = delay
+        self.interval = interval
         self.due: float | None = None  # on the true clock; None when not pending
         self.cancelled = False
         self._set(delay)
@@ -49,7 +67,10 @@ class Timer:
         return self.due is not None and self._process.alive
 
     def reset(self, delay: float | None = None) -> None:
-        """Restart the timer from now, even if it has fired or was cancelled. `delay` (seconds) replaces its delay."""
+        """Restart the timer from now, even if it has fired or was cancelled.
+
+        `delay` (seconds) replaces its delay.
+        """
         self.cancelled = False
         self._set(self.delay if delay is None else delay)
 
@@ -59,7 +80,8 @@ class Timer:
         if self.due is not None:
             self.due = None
             if self._process.traced and self._process.alive:
-                now, id = self._process.loop.now, self._process.id
+                now = self._process.loop.now
+                id = self._process.id
                 self._process.world.record((now, "cancel", id, None, self.id, None, None))
 
     def _set(self, delay: float) -> None:
@@ -68,7 +90,8 @@ class Timer:
             raise NodeDown(f"{process.id} is down: its timers were cancelled when it crashed")
         if not delay >= 0:
             raise HandlerError(
-                f"the timer {self.name} was set to {delay!r} s; a delay must be a non-negative number of seconds"
+                f"the timer {self.name} was set to {delay!r} s; a delay must be a non-negative "
+                "number of seconds"
             )
         self.delay = delay
         now = process.loop.now

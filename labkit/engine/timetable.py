@@ -1,7 +1,7 @@
 """Schedules that control message delivery in place of random latencies.
 
-A `Timetable` lists when each message arrives. `Priorities` choose among the messages in flight. A run without a
-schedule has no overhead from this module.
+A `Timetable` lists when each message arrives. `Priorities` choose among the messages in flight. A
+run without a schedule has no overhead from this module.
 """
 
 from __future__ import annotations
@@ -21,8 +21,11 @@ if TYPE_CHECKING:
 
 
 class Delivery(NamedTuple):
-    """The `number`th message of class `kind` from `sender` to `receiver` arrives `seconds` after it was sent, or is
-    lost if that is None. Two deliveries of one message duplicate it."""
+    """The `number`th message of class `kind` from `sender` to `receiver` arrives `seconds` after it
+    was sent, or is lost if that is None.
+
+    Two deliveries of one message duplicate it.
+    """
 
     sender: str
     receiver: str
@@ -40,10 +43,11 @@ class Delivery(NamedTuple):
 
 
 class Timetable:
-    """An explicit schedule: the messages in `deliveries` arrive as listed, and all others after `rest` seconds, or
-    never if `rest` is None.
+    """An explicit schedule: the messages in `deliveries` arrive as listed, and all others after
+    `rest` seconds, or never if `rest` is None.
 
-    `print(timetable)` gives Python source and `to_json` gives JSON. Raises LabkitError for an invalid entry.
+    `print(timetable)` gives Python source and `to_json` gives JSON. Raises LabkitError for an
+    invalid entry.
     """
 
     __slots__ = ("deliveries", "rest")
@@ -61,10 +65,17 @@ class Timetable:
 
     def __repr__(self) -> str:
         lines = "".join(f"    {delivery!r},\n" for delivery in self.deliveries)
-        return f"Timetable([\n{lines}], rest={self.rest!r})" if lines else f"Timetable(rest={self.rest!r})"
+        return (
+            f"Timetable([\n{lines}], rest={self.rest!r})"
+            if lines
+            else f"Timetable(rest={self.rest!r})"
+        )
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Timetable) and (self.deliveries, self.rest) == (other.deliveries, other.rest)
+        return isinstance(other, Timetable) and (self.deliveries, self.rest) == (
+            other.deliveries,
+            other.rest,
+        )
 
     def __hash__(self) -> int:
         return hash((self.deliveries, self.rest))
@@ -79,19 +90,23 @@ class Timetable:
 
 
 class Priorities:
-    """A schedule in which priorities decide which message arrives next (Burckhardt, Kothari, Musuvathi and Nagarakatte,
-    "A Randomized Scheduler with Probabilistic Guarantees of Finding Bugs", ASPLOS 2010).
+    """A schedule in which priorities decide which message arrives next (Burckhardt, Kothari,
+    Musuvathi and Nagarakatte, "A Randomized Scheduler with Probabilistic Guarantees of Finding
+    Bugs", ASPLOS 2010).
 
-    Each channel (a sender and a receiver) is FIFO and has a priority drawn from `seed`. Every `step` virtual seconds,
-    the non-empty channel with the highest priority delivers a message. At the deliveries whose numbers are in
-    `changes`, that channel drops to the lowest priority. Raises LabkitError for invalid `changes` or `step`.
+    Each channel (a sender and a receiver) is FIFO and has a priority drawn from `seed`. Every
+    `step` virtual seconds, the non-empty channel with the highest priority delivers a message. At
+    the deliveries whose numbers are in `changes`, that channel drops to the lowest priority. Raises
+    LabkitError for invalid `changes` or `step`.
     """
 
     __slots__ = ("changes", "seed", "step")
     withholds = True  # for as long as it likes
 
     def __init__(self, seed: int, changes: Iterable[int] = (), step: float = 0.001):
-        self.seed, self.changes, self.step = seed, tuple(changes), step
+        self.seed = seed
+        self.changes = tuple(changes)
+        self.step = step
         if not all(isinstance(change, int) and change > 0 for change in self.changes):
             raise LabkitError(f"changes={self.changes}: pass delivery numbers, starting at 1")
         check(step, "step")
@@ -135,17 +150,22 @@ def _delivery(entry: Any) -> Delivery:
             raise TypeError
     except TypeError:
         raise LabkitError(
-            f"{entry!r} is not a delivery: pass (sender, receiver, message type, number, seconds), as in ('n1', 'n2', "
-            "'Vote', 1, 0.01); None in place of the seconds drops the message"
+            f"{entry!r} is not a delivery: pass (sender, receiver, message type, number, "
+            "seconds), as in ('n1', 'n2', 'Vote', 1, 0.01); None in place of the seconds drops "
+            "the message"
         ) from None
     return delivery
 
 
 class TimetableScheduler:
-    """Delivers messages by a `Timetable`, ignoring link settings. Partitions and cuts still apply."""
+    """Delivers messages by a `Timetable`, ignoring link settings.
+
+    Partitions and cuts still apply.
+    """
 
     def __init__(self, network: Network, timetable: Timetable):
-        self._network, self._rest = network, timetable.rest
+        self._network = network
+        self._rest = timetable.rest
         self._sent: dict[tuple[str, str, str], int] = {}
         self._arrivals: dict[tuple[str, str, str, int], list[float]] = {}
         for delivery in timetable.deliveries:
@@ -154,20 +174,27 @@ class TimetableScheduler:
                 arrivals.append(delivery.seconds)
 
     def sends(self, envelope: Envelope) -> bool:
-        network, src, to, message = self._network, envelope.sender, envelope.receiver, envelope.message
+        network = self._network
+        src = envelope.sender
+        to = envelope.receiver
+        message = envelope.message
         now = network.now
         channel = (src, to, type(message).__name__)
         self._sent[channel] = number = self._sent.get(channel, 0) + 1
         named = self._arrivals.get((*channel, number))
         after = ([] if self._rest is None else [self._rest]) if named is None else named
-        network.record((now, "send", src, to, envelope.id, now + after[0] if after else None, message))
+        network.record(
+            (now, "send", src, to, envelope.id, now + after[0] if after else None, message)
+        )
         why = network.links.obstacle(src, to) or ("loss" if named == [] else None)
         if why:
             network.drop(envelope, why)
             return True
         for place, seconds in enumerate(after):
             one = (
-                network.copy(envelope, now + seconds) if place else envelope._replace(message=network.another(message))
+                network.copy(envelope, now + seconds)
+                if place
+                else envelope._replace(message=network.another(message))
             )
             network.put(one, now + seconds)
         return True
@@ -180,11 +207,14 @@ class PriorityScheduler:
     """Delivers messages by `Priorities`: due messages enter a pool and leave it one at a time."""
 
     def __init__(self, network: Network, priorities: Priorities):
-        self._network, self._step = network, priorities.step
-        self._seed, self._changes = priorities.seed, frozenset(priorities.changes)
+        self._network = network
+        self._step = priorities.step
+        self._seed = priorities.seed
+        self._changes = frozenset(priorities.changes)
         self._rank: dict[tuple[str, str], float] = {}  # the lowest comes first
         self._waiting: list[tuple[float, int, Envelope]] = []
-        self._arrived, self._fallen = 0, 0
+        self._arrived = 0
+        self._fallen = 0
         self._next = 0.0  # when the next message may arrive
         self._pumping = False
         self._leaving = 0  # the number of the message whose turn it is
@@ -205,7 +235,9 @@ class PriorityScheduler:
     def _ranked(self, envelope: Envelope) -> tuple[float, int, Envelope]:
         channel = (envelope.sender, envelope.receiver)
         if channel not in self._rank:
-            self._rank[channel] = random.Random(f"{self._seed}/priority/{channel[0]}/{channel[1]}").random()
+            self._rank[channel] = random.Random(
+                f"{self._seed}/priority/{channel[0]}/{channel[1]}"
+            ).random()
         return self._rank[channel], envelope.id, envelope
 
     def _pump(self, argument: None) -> None:

@@ -1,6 +1,9 @@
-"""The trace: everything that happened in a run, in order. The picture, the checkers and the grader read nothing else.
+"""The trace: everything that happened in a run, in order.
 
-An event is seven values, `(time, kind, node, peer, id, due, data)`, and its position in the trace is its `seq`:
+The picture, the checkers and the grader read nothing else.
+
+An event is seven values, `(time, kind, node, peer, id, due, data)`, and its position in the trace
+is its `seq`:
 
 | kind | node | peer | id | due | data |
 |---|---|---|---|---|---|
@@ -55,12 +58,16 @@ from labkit.errors import LabkitError
 
 COLUMNS = ("time", "kind", "node", "peer", "id", "due", "data")
 WIDTH = len(COLUMNS)
-FORMAT, VERSION = "labkit-trace", 1
+FORMAT = "labkit-trace"
+VERSION = 1
 EVENTS = 10_000  # in a chunk
-KEPT = 20  # chunks of a long trace that are kept as they are, at least; once there are twice as many, half is put away
+# chunks of a long trace that are kept as they are, at least; once there are twice as many, half is
+# put away
+KEPT = 20
 IN_MEMORY = 64 << 20  # bytes of older ones that are kept in memory
 CHECKPOINT_INTERVAL = 2_000  # events between two moments that are kept
-CARRYING = frozenset({"send", "duplicate", "corrupt", "invoke", "ok"})  # kinds of events whose data is a message
+# kinds of events whose data is a message
+CARRYING = frozenset({"send", "duplicate", "corrupt", "invoke", "ok"})
 _CHUNK = EVENTS * WIDTH
 _encode = msgspec.msgpack.Encoder(order="sorted").encode
 _decode = msgspec.msgpack.Decoder(list).decode
@@ -78,26 +85,36 @@ class _Chunk:
 
 
 class Trace(Displayable):
-    """The events of one run. Indexing, slicing and iteration give `Event`s; `select` filters them.
+    """The events of one run.
 
-    title, seed: the cluster's. nodes: the ids. edges: the links of the topology, or None if all nodes are connected.
+    Indexing, slicing and iteration give `Event`s; `select` filters them.
 
-    At least the last 200,000 events are kept as objects. Older ones are encoded, in about 40 bytes each, and move to a
-    temporary file beyond 64 MB. All are read in the same way.
+    title, seed: the cluster's. nodes: the ids. edges: the links of the topology, or None if all
+    nodes are connected.
+
+    At least the last 200,000 events are kept as objects. Older ones are encoded, in about 40 bytes
+    each, and move to a temporary file beyond 64 MB. All are read in the same way.
     """
 
     def __init__(
-        self, *, title: str = "", seed: int = 0, nodes: tuple[str, ...] = (), edges: list[list[str]] | None = None
+        self,
+        *,
+        title: str = "",
+        seed: int = 0,
+        nodes: tuple[str, ...] = (),
+        edges: list[list[str]] | None = None,
     ):
-        self.title, self.seed, self.nodes, self.edges = title, seed, tuple(nodes), edges
+        self.title = title
+        self.seed = seed
+        self.nodes = tuple(nodes)
+        self.edges = edges
         self.joined: tuple[str, ...] = ()  # those of the nodes that were added during the run
-        self.drawn: dict[str, dict[str, Any]] = {}  # by node, what its class says of how it is drawn
+        # by node, what its class says of how it is drawn
+        self.drawn: dict[str, dict[str, Any]] = {}
         self.now = 0.0
         self.marks: list[dict[str, Any]] = []
         self._tail: list[Any] = []
-        self.record = (
-            self._tail.extend
-        )  # record((time, kind, node, peer, id, due, data)): flat, because a million tuples are slow
+        self.record = self._tail.extend  # record((time, kind, node, peer, id, due, data)): flat, because a million tuples are slow
         self._chunks: list[_Chunk] = []
         self._hash = hashlib.sha256(_encode([FORMAT, VERSION, self.nodes]))
         self._hashed = 0  # chunks that are in the hash
@@ -108,28 +125,36 @@ class Trace(Displayable):
         self._checkpoints: list[ClusterState] = []
 
     def add_node(self, id: str, like: str) -> None:
-        """Internal: record that the node `id` has joined, running the same program as the node `like`."""
+        """Internal: record that the node `id` has joined, running the same program as the node
+        `like`.
+        """
         self.nodes, self.joined = (*self.nodes, id), (*self.joined, id)
         if like in self.drawn:
             self.drawn[id] = self.drawn[like]
 
     def members(self, moment: ClusterState) -> tuple[str, ...]:
-        """The ids of the nodes that belong to the cluster in the state `moment`, such as `trace.at(1.5)`."""
+        """The ids of the nodes that belong to the cluster in the state `moment`, such as
+        `trace.at(1.5)`.
+        """
         absent = moment.removed | (set(self.joined) - moment.added)
         return tuple(id for id in self.nodes if id not in absent)
 
     def part(self, name: str) -> Trace:
-        """Project the trace onto one part of the nodes (`Node.part`), without the part's name as a prefix.
+        """Project the trace onto one part of the nodes (`Node.part`), without the part's name as a
+        prefix.
 
-        Checkers and views of a protocol then work on a part: `Replay(trace.part("log"))`. Raises LabkitError if no node
-        has such a part.
+        Checkers and views of a protocol then work on a part: `Replay(trace.part("log"))`. Raises
+        LabkitError if no node has such a part.
         """
         from labkit.engine.part_trace import of_part
 
         return of_part(self, name)
 
     def settle(self) -> None:
-        """Compact old events if there are many. The loop calls this periodically; readers are unaffected."""
+        """Compact old events if there are many.
+
+        The loop calls this periodically; readers are unaffected.
+        """
         if len(self._tail) >= 2 * KEPT * _CHUNK:
             for number in range(KEPT):
                 values = self._tail[number * _CHUNK : (number + 1) * _CHUNK]
@@ -138,15 +163,22 @@ class Trace(Displayable):
 
     def _put_away(self, values: list[Any]) -> _Chunk:
         """The next chunk: encoded and written, unless it holds what could not be read back exactly."""
-        chunk, data = _Chunk(values), _plainly(values)
+        chunk = _Chunk(values)
+        data = _plainly(values)
         if self._hashed == len(self._chunks):
             self._hashed += 1
             self._hash.update(_encoded(values) if data is None else data)
-        kinds = {kind for kind in set(map(type, values[6::WIDTH])) if issubclass(kind, msgspec.Struct)}
-        if data is not None and all(self._classes.setdefault(_tag(kind), kind) is kind for kind in kinds):
+        kinds = {
+            kind for kind in set(map(type, values[6::WIDTH])) if issubclass(kind, msgspec.Struct)
+        }
+        if data is not None and all(
+            self._classes.setdefault(_tag(kind), kind) is kind for kind in kinds
+        ):
             if self._file is None:
                 self._file = cast(IO[bytes], tempfile.SpooledTemporaryFile(IN_MEMORY))  # noqa: SIM115
-            chunk.values, chunk.offset, chunk.length = None, self._file.seek(0, 2), len(data)
+            chunk.values = None
+            chunk.offset = self._file.seek(0, 2)
+            chunk.length = len(data)
             self._file.write(data)
         return chunk
 
@@ -170,7 +202,9 @@ class Trace(Displayable):
         return values
 
     def _decoded(self, number: int) -> list[Any]:
-        """As `_values`, but messages may be as they were encoded: for those who do not look at messages."""
+        """As `_values`, but messages may be as they were encoded: for those who do not look at
+        messages.
+        """
         if number == len(self._chunks) or self._chunks[number].values is not None:
             return self._values(number)
         if self._read[0] != number:
@@ -190,7 +224,11 @@ class Trace(Displayable):
     def __getitem__(self, index: int | slice) -> Event | list[Event]:
         if isinstance(index, slice):
             start, stop, step = index.indices(len(self))
-            return list(self._between(start, stop)) if step == 1 else [self[i] for i in range(start, stop, step)]
+            return (
+                list(self._between(start, stop))
+                if step == 1
+                else [self[i] for i in range(start, stop, step)]
+            )
         size = len(self)
         if not -size <= index < size:
             raise IndexError(f"event {index} of a trace of {size} events")
@@ -215,15 +253,20 @@ class Trace(Displayable):
                 yield Event(seq, *values[place : place + WIDTH])
 
     def _parts(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
-        """The values in order, part by part, each with the seq of its first event; from the part that holds `start`."""
+        """The values in order, part by part, each with the seq of its first event; from the part
+        that holds `start`.
+        """
         number = min(start // EVENTS, len(self._chunks))
         while number <= len(self._chunks):
             yield number * EVENTS, self._values(number)
             number += 1
 
     def raw(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
-        """Yield (first seq, flat list of seven values per event) for each chunk, from the one that holds the event
-        `start`. Messages may be dicts. This is the fastest way to scan a long trace."""
+        """Yield (first seq, flat list of seven values per event) for each chunk, from the one that
+        holds the event `start`.
+
+        Messages may be dicts. This is the fastest way to scan a long trace.
+        """
         for number in range(min(start // EVENTS, len(self._chunks)), len(self._chunks) + 1):
             yield number * EVENTS, self._decoded(number)
 
@@ -231,7 +274,11 @@ class Trace(Displayable):
         """The events of these kinds (all kinds if none is named), at this node if one is given."""
         for first, values in self._parts():
             starts = range(0, len(values), WIDTH)
-            for start in compress(starts, map(frozenset(kinds).__contains__, values[1::WIDTH])) if kinds else starts:
+            for start in (
+                compress(starts, map(frozenset(kinds).__contains__, values[1::WIDTH]))
+                if kinds
+                else starts
+            ):
                 if node is None or values[start + 2] == node:
                     yield Event(first + start // WIDTH, *values[start : start + WIDTH])
 
@@ -244,14 +291,21 @@ class Trace(Displayable):
                     yield Event(number * EVENTS + start // WIDTH, *values[start : start + WIDTH])
 
     def message(self, event: Event) -> Any:
-        """The message of a send, duplicate, corrupt, wait, deliver or drop `event`. Raises LabkitError if none."""
+        """The message of a send, duplicate, corrupt, wait, deliver or drop `event`.
+
+        Raises LabkitError if none.
+        """
         if event.kind in ("send", "duplicate", "corrupt"):
             return event.data
         for number in range(min(event.seq // EVENTS, len(self._chunks)), -1, -1):
             values = self._values(number)
             end = min(len(values), (event.seq - number * EVENTS) * WIDTH)
             for start in range(end - WIDTH, -1, -WIDTH):
-                if values[start + 4] == event.id and values[start + 1] in ("send", "duplicate", "corrupt"):
+                if values[start + 4] == event.id and values[start + 1] in (
+                    "send",
+                    "duplicate",
+                    "corrupt",
+                ):
                     return values[start + 6]
         raise LabkitError(f"event {event.seq} ({event.kind}) is not about a message")
 
@@ -275,7 +329,8 @@ class Trace(Displayable):
                 else trace._tail[(number - len(trace._chunks)) * _CHUNK :][:size]
                 for trace in (self, other)
             )
-            if mine != theirs and _encoded(mine) != _encoded(theirs):  # classes of messages may have been made anew
+            # classes of messages may have been made anew
+            if mine != theirs and _encoded(mine) != _encoded(theirs):
                 return False
         return True
 
@@ -286,14 +341,17 @@ class Trace(Displayable):
     def after(self, seq: int) -> ClusterState:
         """The state of the cluster just after the event `seq`, or the initial state for -1.
 
-        It is replayed from the nearest checkpoint; there is one every 2,000 events. Raises IndexError if out of range.
+        It is replayed from the nearest checkpoint; there is one every 2,000 events. Raises
+        IndexError if out of range.
         """
         if not -1 <= seq < len(self):
             raise IndexError(f"event {seq} of a trace of {len(self)} events")
         while len(self._checkpoints) * CHECKPOINT_INTERVAL <= seq + 1:
             place = len(self._checkpoints) * CHECKPOINT_INTERVAL
             self._checkpoints.append(
-                self._follow(self._checkpoints[-1], place - CHECKPOINT_INTERVAL, place) if place else ClusterState()
+                self._follow(self._checkpoints[-1], place - CHECKPOINT_INTERVAL, place)
+                if place
+                else ClusterState()
             )
         kept = (seq + 1) // CHECKPOINT_INTERVAL
         moment = self._follow(self._checkpoints[kept], kept * CHECKPOINT_INTERVAL, seq + 1)
@@ -305,20 +363,29 @@ class Trace(Displayable):
         moment = moment.copy()
         while start < stop:
             number = min(start // EVENTS, len(self._chunks))
-            values, first = self._decoded(number), number * EVENTS
+            values = self._decoded(number)
+            first = number * EVENTS
             end = min(stop, first + len(values) // WIDTH)
-            for seq, place in enumerate(range((start - first) * WIDTH, (end - first) * WIDTH, WIDTH), start):
+            for seq, place in enumerate(
+                range((start - first) * WIDTH, (end - first) * WIDTH, WIDTH), start
+            ):
                 if values[place + 1] in CHANGING:
                     moment.apply(Event(seq, *values[place : place + WIDTH]))
             start = end
         return moment
 
     def mark(self, seq: int, label: str, kind: str = "violation") -> None:
-        """Put a `label` of this `kind` on the event `seq`, for the animation's timeline. Raises IndexError."""
+        """Put a `label` of this `kind` on the event `seq`, for the animation's timeline.
+
+        Raises IndexError.
+        """
         self.marks.append({"seq": seq, "time": self[seq].time, "label": label, "kind": kind})
 
     def digest(self) -> str:
-        """SHA-256 (hex) of the whole trace. The same code, seed and faults give the same digest in every process."""
+        """SHA-256 (hex) of the whole trace.
+
+        The same code, seed and faults give the same digest in every process.
+        """
         put_away = len(self._chunks)
         while (self._hashed - put_away + 1) * _CHUNK <= len(self._tail):
             start = (self._hashed - put_away) * _CHUNK
@@ -332,7 +399,12 @@ class Trace(Displayable):
 
     def header(self) -> dict[str, Any]:
         """The JSON form without its events."""
-        head: dict[str, Any] = {"format": FORMAT, "version": VERSION, "title": self.title, "seed": self.seed}
+        head: dict[str, Any] = {
+            "format": FORMAT,
+            "version": VERSION,
+            "title": self.title,
+            "seed": self.seed,
+        }
         head |= {"nodes": list(self.nodes), "edges": self.edges, "now": self.now}
         if self.joined:
             head["joined"] = self.joined
@@ -343,7 +415,9 @@ class Trace(Displayable):
         return head
 
     def columns(self, start: int = 0, stop: int | None = None) -> dict[str, list[Any]]:
-        """The events from `start` up to `stop` as JSON data, with one list for each of the seven values."""
+        """The events from `start` up to `stop` as JSON data, with one list for each of the seven
+        values.
+        """
         stop = len(self) if stop is None else min(stop, len(self))
         part: list[Any] = []
         for first, values in self._parts(start):
@@ -360,7 +434,9 @@ class Trace(Displayable):
 
     @classmethod
     def from_document(cls, document: dict[str, Any]) -> Trace:
-        """The trace that `document()` described. Messages are dicts with their class name under "$".
+        """The trace that `document()` described.
+
+        Messages are dicts with their class name under "$".
 
         Raises LabkitError if it is not a labkit trace.
         """
@@ -373,36 +449,51 @@ class Trace(Displayable):
 
     @classmethod
     def from_header(cls, head: Any) -> Trace:
-        """An empty trace with this `header`. Raises LabkitError if its format or version is not supported."""
+        """An empty trace with this `header`.
+
+        Raises LabkitError if its format or version is not supported.
+        """
         if not isinstance(head, dict) or head.get("format") != FORMAT:
-            raise LabkitError("this is not a labkit trace: its first object is missing {'format': 'labkit-trace'}")
+            raise LabkitError(
+                "this is not a labkit trace: its first object is missing {'format': 'labkit-trace'}"
+            )
         version = head.get("version")
         if version != VERSION:
             newer = isinstance(version, int) and version > VERSION
-            advice = ": it was written by a newer version, so update labkit to read it" if newer else ""
-            raise LabkitError(f"this trace has version {version!r}; this labkit reads version {VERSION}{advice}")
+            advice = (
+                ": it was written by a newer version, so update labkit to read it" if newer else ""
+            )
+            raise LabkitError(
+                f"this trace has version {version!r}; this labkit reads version {VERSION}{advice}"
+            )
         missing = [name for name in ("title", "seed", "nodes", "edges", "now") if name not in head]
         if missing:
             raise LabkitError(f"the header of this trace is missing {', '.join(missing)}")
         joined = tuple(head.get("joined", ()))
         first = tuple(id for id in head["nodes"] if id not in joined)
         trace = cls(title=head["title"], seed=head["seed"], nodes=first, edges=head["edges"])
-        trace.nodes, trace.joined = first + joined, joined
-        trace.now, trace.marks, trace.drawn = head["now"], list(head.get("marks", [])), dict(head.get("drawn", {}))
+        trace.nodes = first + joined
+        trace.joined = joined
+        trace.now = head["now"]
+        trace.marks = list(head.get("marks", []))
+        trace.drawn = dict(head.get("drawn", {}))
         return trace
 
     def save(self, path: str | Path, **page: Any) -> None:
-        """Write the trace to `path` as JSON lines: the header, then one array for each event (docs/trace.md).
+        """Write the trace to `path` as JSON lines: the header, then one array for each event
+        (docs/trace.md).
 
-        If the name ends in .html, write a standalone page that plays the run. page: options of `labkit.view.Replay`, as
-        in `trace.save("run.html", views=["logs"])`. Raises LabkitError if they are given for another kind of file.
+        If the name ends in .html, write a standalone page that plays the run. page: options of
+        `labkit.view.Replay`, as in `trace.save("run.html", views=["logs"])`. Raises LabkitError if
+        they are given for another kind of file.
         """
         if Path(path).suffix == ".html":
             renderer("replay").Replay(self, **page).save(path)
             return
         if page:
             raise LabkitError(
-                f"only an HTML page has {', '.join(page)}: give the file a name that ends in .html, not {path}"
+                f"only an HTML page has {', '.join(page)}: give the file a name that ends in "
+                f".html, not {path}"
             )
         from labkit.engine import trace_file
 
@@ -410,19 +501,26 @@ class Trace(Displayable):
 
     @classmethod
     def open(cls, path: str | Path) -> Trace:
-        """Read the JSON lines that `save` wrote to `path`. Raises LabkitError if the file is missing, was written by a
-        newer labkit, or has an invalid line, which the error names."""
+        """Read the JSON lines that `save` wrote to `path`.
+
+        Raises LabkitError if the file is missing, was written by a newer labkit, or has an invalid
+        line, which the error names.
+        """
         from labkit.engine import trace_file
 
         return trace_file.read(path)
 
     def __repr__(self) -> str:
-        return f"<Trace of {len(self)} events, {self.now:g} s, {len(self.nodes)} nodes, seed {self.seed}>"
+        return (
+            f"<Trace of {len(self)} events, {self.now:g} s, {len(self.nodes)} nodes, seed "
+            f"{self.seed}>"
+        )
 
 
 def _plainly(values: list[Any]) -> bytes | None:
-    """The values encoded, or None if they cannot be read back from that: a dict whose keys are no strings has no order
-    of its own."""
+    """The values encoded, or None if they cannot be read back from that: a dict whose keys are no
+    strings has no order of its own.
+    """
     try:
         return _encode(values)
     except (TypeError, OverflowError):

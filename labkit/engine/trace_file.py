@@ -1,4 +1,6 @@
-"""Traces in files: JSON lines, the header first, then an array of seven values for each event (docs/trace.md)."""
+"""Traces in files: JSON lines, the header first, then an array of seven values for each event
+(docs/trace.md).
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,8 @@ from labkit.errors import LabkitError
 
 _ROW = tuple[float, str, str | None, str | None, int | None, float | None, Any]
 _read_row = msgspec.json.Decoder(_ROW).decode
-_KNOWN = frozenset(KINDS) - {"write"}  # a fault may wait for a write, but a trace tells what became durable: "disk"
+# a fault may wait for a write, but a trace tells what became durable: "disk"
+_KNOWN = frozenset(KINDS) - {"write"}
 
 
 def write(trace: Trace, path: Path) -> None:
@@ -29,7 +32,8 @@ def write(trace: Trace, path: Path) -> None:
 
 def read(path: str | Path) -> Trace:
     """Read JSON lines. Raises LabkitError that names the line which is not part of a trace."""
-    number, before = 1, 0.0
+    number = 1
+    before = 0.0
     try:
         with open(path, "rb") as file:
             trace = Trace.from_header(_object(file.readline()))
@@ -37,7 +41,8 @@ def read(path: str | Path) -> Trace:
                 values = _row(line)
                 if values[0] < before:
                     raise ValueError(
-                        f"its time, {values[0]:g} s, is earlier than that of the previous line, {before:g} s"
+                        f"its time, {values[0]:g} s, is earlier than that of the previous line, "
+                        f"{before:g} s"
                     )
                 before = values[0]
                 trace.record(values)
@@ -47,7 +52,8 @@ def read(path: str | Path) -> Trace:
         raise LabkitError(f"{path} cannot be read as a trace: {error.strerror}") from None
     except (ValueError, LabkitError) as error:
         raise LabkitError(f"{path}, line {number}: {error}") from None
-    trace.now = max(trace.now, before)  # a trace that was written as it happened has no end in its header
+    # a trace that was written as it happened has no end in its header
+    trace.now = max(trace.now, before)
     return trace
 
 
@@ -66,9 +72,12 @@ def _row(line: bytes) -> Sequence[Any]:
     try:
         row: Sequence[Any] = _read_row(line)
     except msgspec.ValidationError as error:
-        text, found = str(error), json.loads(line)
+        text = str(error)
+        found = json.loads(line)
         if not isinstance(found, list) or len(found) != WIDTH:
-            raise ValueError(f"an event must be an array of {WIDTH} values: {', '.join(COLUMNS)}") from None
+            raise ValueError(
+                f"an event must be an array of {WIDTH} values: {', '.join(COLUMNS)}"
+            ) from None
         for place, name in enumerate(COLUMNS):
             text = text.replace(f" - at `$[{place}]`", f" as its {name}")
         raise ValueError(text[0].lower() + text[1:]) from None

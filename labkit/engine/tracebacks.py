@@ -13,22 +13,33 @@ def student_frames(error: BaseException) -> list[traceback.FrameSummary]:
     """The traceback's frames that are not labkit's or asyncio's."""
     frames = traceback.extract_tb(error.__traceback__)
     inside = (str(_PACKAGE), str(_ASYNCIO))
-    own = [frame for frame in frames if not frame.filename.startswith(inside) or frame.filename.startswith(_PROTOCOLS)]
+    own = [
+        frame
+        for frame in frames
+        if not frame.filename.startswith(inside) or frame.filename.startswith(_PROTOCOLS)
+    ]
     return own if own or isinstance(error, LabkitError) else list(frames)
 
 
 def student_traceback(error: BaseException) -> str:
-    """The traceback as Python prints it, with the student's frames only; of a group, those of its members too."""
+    """The traceback as Python prints it, with the student's frames only; of a group, those of its
+    members too.
+    """
     lines = ["Traceback (most recent call last):\n", *traceback.format_list(student_frames(error))]
     lines += [f"{type(error).__name__}: {error}".removesuffix(": ") + "\n"]
     if isinstance(error, BaseExceptionGroup):
-        lines += [f"  | {line}\n" for member in error.exceptions for line in student_traceback(member).splitlines()]
+        lines += [
+            f"  | {line}\n"
+            for member in error.exceptions
+            for line in student_traceback(member).splitlines()
+        ]
     return "".join(lines)
 
 
 def drop_frames_without_a_line(trace: TracebackType | None) -> None:
-    """Take the frames out whose line Python does not know, since IPython cannot print them: an interrupt may occur
-    at an instruction that belongs to no line."""
+    """Take the frames out whose line Python does not know, since IPython cannot print them: an
+    interrupt may occur at an instruction that belongs to no line.
+    """
     while trace is not None:
         while trace.tb_next is not None and trace.tb_next.tb_lineno is None:  # typeshed: int
             trace.tb_next = trace.tb_next.tb_next

@@ -24,7 +24,9 @@ _AS_IS = frozenset({str, bool, type(None)})
 _CONTAINERS = frozenset({list, dict, set, tuple, frozenset})
 _ABSENT = object()
 _BUILT_IN = SCALARS | _CONTAINERS
-_LEAST, _MOST = -(2**63), 2**64 - 1  # whole numbers that fit into every encoding
+# whole numbers that fit into every encoding
+_LEAST = -(2**63)
+_MOST = 2**64 - 1
 _SHORT = 5  # items of a list that are quicker to look at one by one
 _REMEMBERED = 10_000
 _fixed: dict[int, tuple[Message, dict[str, Any]]] = {}  # see `_plain_struct`
@@ -32,7 +34,8 @@ _items: dict[int, tuple[Message, Message, dict[str, Any]]] = {}  # see `_item`
 
 
 def copy(value: Any, where: str = "the value") -> Any:
-    """A deep copy of plain data: scalars, enums, messages, and lists, tuples, dicts and sets of them.
+    """A deep copy of plain data: scalars, enums, messages, and lists, tuples, dicts and sets of
+    them.
 
     Raises LabkitError, saying where, for anything else.
     """
@@ -41,7 +44,8 @@ def copy(value: Any, where: str = "the value") -> Any:
     except _NotData:
         place, found = next(_non_data(value, where))
     raise LabkitError(
-        f"{place} is a {type(found).__name__}; only data can be stored: numbers, strings, lists, dicts, sets, messages"
+        f"{place} is a {type(found).__name__}; only data can be stored: numbers, strings, lists, "
+        "dicts, sets, messages"
     )
 
 
@@ -54,10 +58,14 @@ def _copy(value: Any) -> Any:
     if kind in SCALARS:
         return value
     if kind is list:
-        return [item if type(item) in SCALARS or id(item) in _fixed else _copy(item) for item in value]
+        return [
+            item if type(item) in SCALARS or id(item) in _fixed else _copy(item) for item in value
+        ]
     if isinstance(value, dict):
         return {
-            key if type(key) in SCALARS else _copy(key): item if type(item) in SCALARS else _copy(item)
+            key if type(key) in SCALARS else _copy(key): item
+            if type(item) in SCALARS
+            else _copy(item)
             for key, item in value.items()
         }
     if kind in _CONTAINERS:
@@ -99,8 +107,10 @@ def _non_data(value: Any, where: str) -> Iterator[tuple[str, Any]]:
 
 
 def _plain_struct(value: msgspec.Struct) -> dict[str, Any]:
-    """A message that is immutable all the way down is kept with its plain form, so that a list of many (a log, say) is
-    shown and stored without going through all of them anew each time that one is added."""
+    """A message that is immutable all the way down is kept with its plain form, so that a list of
+    many (a log, say) is shown and stored without going through all of them anew each time that one
+    is added.
+    """
     if known := _fixed.get(id(value)):
         return dict(known[1])
     form: dict[str, Any] = {"$": type(value).__name__}
@@ -120,8 +130,11 @@ def _plain_struct(value: msgspec.Struct) -> dict[str, Any]:
 
 
 def _item(value: Any) -> Any:
-    """The plain form of an item of a list. A message that holds a list or a dict is kept with a copy, which tells
-    whether it is still the same."""
+    """The plain form of an item of a list.
+
+    A message that holds a list or a dict is kept with a copy, which tells whether it is still the
+    same.
+    """
     known = _items.get(id(value))
     if known is not None and known[1] == value:
         return known[2]
@@ -131,7 +144,8 @@ def _item(value: Any) -> Any:
             _items.clear()
         with suppress(_NotData):
             copied = _copied(value)
-            _items[id(value)], _items[id(copied)] = (value, copied, form), (copied, copied, form)
+            _items[id(value)] = (value, copied, form)
+            _items[id(copied)] = (copied, copied, form)
     return form
 
 
@@ -144,18 +158,32 @@ class ObjectState(dict[str, Any]):
 
 
 def object_state(value: Any) -> Any:
-    """Return the public attributes of an instance of a user-defined class, and any other value unchanged."""
+    """Return the public attributes of an instance of a user-defined class, and any other value
+    unchanged.
+    """
     kind = type(value)
     if kind in _BUILT_IN or kind.__module__.partition(".")[0] in sys.stdlib_module_names:
         return value
     attributes = getattr(value, "__dict__", None)
-    if not attributes or isinstance(value, type | enum.Enum) or _is_sized(value) or not is_shown("", value):
+    if (
+        not attributes
+        or isinstance(value, type | enum.Enum)
+        or _is_sized(value)
+        or not is_shown("", value)
+    ):
         return value
-    return ObjectState({name: item for name, item in attributes.items() if is_shown(name, item)}) or value
+    return (
+        ObjectState({name: item for name, item in attributes.items() if is_shown(name, item)})
+        or value
+    )
 
 
-def changes(attributes: dict[str, Any], shown: dict[str, Any], hidden: Container[int] = ()) -> dict[str, Any]:
-    """The public attributes that differ from what was shown last, as plain data. Brings `shown` up to date.
+def changes(
+    attributes: dict[str, Any], shown: dict[str, Any], hidden: Container[int] = ()
+) -> dict[str, Any]:
+    """The public attributes that differ from what was shown last, as plain data.
+
+    Brings `shown` up to date.
 
     hidden: the ids of objects that are not shown, whatever they are called.
     """
@@ -174,11 +202,13 @@ def changes(attributes: dict[str, Any], shown: dict[str, Any], hidden: Container
                 shown[name] = value
                 if name[0] != "_":
                     changed[name] = value
-        elif name[0] == "_" or id(value) in hidden:  # the thing itself, so that to compare it costs nothing
+        elif name[0] == "_" or id(value) in hidden:
+            # the thing itself, so that to compare it costs nothing
             shown[name] = value
         elif kind in _BUILT_IN:
             if not same(old, value):
-                shown[name], changed[name] = snapshot(value), plain(value)
+                shown[name] = snapshot(value)
+                changed[name] = plain(value)
         elif old is _ABSENT or not same(old, value := object_state(value)):
             shown[name] = snapshot(value := object_state(value))
             if is_shown(name, value):
@@ -195,7 +225,10 @@ def _deleted(shown: dict[str, Any], attributes: dict[str, Any]) -> dict[str, Non
 
 
 def _change(name: str, old: Any, value: Any) -> dict[str, Any]:
-    """What to show of an attribute that has changed. Those of an object have its name in front: "store.data"."""
+    """What to show of an attribute that has changed.
+
+    Those of an object have its name in front: "store.data".
+    """
     if type(value) is not ObjectState:
         return {name: plain(value)}
     before = old if type(old) is ObjectState else {}
@@ -212,20 +245,26 @@ def snapshot(value: Any) -> Any:
     if kind in SCALARS:
         return value
     if kind is list:
-        if len(value) > _SHORT and all(one in SCALARS or issubclass(one, Message) for one in set(map(type, value))):
+        if len(value) > _SHORT and all(
+            one in SCALARS or issubclass(one, Message) for one in set(map(type, value))
+        ):
             return value.copy()
         return [item if type(item) in SCALARS else snapshot(item) for item in value]
     if kind is tuple:
         return tuple([item if type(item) in SCALARS else snapshot(item) for item in value])
     if isinstance(value, dict):
-        copied = {key: item if type(item) in SCALARS else snapshot(item) for key, item in value.items()}
+        copied = {
+            key: item if type(item) in SCALARS else snapshot(item) for key, item in value.items()
+        }
         return ObjectState(copied) if kind is ObjectState else copied
     if kind in (set, frozenset):
         return kind(value)
     if isinstance(value, Message):
         return value
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return dataclasses.replace(value) if all(f.init for f in dataclasses.fields(value)) else value
+        return (
+            dataclasses.replace(value) if all(f.init for f in dataclasses.fields(value)) else value
+        )
     if _is_sized(value):
         try:
             return shallow(value)  # a deque, an array
@@ -235,7 +274,9 @@ def snapshot(value: Any) -> Any:
 
 
 def same(one: Any, other: Any) -> bool:
-    """Whether two values are equal; of arrays, whose `==` is no truth value, whether all their items are."""
+    """Whether two values are equal; of arrays, whose `==` is no truth value, whether all their
+    items are.
+    """
     if one is other:
         return True
     try:
@@ -249,9 +290,12 @@ def _is_sized(value: Any) -> bool:
 
 
 def plain(value: Any) -> Any:
-    """Convert `value` to JSON data. A message or a dataclass becomes an object with its class name under "$", a set a
-    sorted list, bytes their `repr`, and anything that is not data its class name. The result may share parts with
-    `value`: do not modify it."""
+    """Convert `value` to JSON data.
+
+    A message or a dataclass becomes an object with its class name under "$", a set a sorted list,
+    bytes their `repr`, and anything that is not data its class name. The result may share parts
+    with `value`: do not modify it.
+    """
     kind = type(value)
     if kind in _AS_IS:  # most values are; the order of the questions is for speed
         return value
@@ -326,7 +370,9 @@ def in_order(items: Any) -> list[Any]:
 
 
 def is_shown(name: str, value: Any) -> bool:
-    """Whether an attribute of a node is part of its public state: not private, and data rather than machinery."""
+    """Whether an attribute of a node is part of its public state: not private, and data rather than
+    machinery.
+    """
     if name[:1] == "_":
         return False
     return type(value) in _BUILT_IN or not (

@@ -1,8 +1,8 @@
 """The interfaces between a node's process and its environment.
 
-A `Process` performs all its effects through a `World`. In the simulator that is `labkit.engine.network.Network`. The
-grader's sandbox has another, which lists each event's effects for the referee to apply. Both see the same calls in the
-same order, so both give the same trace.
+A `Process` performs all its effects through a `World`. In the simulator that is
+`labkit.engine.network.Network`. The grader's sandbox has another, which lists each event's effects
+for the referee to apply. Both see the same calls in the same order, so both give the same trace.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ Send = Callable[..., None]  # send(to, message, call=None, reply=None)
 
 
 class NodeProgram(Protocol):
-    """What the engine needs of a node object. `labkit.Node` implements it; its process sets the two attributes."""
+    """What the engine needs of a node object.
+
+    `labkit.Node` implements it; its process sets the two attributes.
+    """
 
     _process: Any
     send: Callable[[str, Any], None]
@@ -33,10 +36,13 @@ class ProcessHandle(Protocol):
     id: str
     alive: bool
     traceback: str  # of the error that ended it, in the student's own lines
-    gate: Gate | None  # asked about each call that is due, if the node is or was paused, slow or on a slow disk
+    # asked about each call that is due, if the node is or was paused, slow or on a slow disk
+    gate: Gate | None
 
     def boot(self) -> None: ...
-    def deliver(self, message: Any, sender: str, call: int | None = None, reply: int | None = None) -> None: ...
+    def deliver(
+        self, message: Any, sender: str, call: int | None = None, reply: int | None = None
+    ) -> None: ...
     def stop(self) -> None: ...
     def awaits(self, callback: Callable[[Any], Any], argument: Any, due: float) -> bool | None:
         """Whether the timer that asked for this call at `due` is still set; None if no timer did."""
@@ -46,7 +52,10 @@ class ProcessHandle(Protocol):
 
 
 class World(Protocol):
-    """The services that a process uses. Times are virtual seconds since the start of the run, on the global clock."""
+    """The services that a process uses.
+
+    Times are virtual seconds since the start of the run, on the global clock.
+    """
 
     @property
     def now(self) -> float: ...
@@ -54,15 +63,17 @@ class World(Protocol):
     def sender(self, process: Process) -> Send:
         """The process's own `send(to, message, call=None, reply=None)`.
 
-        `call` is the sender's number for a call that awaits an answer; `reply` is the number of the call that this
-        answers.
+        `call` is the sender's number for a call that awaits an answer; `reply` is the number of the
+        call that this answers.
         """
 
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         """Make the call `callback(argument)` at time `due`, as a step of its own."""
 
     def record(self, event: Event) -> None:
-        """Add an event to the trace (the kinds a process records itself: state, set, cancel, timer, note, error)."""
+        """Add an event to the trace (the kinds a process records itself: state, set, cancel, timer,
+        note, error).
+        """
 
     def store(self, process: ProcessHandle, key: Any, value: Any, deleted: bool) -> None:
         """A write to the process's disk, not yet durable."""

@@ -2,8 +2,8 @@
 
     from labkit.explore import explore
 
-A search executes many runs with different delays and faults, checks each one, and shrinks the first that violates a
-property to a minimal counterexample.
+A search executes many runs with different delays and faults, checks each one, and shrinks the first
+that violates a property to a minimal counterexample.
 """
 
 from __future__ import annotations
@@ -32,8 +32,17 @@ from labkit.explore.workers import cores
 from labkit.node import Node
 
 __all__ = [
-    "Choice", "Delivery", "Finding", "Priorities", "Report", "Schedule", "Script", "Timetable", "explore", "rerun",
-]  # fmt: skip
+    "Choice",
+    "Delivery",
+    "Finding",
+    "Priorities",
+    "Report",
+    "Schedule",
+    "Script",
+    "Timetable",
+    "explore",
+    "rerun",
+]
 
 SECONDS = 20.0  # of search, if neither runs nor seconds are given
 DEPTH = 3  # of the bugs that priorities look for
@@ -75,46 +84,80 @@ def explore(
     workers: the number of processes; by default one per CPU. scheduler: the address of a Dask scheduler to use instead.
     shrink_seconds: the real time to spend on shrinking a counterexample. progress: whether to show a progress line.
 
-    The same arguments find the same run first, whatever the number of workers, unless time runs out. An interrupted
-    search returns its report so far. Raises LabkitError for invalid arguments, or if the scenario or a property raises.
+    The same arguments find the same run first, whatever the number of workers, unless time runs
+    out. An interrupted search returns its report so far. Raises LabkitError for invalid arguments,
+    or if the scenario or a property raises.
     """
     if strategy == "exhaustive":
         own = {name: options.pop(name) for name in OPTIONS if name in options}
         return exhaustive(
-            _maker(make, size, options), scenario or Script(), _listed(properties), depth=depth, states=runs,
-            seconds=seconds or SECONDS, progress=progress, **own,
-        )  # fmt: skip
-    experiment = Experiment(_maker(make, size, options), scenario or _run_for_a_while, _listed(properties))
+            _maker(make, size, options),
+            scenario or Script(),
+            _listed(properties),
+            depth=depth,
+            states=runs,
+            seconds=seconds or SECONDS,
+            progress=progress,
+            **own,
+        )
+    experiment = Experiment(
+        _maker(make, size, options), scenario or _run_for_a_while, _listed(properties)
+    )
     if runs is None and seconds is None:
         seconds = SECONDS
     for name, number in (("runs", runs), ("seconds", seconds), ("workers", workers)):
         _check_number(name, number)
     with Progress(progress) as shown:
         first = _first_run(experiment, seed, shown)
-        chosen = choose(strategy, FirstRun.of(first), seed, faults, DEPTH if depth is None else depth)
+        chosen = choose(
+            strategy, FirstRun.of(first), seed, faults, DEPTH if depth is None else depth
+        )
         job = Job(experiment, chosen, classes_of(experiment))
         many = cores() if workers is None else int(workers)
         search = Search(job, runs or float("inf"), seconds or float("inf"), shown)
         stop = search.go(many, scheduler)
         finding = None
         if stop is not None and stop.violation is not None:
-            number, name = stop.stop - 1, stop.violation.property
+            number = stop.stop - 1
+            name = stop.violation.property
             shown.say(lambda: f"{name} is violated in run {number:,}. Shrinking it.", now=True)
             others = map(chosen.plan, count(number + 1))
             finding = examine(
-                experiment, number, chosen.plan(number), stop.digest, seconds=shrink_seconds, others=others
+                experiment,
+                number,
+                chosen.plan(number),
+                stop.digest,
+                seconds=shrink_seconds,
+                others=others,
             )
-    undecided = f"{search.total.undecided:,} of them could not be decided" if search.total.undecided else ""
-    outcome = VIOLATED if finding is not None else HOLDS if search.made and not undecided else UNKNOWN
+    undecided = (
+        f"{search.total.undecided:,} of them could not be decided" if search.total.undecided else ""
+    )
+    outcome = (
+        VIOLATED if finding is not None else HOLDS if search.made and not undecided else UNKNOWN
+    )
     names = tuple(name_of(check) for check in experiment.properties) or (name_of(no_errors),)
     return Report(
-        outcome, names, chosen.name, chosen.why, search.made, search.seconds, search.total.events,
-        search.total.coverage, search.total.ended, search.interrupted, finding, stopped=undecided,
-    )  # fmt: skip
+        outcome,
+        names,
+        chosen.name,
+        chosen.why,
+        search.made,
+        search.seconds,
+        search.total.events,
+        search.total.coverage,
+        search.total.ended,
+        search.interrupted,
+        finding,
+        stopped=undecided,
+    )
 
 
 def _first_run(experiment: Experiment, seed: int, shown: Progress) -> Run:
-    """The undisturbed run. Raises LabkitError if it is interrupted, because it does not seem to end."""
+    """The undisturbed run.
+
+    Raises LabkitError if it is interrupted, because it does not seem to end.
+    """
     shown.say(lambda: "The first run, without faults …", now=True)
     try:
         return experiment.run(Plan(seed, Faults()))
@@ -135,12 +178,17 @@ def rerun(
     size: int | None = None,
     **options: Any,
 ) -> Run:
-    """Reproduce and check the run of a finding. The result has a `trace`, and a `violation` or None.
+    """Reproduce and check the run of a finding.
 
-    make, scenario, properties, size, options: as for `explore`. seed, faults, schedule: those of the finding. scripted:
-    True ignores the faults that the scenario injects. Raises LabkitError as `explore` does.
+    The result has a `trace`, and a `violation` or None.
+
+    make, scenario, properties, size, options: as for `explore`. seed, faults, schedule: those of
+    the finding. scripted: True ignores the faults that the scenario injects. Raises LabkitError as
+    `explore` does.
     """
-    experiment = Experiment(_maker(make, size, options), scenario or _run_for_a_while, _listed(properties))
+    experiment = Experiment(
+        _maker(make, size, options), scenario or _run_for_a_while, _listed(properties)
+    )
     return experiment.run(Plan(seed, Faults(faults), schedule, scripted))
 
 
@@ -152,11 +200,13 @@ def _maker(make: Any, size: int | None, options: dict[str, Any]) -> Make:
         return functools.partial(Cluster, **options)
     if isinstance(make, type) or not callable(make):
         raise LabkitError(
-            f"{make!r} is neither a subclass of Node nor a function make(seed=..., faults=...) that returns a cluster"
+            f"{make!r} is neither a subclass of Node nor a function make(seed=..., faults=...) "
+            "that returns a cluster"
         )
     if size is not None:
         raise LabkitError(
-            "size= applies only to a node class; a function that creates clusters chooses their size itself"
+            "size= applies only to a node class; a function that creates clusters chooses their "
+            "size itself"
         )
     return functools.partial(make, **options) if options else make  # type: ignore[no-any-return]
 
@@ -174,7 +224,9 @@ def _run_for_a_while(cluster: Cluster) -> None:
 
 
 def _check_number(name: str, value: Any) -> None:
-    if value is not None and not (isinstance(value, int | float) and not isinstance(value, bool) and value > 0):
+    if value is not None and not (
+        isinstance(value, int | float) and not isinstance(value, bool) and value > 0
+    ):
         raise LabkitError(f"{name}={value!r}: pass a positive number")
 
 

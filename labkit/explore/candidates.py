@@ -1,7 +1,9 @@
-"""The building blocks of shrinking: a candidate run replaces the best one if it fails for the same cause.
+"""The building blocks of shrinking: a candidate run replaces the best one if it fails for the same
+cause.
 
-`minimal` is delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", TSE 2002).
-`random_subplan` proposes a similar run with fewer requests, fewer faults and less time.
+`minimal` is delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing
+Input", TSE 2002). `random_subplan` proposes a similar run with fewer requests, fewer faults and
+less time.
 """
 
 from __future__ import annotations
@@ -33,16 +35,23 @@ def length(run: Run) -> int:
 
 
 class Candidates:
-    """Tracks the smallest failing run, `best`, and the number of `runs` tried. `at_end` is true if the violation shows
-    only at the end of a run, as a liveness violation does."""
+    """Tracks the smallest failing run, `best`, and the number of `runs` tried.
+
+    `at_end` is true if the violation shows only at the end of a run, as a liveness violation does.
+    """
 
     def __init__(self, experiment: Experiment, first: Run, runs: int, seconds: float):
         assert first.violation is not None
-        self.experiment, self.best, self.runs = experiment.only(first.trace, first.violation), first, 0
-        self._limit, self._deadline = runs, time.monotonic() + seconds
+        self.experiment = experiment.only(first.trace, first.violation)
+        self.best = first
+        self.runs = 0
+        self._limit = runs
+        self._deadline = time.monotonic() + seconds
         self._cause = self.violation.cause
         last = self.violation.seq >= len(first.trace) - 1
-        self.at_end = last or self.violation.kind != "safety" or is_liveness(first.trace, self.violation)
+        self.at_end = (
+            last or self.violation.kind != "safety" or is_liveness(first.trace, self.violation)
+        )
         self._tried: dict[str, bool] = {}
 
     @property
@@ -60,8 +69,9 @@ class Candidates:
         return None if self.at_end else round(self.violation.time + SLACK, 3)
 
     def fails(self, plan: Plan, until: float | None = None) -> bool:
-        """Whether a run violates the same property for the same cause (by that time, if one is given); if
-        so, it is the best so far."""
+        """Whether a run violates the same property for the same cause (by that time, if one is
+        given); if so, it is the best so far.
+        """
         key = repr(plan)
         if key not in self._tried:
             if self.runs >= self._limit or time.monotonic() > self._deadline:
@@ -83,7 +93,8 @@ class Candidates:
 def minimal(items: Sequence[Item], fails: Callable[[list[Item]], bool]) -> list[Item]:
     """Return a 1-minimal sublist that still fails: removing any single item makes it pass.
 
-    `fails(items)` must be true of the whole list. Large chunks are removed first, then smaller ones.
+    `fails(items)` must be true of the whole list. Large chunks are removed first, then smaller
+    ones.
     """
     kept = list(items)
     if not kept or fails([]):
@@ -98,20 +109,26 @@ def minimal(items: Sequence[Item], fails: Callable[[list[Item]], bool]) -> list[
     return kept
 
 
-def without_parts(kept: list[Item], size: int, fails: Callable[[list[Item]], bool]) -> tuple[list[Item], bool]:
+def without_parts(
+    kept: list[Item], size: int, fails: Callable[[list[Item]], bool]
+) -> tuple[list[Item], bool]:
     """Leave out one part of this size after another, from the last, wherever that still fails."""
-    changed, end = False, len(kept)
+    changed = False
+    end = len(kept)
     while end > 0:
         start = max(0, end - size)
         fewer = kept[:start] + kept[end:]
         if len(kept) > end - start and fails(fewer):
-            kept, changed = fewer, True
+            kept = fewer
+            changed = True
         end = start
     return kept, changed
 
 
 def random_subplan(plan: Plan, seconds: float, rng: random.Random) -> Plan:
-    """Return a plan with a random subset of this plan's requests and faults, an earlier end, and maybe another seed."""
+    """Return a plan with a random subset of this plan's requests and faults, an earlier end, and
+    maybe another seed.
+    """
     assert plan.script is not None
     shorter = rng.choice((1.0, 1.0, 0.8, 0.5))
     start = rng.choice((0.0, 0.0, rng.uniform(0, 0.5))) * seconds
@@ -119,7 +136,9 @@ def random_subplan(plan: Plan, seconds: float, rng: random.Random) -> Plan:
     moved = [r._replace(time=_moved(r.time, start, shorter)) for r in requests if r.time >= start]
     share = rng.choice((0.3, 0.6, 1.0))
     faults = [fault for fault in plan.faults if rng.random() < share or not fault.time]
-    sooner = Faults(f.at(_moved(f.time, start, shorter)) for f in faults if f.time >= start or not f.time)
+    sooner = Faults(
+        f.at(_moved(f.time, start, shorter)) for f in faults if f.time >= start or not f.time
+    )
     seed = plan.seed if rng.random() < 0.3 else rng.randrange(1_000_000)
     end = round((seconds - start) * rng.uniform(0.4, 1.0) + 0.05, 3)
     return plan._replace(seed=seed, faults=sooner, script=Script(moved, end))

@@ -21,8 +21,11 @@ EVERY = 4  # one run in so many is looked at: counting costs about as much as a 
 
 @dataclass
 class Coverage:
-    """`edges` are pairs of a node class and a message class or timer that it handled. `states` are hashes of the public
-    attributes of single nodes. `faults` counts the injected faults by kind."""
+    """`edges` are pairs of a node class and a message class or timer that it handled.
+
+    `states` are hashes of the public attributes of single nodes. `faults` counts the injected
+    faults by kind.
+    """
 
     edges: set[tuple[str, str]] = field(default_factory=set)
     states: set[int] = field(default_factory=set)
@@ -33,7 +36,9 @@ class Coverage:
         for step in read_steps(run.trace):
             if not isinstance(step, Step):
                 continue
-            if (handled := step.message.kind if step.message else step.timer) and step.node in classes:
+            if (
+                handled := step.message.kind if step.message else step.timer
+            ) and step.node in classes:
                 self.edges.add((classes[step.node], handled))
             if step.changed or step.cause == "boot":
                 self.states.add(_fingerprint(step.after))
@@ -55,7 +60,9 @@ def _kinds(fault: Fault) -> list[str]:
     if fault.action in ("heal", "resume"):
         return []
     if fault.action in ("link", "disk", "slow"):
-        set_to = {name: value for name, value in fault.options.items() if name not in BESIDE and value}
+        set_to = {
+            name: value for name, value in fault.options.items() if name not in BESIDE and value
+        }
         return [f"{fault.action} {name}" if fault.action != "slow" else "slow" for name in set_to]
     return [fault.action]
 

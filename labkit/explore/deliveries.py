@@ -1,7 +1,9 @@
-"""Converts a run into a timetable, and derives timetables without some of its messages, requests or time intervals.
+"""Converts a run into a timetable, and derives timetables without some of its messages, requests or
+time intervals.
 
-A timetable identifies a message by its number among those of its class between two machines. Removing a delivery also
-removes the messages that it caused, so later messages are renumbered from the record of which step sent what.
+A timetable identifies a message by its number among those of its class between two machines.
+Removing a delivery also removes the messages that it caused, so later messages are renumbered from
+the record of which step sent what.
 """
 
 from __future__ import annotations
@@ -25,8 +27,9 @@ Asked = tuple[str, int]  # a request: the client, and its number among those of 
 
 @dataclass
 class Provenance:
-    """Where a message came from: its channel and number there, its send time, the step that sent it (the seq of that
-    step's first event), and the client request that it carries or answers."""
+    """Where a message came from: its channel and number there, its send time, the step that sent it
+    (the seq of that step's first event), and the client request that it carries or answers.
+    """
 
     channel: Channel
     number: int
@@ -37,7 +40,10 @@ class Provenance:
 
 
 class DeliveryLog:
-    """The sends and deliveries of a run up to a violation. `arrived` maps an event's seq to (message id, delivery)."""
+    """The sends and deliveries of a run up to a violation.
+
+    `arrived` maps an event's seq to (message id, delivery).
+    """
 
     def __init__(self, trace: Trace, violation: Violation | None = None):
         self.sent: dict[int, Provenance] = {}
@@ -58,7 +64,9 @@ class DeliveryLog:
                 channel = (node, peer, type(data).__name__)
                 ids = self.channels.setdefault(channel, [])
                 ids.append(id)
-                self.sent[id] = Provenance(channel, len(ids), time, step.get(node), asking.pop(node, None))
+                self.sent[id] = Provenance(
+                    channel, len(ids), time, step.get(node), asking.pop(node, None)
+                )
                 last[node, peer] = id
             elif kind == "duplicate":
                 self.sent[id] = self.sent[last[node, peer]]
@@ -75,16 +83,20 @@ class DeliveryLog:
             if kind in BEGINS:
                 step[node] = seq
 
-    def deliveries(self, without: Collection[int] = (), unasked: Collection[Asked] = ()) -> list[Delivery]:
-        """The deliveries, in a run in which some of them (by the numbers of their events) do not happen, and some
-        requests are not made."""
+    def deliveries(
+        self, without: Collection[int] = (), unasked: Collection[Asked] = ()
+    ) -> list[Delivery]:
+        """The deliveries, in a run in which some of them (by the numbers of their events) do not
+        happen, and some requests are not made.
+        """
         gone_steps = set(without)
         gone = self._unsent(gone_steps, set(unasked))
         before = {channel: self._counts(ids, gone) for channel, ids in self.channels.items()}
         return [
             delivery._replace(number=before[delivery.message[:3]][delivery.number - 1])
             for seq, (id, delivery) in self.arrived.items()
-            if seq not in gone_steps and self.channels[delivery.message[:3]][delivery.number - 1] not in gone
+            if seq not in gone_steps
+            and self.channels[delivery.message[:3]][delivery.number - 1] not in gone
         ]
 
     def without_requests(self, schedule: Timetable, unasked: Collection[Asked]) -> Timetable:
@@ -102,7 +114,10 @@ class DeliveryLog:
         return Timetable(kept, schedule.rest)
 
     def _unsent(self, gone_steps: set[int], unasked: set[Asked]) -> set[int]:
-        """The messages that are not sent without these steps and requests. One pass is enough: causes come first."""
+        """The messages that are not sent without these steps and requests.
+
+        One pass is enough: causes come first.
+        """
         gone: set[int] = set()
         arrivals: dict[int, list[int]] = {}
         for seq, (id, _) in self.arrived.items():
@@ -110,14 +125,20 @@ class DeliveryLog:
         lost = set(gone_steps)
         for id, sent in self.sent.items():  # in the order in which they were sent
             original = self.channels[sent.channel][sent.number - 1]
-            if sent.asks in unasked or sent.answers in unasked or sent.step in lost or original in gone:
+            if (
+                sent.asks in unasked
+                or sent.answers in unasked
+                or sent.step in lost
+                or original in gone
+            ):
                 gone.add(id)
                 lost.update(arrivals.get(id, ()))
         return gone
 
     @staticmethod
     def _counts(ids: list[int], gone: set[int]) -> list[int]:
-        numbers, number = [], 0
+        numbers = []
+        number = 0
         for id in ids:
             number += id not in gone
             numbers.append(number)
@@ -131,7 +152,8 @@ def delivered(trace: Trace, violation: Violation) -> list[Delivery]:
 
 def deviations(trace: Trace, usual: float) -> list[Delivery]:
     """The deliveries that differ from a perfect network with a latency of `usual` seconds."""
-    recorded, arrived = DeliveryLog(trace), dict[tuple[Channel, int], list[Delivery]]()
+    recorded = DeliveryLog(trace)
+    arrived: dict[tuple[Channel, int], list[Delivery]] = {}
     for _, delivery in recorded.arrived.values():
         arrived.setdefault((delivery.message[:3], delivery.number), []).append(delivery)
     lost = {event.id for event in trace.select("drop") if event.data == "loss"}
@@ -140,7 +162,9 @@ def deviations(trace: Trace, usual: float) -> list[Delivery]:
         if recorded.channels[sent.channel][sent.number - 1] != id:
             continue  # a copy, which arrives under the name of its original
         times = arrived.get((sent.channel, sent.number), [])
-        if len(times) > 1 or any(abs((delivery.seconds or 0.0) - usual) > 1e-9 for delivery in times):
+        if len(times) > 1 or any(
+            abs((delivery.seconds or 0.0) - usual) > 1e-9 for delivery in times
+        ):
             found += times
         elif not times and id in lost:
             found.append(Delivery(*sent.channel, sent.number, None))
@@ -159,12 +183,19 @@ def unasked(script: Script, kept: Collection[int]) -> list[Asked]:
 
 
 def cut(plan: Plan, trace: Trace, cuts: list[tuple[float, float]]) -> Plan:
-    """A plan without some stretches of time: what arrives then, and what is asked then, goes; all else comes sooner."""
+    """A plan without some stretches of time: what arrives then, and what is asked then, goes; all
+    else comes sooner.
+    """
     recorded = DeliveryLog(trace)
-    within = [e.seq for e in trace.select("deliver") if e.seq in recorded.arrived and _in(e.time, cuts)]
-    script, gone = plan.script, []
+    within = [
+        e.seq for e in trace.select("deliver") if e.seq in recorded.arrived and _in(e.time, cuts)
+    ]
+    script = plan.script
+    gone = []
     if script is not None:
-        kept = [place for place, request in enumerate(script.requests) if not _in(request.time, cuts)]
+        kept = [
+            place for place, request in enumerate(script.requests) if not _in(request.time, cuts)
+        ]
         gone = unasked(script, kept)
         requests = [script.requests[place] for place in kept]
         sooner = [request._replace(time=_sooner(request.time, cuts)) for request in requests]
@@ -183,16 +214,25 @@ def _sooner(time: float, cuts: list[tuple[float, float]]) -> float:
 
 
 def simpler_crashes(trace: Trace, fault: Fault) -> list[Fault] | None:
-    """Simpler replacements for a triggered crash: one at a fixed time, or one that is armed just before its trigger."""
+    """Simpler replacements for a triggered crash: one at a fixed time, or one that is armed just
+    before its trigger.
+    """
     if fault.action != "crash" or not isinstance(fault.when, tuple):
         return None
     id, (kind, node, _) = fault.args[0], fault.when
     for event in trace.select("crash", node=id):
         if event.data == "fault" and event.time >= fault.time:
             begin = max(0.0, event.time - 1e-4)
-            waited = [e for e in trace.select(kind, node=node) if begin < e.time <= event.time and e.seq < event.seq]
+            waited = [
+                e
+                for e in trace.select(kind, node=node)
+                if begin < e.time <= event.time and e.seq < event.seq
+            ]
             simpler = [Fault(event.time, "crash", id)]
             if kind == "write":
                 waited = waited or [event]
-            return [*simpler, *(Fault(begin, "crash", id, when=(kind, node, n)) for n in (1, len(waited)) if n)]
+            return [
+                *simpler,
+                *(Fault(begin, "crash", id, when=(kind, node, n)) for n in (1, len(waited)) if n),
+            ]
     return None

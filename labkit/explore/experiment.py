@@ -1,4 +1,7 @@
-"""One run of a search: build a cluster, drive it, and check the properties. The run is determined by its `Plan`."""
+"""One run of a search: build a cluster, drive it, and check the properties.
+
+The run is determined by its `Plan`.
+"""
 
 from __future__ import annotations
 
@@ -29,12 +32,16 @@ Make = Callable[..., Cluster]  # make(seed=..., faults=...) -> a new cluster
 Scenario = Callable[[Cluster], Any]
 Property = Callable[..., Any]  # property(trace) or property(history) -> Violation, Verdict or None
 
-ENDS = (TimeoutError, RemoteError, NodeDown, BudgetExceeded)  # what a scenario may run into: it ends there
+# what a scenario may run into: it ends there
+ENDS = (TimeoutError, RemoteError, NodeDown, BudgetExceeded)
 
 
 class Plan(NamedTuple):
-    """The inputs that determine a run, as plain data. A `script` replaces the scenario. With `scripted`, the scenario
-    runs, but only the faults listed here take effect."""
+    """The inputs that determine a run, as plain data.
+
+    A `script` replaces the scenario. With `scripted`, the scenario runs, but only the faults listed
+    here take effect.
+    """
 
     seed: int
     faults: Faults
@@ -45,8 +52,11 @@ class Plan(NamedTuple):
 
 @dataclass
 class Run:
-    """The result of a run. `ended` says why the scenario stopped early, if it did; `undecided`, why a property
-    could not be decided, if none was violated."""
+    """The result of a run.
+
+    `ended` says why the scenario stopped early, if it did; `undecided`, why a property could not be
+    decided, if none was violated.
+    """
 
     plan: Plan
     trace: Trace
@@ -58,7 +68,10 @@ class Run:
 
     def __repr__(self) -> str:
         said = "no violation" if self.violation is None else str(self.violation)
-        return f"<Run of seed {self.plan.seed}: {len(self.trace):,} events, {self.seconds:g} s; {said}>"
+        return (
+            f"<Run of seed {self.plan.seed}: {len(self.trace):,} events, {self.seconds:g} s; "
+            f"{said}>"
+        )
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
         from labkit.explore.report_view import run_html
@@ -73,7 +86,8 @@ class _TimeLimitReached(BaseException):
 class Experiment:
     """A cluster factory, a scenario that drives the cluster, and the properties to check.
 
-    guards: checked only if all properties hold. strict: let errors of the scenario and the properties propagate.
+    guards: checked only if all properties hold. strict: let errors of the scenario and the
+    properties propagate.
     """
 
     def __init__(
@@ -84,21 +98,28 @@ class Experiment:
         guards: tuple[Property, ...] = (no_errors,),
         strict: bool = False,
     ):
-        self.make, self.scenario, self.guards, self.strict = make, scenario, guards, strict
+        self.make = make
+        self.scenario = scenario
+        self.guards = guards
+        self.strict = strict
         self.properties = tuple(properties)
         for check in self.properties:
             if not callable(check):
-                raise LabkitError(f"{check!r} is not a property: pass functions such as election_safety")
+                raise LabkitError(
+                    f"{check!r} is not a property: pass functions such as election_safety"
+                )
         if not callable(scenario):
             raise LabkitError(
-                f"{scenario!r} is not a scenario: pass a function that takes a cluster and drives it, or a Script, as "
-                "in explore(MyNode, scenario, [property], size=3)"
+                f"{scenario!r} is not a scenario: pass a function that takes a cluster and drives "
+                "it, or a Script, as in explore(MyNode, scenario, [property], size=3)"
             )
         plain = (check for check in (*self.properties, *guards) if not isinstance(check, Rule))
         self._judges = {check: (name_of(check), _asks(check)) for check in plain}
 
     def run(self, plan: Plan, until: float | None = None) -> Run:
-        """Make one run, or the first `until` virtual seconds of it. What is printed meanwhile is not shown.
+        """Make one run, or the first `until` virtual seconds of it.
+
+        What is printed meanwhile is not shown.
 
         Raises LabkitError if the cluster, the scenario or a property cannot be used.
         """
@@ -123,8 +144,11 @@ class Experiment:
         return Script.of(Experiment(self.make, self.scenario, ()).run(Plan(0, Faults())).trace)
 
     def only(self, trace: Trace, violation: Violation) -> Experiment:
-        """The same experiment with only the properties that report this violation, which is faster to check."""
-        if any(isinstance(check, Rule) for check in self.properties):  # a rule may rely on those before it
+        """The same experiment with only the properties that report this violation, which is faster
+        to check.
+        """
+        # a rule may rely on those before it
+        if any(isinstance(check, Rule) for check in self.properties):
             return self
         named = []
         for check, (name, asks) in self._judges.items():
@@ -142,11 +166,13 @@ class Experiment:
             raise
         except Exception as error:
             raise LabkitError(
-                f"{name_of(self.make)}(seed={plan.seed}, faults=...) failed to create a cluster: {_where(error)}"
+                f"{name_of(self.make)}(seed={plan.seed}, faults=...) failed to create a cluster: "
+                f"{_where(error)}"
             ) from error
         if not isinstance(cluster, Cluster):
             raise LabkitError(
-                f"{name_of(self.make)}(seed=..., faults=...) returned {cluster!r}, which is not a Cluster"
+                f"{name_of(self.make)}(seed=..., faults=...) returned {cluster!r}, which is not a "
+                "Cluster"
             )
         self._check_made(cluster, plan)
         if isinstance(plan.schedule, Timetable | Priorities):
@@ -159,13 +185,19 @@ class Experiment:
         name = name_of(self.make)
         if cluster.seed != plan.seed:
             raise LabkitError(
-                f"{name}(seed={plan.seed}, faults=...) created a cluster with seed {cluster.seed}, so all runs would "
-                "be the same: pass the seed on, as in Cluster(MyNode, 3, seed=seed, faults=faults)"
+                f"{name}(seed={plan.seed}, faults=...) created a cluster with seed "
+                f"{cluster.seed}, so all runs would be the same: pass the seed on, as in "
+                "Cluster(MyNode, 3, seed=seed, faults=faults)"
             )
-        if plan.faults and not cluster.faults and not any(type(entry[3]) is Fault for entry in cluster.loop.heap):
+        if (
+            plan.faults
+            and not cluster.faults
+            and not any(type(entry[3]) is Fault for entry in cluster.loop.heap)
+        ):
             raise LabkitError(
-                f"{name}(seed={plan.seed}, faults=...) created a cluster without these faults (which include latency "
-                "changes): pass them on, as in Cluster(MyNode, 3, seed=seed, faults=faults)"
+                f"{name}(seed={plan.seed}, faults=...) created a cluster without these faults "
+                "(which include latency changes): pass them on, as in Cluster(MyNode, 3, "
+                "seed=seed, faults=faults)"
             )
 
     def _drive(self, cluster: Cluster, scenario: Scenario) -> tuple[str, Violation | None]:
@@ -177,7 +209,9 @@ class Experiment:
         except _TimeLimitReached:
             pass
         except KeyboardInterrupt as interrupt:
-            where = f"run with seed {cluster.seed}, at {cluster.now:g} virtual s: {_where(interrupt)}"
+            where = (
+                f"run with seed {cluster.seed}, at {cluster.now:g} virtual s: {_where(interrupt)}"
+            )
             interrupt.add_note(f"The scenario {name_of(scenario)} was interrupted ({where}).")
             raise
         except ENDS as error:
@@ -187,27 +221,46 @@ class Experiment:
             return "", Violation("Assertion", what, max(0, len(cluster.trace) - 1), cluster.now)
         except Exception as error:
             when = f"seed {cluster.seed}, at {cluster.now:g} s"
-            raise LabkitError(f"the scenario {name_of(scenario)} failed ({when}): {_where(error)}") from error
+            raise LabkitError(
+                f"the scenario {name_of(scenario)} failed ({when}): {_where(error)}"
+            ) from error
         return "", None
 
     def _judged(self, trace: Trace) -> tuple[Violation | None, str]:
-        """The earliest violation of a property, or else of a guard; without either, why a check was undecided."""
-        found, undecided = list[Violation](), list[str]()
+        """The earliest violation of a property, or else of a guard; without either, why a check was
+        undecided.
+        """
+        found: list[Violation] = []
+        undecided: list[str] = []
 
         def decide(checks: Iterable[Property]) -> None:
             for check in checks:
                 name, asks = self._judges.get(check, ("of a rule", _same))
                 try:
-                    one = _violation(name, check(asks(trace)), trace) if self.strict else _ask(name, asks, check, trace)
+                    one = (
+                        _violation(name, check(asks(trace)), trace)
+                        if self.strict
+                        else _ask(name, asks, check, trace)
+                    )
                     found.extend(filter(None, [one]))
                 except Undecided as error:
                     undecided.append(str(error))
 
         decide(check for check in self.properties if not isinstance(check, Rule))
         if rules := [check for check in self.properties if isinstance(check, Rule)]:
-            decide([partial(first_violation, rules=rules, before=min((one.seq for one in found), default=math.inf))])
+            decide(
+                [
+                    partial(
+                        first_violation,
+                        rules=rules,
+                        before=min((one.seq for one in found), default=math.inf),
+                    )
+                ]
+            )
         decide(() if found else self.guards)
-        return min(found, key=lambda one: one.seq, default=None), undecided[0] if undecided and not found else ""
+        return min(found, key=lambda one: one.seq, default=None), undecided[
+            0
+        ] if undecided and not found else ""
 
 
 def judge(check: Property, trace: Trace) -> Violation | None:
@@ -215,13 +268,17 @@ def judge(check: Property, trace: Trace) -> Violation | None:
     return _ask(name_of(check), _asks(check), check, trace)
 
 
-def _ask(name: str, asks: Callable[[Trace], Any], check: Property, trace: Trace) -> Violation | None:
+def _ask(
+    name: str, asks: Callable[[Trace], Any], check: Property, trace: Trace
+) -> Violation | None:
     try:
         answer = check(asks(trace))
     except Undecided:
         raise
     except Exception as error:
-        raise LabkitError(f"the property {name} failed (seed {trace.seed}): {_where(error)}") from error
+        raise LabkitError(
+            f"the property {name} failed (seed {trace.seed}): {_where(error)}"
+        ) from error
     return _violation(name, answer, trace)
 
 
@@ -245,7 +302,9 @@ def _history(trace: Trace) -> Any:
 
 
 def _asks(check: Property) -> Callable[[Trace], Any]:
-    """What a property wants to see: the trace, or the history of the clients if that is its parameter's name."""
+    """What a property wants to see: the trace, or the history of the clients if that is its
+    parameter's name.
+    """
     try:
         first = next(iter(inspect.signature(check).parameters), "")
     except (TypeError, ValueError):
@@ -259,8 +318,8 @@ def _violation(name: str, answer: Any, trace: Trace) -> Violation | None:
     if isinstance(answer, Verdict):
         return violation_of(trace, name, answer)
     raise LabkitError(
-        f"the property {name} returned {answer!r}: a property must return None if it holds, and otherwise a "
-        "labkit.check.Violation (or a history checker's Verdict)"
+        f"the property {name} returned {answer!r}: a property must return None if it holds, and "
+        "otherwise a labkit.check.Violation (or a history checker's Verdict)"
     )
 
 
@@ -275,4 +334,8 @@ def _where(error: BaseException) -> str:
     """An error in words, with the line that raised it."""
     frames = student_frames(error) or traceback.extract_tb(error.__traceback__)
     text = f"{type(error).__name__}: {error}".removesuffix(": ")
-    return f"{text} ({frames[-1].name}, line {frames[-1].lineno}: {frames[-1].line})" if frames else text
+    return (
+        f"{text} ({frames[-1].name}, line {frames[-1].lineno}: {frames[-1].line})"
+        if frames
+        else text
+    )

@@ -1,7 +1,8 @@
 """A harness that runs one node in isolation and records its effects.
 
-The caller chooses each event: a boot, a message, a timer or a crash. Sent messages are collected, not delivered. Both
-the exhaustive search and the replay of a schedule use it, so both see the same behaviour.
+The caller chooses each event: a boot, a message, a timer or a crash. Sent messages are collected,
+not delivered. Both the exhaustive search and the replay of a schedule use it, so both see the same
+behaviour.
 """
 
 from __future__ import annotations
@@ -25,7 +26,9 @@ PACE = 0.001  # virtual seconds from one event of a node to the next, where no t
 
 
 class NodeSpec(NamedTuple):
-    """A node of the cluster that is searched: its id, its class, its peers, and whom it has a link to (None: all)."""
+    """A node of the cluster that is searched: its id, its class, its peers, and whom it has a link
+    to (None: all).
+    """
 
     id: str
     program: type[Node]
@@ -48,7 +51,9 @@ class ScheduledCall(NamedTuple):
         """The name of a timer's method, or what else it is."""
         if isinstance(self.argument, Timer):
             return self.argument.name
-        return {"resume": "sleep", "expire": "timeout of a call"}.get(self.callback.__name__, "asyncio's timer")
+        return {"resume": "sleep", "expire": "timeout of a call"}.get(
+            self.callback.__name__, "asyncio's timer"
+        )
 
 
 class NoClock:
@@ -66,9 +71,12 @@ class NotSearched(LabkitError):
 
 
 class Harness:
-    """A machine with one node on it. `clients` are the ids that it may answer besides its links; `generator` makes the
-    random numbers of a boot from their seed. With a clock, each event takes a millisecond of the node's own time.
-    `record` is told all events of the trace, at the time of the run, which is not the node's own."""
+    """A machine with one node on it.
+
+    `clients` are the ids that it may answer besides its links; `generator` makes the random numbers
+    of a boot from their seed. With a clock, each event takes a millisecond of the node's own time.
+    `record` is told all events of the trace, at the time of the run, which is not the node's own.
+    """
 
     def __init__(
         self,
@@ -80,19 +88,25 @@ class Harness:
         clock: bool,
         record: Callable[[Any], None] | None = None,
     ):
-        self.member, self.clients, self.loop, self.generator = member, clients, loop, generator
+        self.member = member
+        self.clients = clients
+        self.loop = loop
+        self.generator = generator
         self.clock: Any = Clock() if clock else NoClock()
-        self.timed, self._record = clock, record
+        self.timed = clock
+        self._record = record
         self.process: Process | None = None
         self.run_time = self.time = 0.0
         self.boots = 0
         self.last_call = 0  # the highest number of a call that it has made
         self.durable: dict[Any, Any] = {}
-        self.unsynced: list[tuple[Any, Any, bool]] = []  # writes: key, value, whether it is a deletion
+        # writes: key, value, whether it is a deletion
+        self.unsynced: list[tuple[Any, Any, bool]] = []
         self.alarms: list[ScheduledCall] = []  # in the order in which they were set
         self.error: str | None = None  # that ended the process
         self.sent: list[Envelope] = []  # in this step
-        self.points: list[tuple[str, int]] = []  # of this step, after which the node could have crashed
+        # of this step, after which the node could have crashed
+        self.points: list[tuple[str, int]] = []
         self._answered: set[int] = set()
         self._until: tuple[str, int] | None = None
 
@@ -103,9 +117,17 @@ class Harness:
         self.boots += 1
         seed = f"{self.member.id}/{self.boots}"
         self.process = Process(
-            self.member.program, self.member.id, self.member.peers, loop=self.loop, world=self, seed=seed,
-            boot=self.boots, clock=self.clock, stored=self.durable, traced=self._record is not None,
-        )  # fmt: skip
+            self.member.program,
+            self.member.id,
+            self.member.peers,
+            loop=self.loop,
+            world=self,
+            seed=seed,
+            boot=self.boots,
+            clock=self.clock,
+            stored=self.durable,
+            traced=self._record is not None,
+        )
         self.process.random = self.generator(seed)
         self.process.boot()
         self._end()
@@ -115,7 +137,9 @@ class Harness:
         self._begin(until)
         if envelope.reply is not None:
             self._answered.add(envelope.reply)
-        self.process.deliver(by_value(envelope.message), envelope.sender, envelope.call, envelope.reply)
+        self.process.deliver(
+            by_value(envelope.message), envelope.sender, envelope.call, envelope.reply
+        )
         self._end()
 
     def fire(self, which: int, until: tuple[str, int] | None = None) -> None:
@@ -130,7 +154,8 @@ class Harness:
         """Of the writes that were not synced, the first `kept` reach the disk."""
         assert self.process is not None
         process = self.process
-        self.sent, self.error = [], None
+        self.sent = []
+        self.error = None
         self._write(self.unsynced[:kept])
         process.stop()
         self._down("fault")
@@ -139,7 +164,10 @@ class Harness:
         if self.timed:
             self.time = max(self.time + PACE, due)
         self.loop.now = self.time
-        self.sent, self.points, self.error, self._until = [], [], None, until
+        self.sent = []
+        self.points = []
+        self.error = None
+        self._until = until
 
     def _end(self) -> None:
         self.loop.current = None
@@ -157,7 +185,8 @@ class Harness:
 
     def _down(self, why: str) -> None:
         self.process = None
-        self.unsynced, self.alarms = [], []
+        self.unsynced = []
+        self.alarms = []
         self.record((self.loop.now, "crash", self.member.id, None, None, None, why))
 
     def _point(self, kind: str) -> None:
@@ -184,14 +213,22 @@ class Harness:
         return self.loop.now
 
     def sender(self, process: Process) -> Callable[..., None]:
-        id, peers, reach = self.member.id, self.member.peers, self.member.reach
+        id = self.member.id
+        peers = self.member.peers
+        reach = self.member.reach
 
         def send(to: str, message: Any, call: int | None = None, reply: int | None = None) -> None:
-            if to not in self.clients and to != id and to not in (peers if reach is None else reach):
+            if (
+                to not in self.clients
+                and to != id
+                and to not in (peers if reach is None else reach)
+            ):
                 raise UnknownNode(f"{id} cannot send to {to!r}: its peers are {', '.join(peers)}")
             if call is not None:
                 if not (type(call) is int and call > CALLS):
-                    raise HandlerError(f"send takes a receiver and a message, but got the extra argument {call!r}")
+                    raise HandlerError(
+                        f"send takes a receiver and a message, but got the extra argument {call!r}"
+                    )
                 self.last_call = call
             self.sent.append(Envelope(0, id, to, by_value(message), call, reply))
             self.record((self.loop.now, "send", id, to, None, None, self.sent[-1].message))
@@ -200,7 +237,8 @@ class Harness:
         return send
 
     def wake(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
-        self.alarms = [alarm for alarm in self.alarms if alarm.argument is not argument]  # a timer that is set anew
+        # a timer that is set anew
+        self.alarms = [alarm for alarm in self.alarms if alarm.argument is not argument]
         delay = due - self.loop.now
         self.alarms.append(ScheduledCall(delay, due, self.run_time + delay, callback, argument))
 
@@ -230,10 +268,14 @@ class Harness:
         return signature == signatures.signature(self.member.seed, signer, digest)
 
     def open_streams(self) -> None:
-        raise NotSearched("streams cannot be searched: their retransmissions never end; send messages instead")
+        raise NotSearched(
+            "streams cannot be searched: their retransmissions never end; send messages instead"
+        )
 
     def open_parts(self) -> None:
-        raise NotSearched("a node made of parts cannot be searched: search the class of each part separately")
+        raise NotSearched(
+            "a node made of parts cannot be searched: search the class of each part separately"
+        )
 
     def failed(self, process: Any, error: BaseException) -> None:
         if isinstance(error, Unsearchable | NotSearched):

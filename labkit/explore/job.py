@@ -1,4 +1,6 @@
-"""The unit of work of a randomized search: a `Job` executes a range of runs and summarizes them as a `Chunk`."""
+"""The unit of work of a randomized search: a `Job` executes a range of runs and summarizes them as
+a `Chunk`.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +19,18 @@ COLLECT = 16  # runs between two garbage collections, which do not run otherwise
 
 @dataclass
 class Chunk:
-    """The summary of the runs from `start` up to but excluding `stop`. Traces stay in the worker. A chunk ends at the
-    first run that violates a property (`violation`, and its trace's `digest`) or cannot be judged (`error`)."""
+    """The summary of the runs from `start` up to but excluding `stop`.
+
+    Traces stay in the worker. A chunk ends at the first run that violates a property (`violation`,
+    and its trace's `digest`) or cannot be judged (`error`).
+    """
 
     start: int
     stop: int
     events: int = 0
     coverage: Coverage = field(default_factory=Coverage)
-    ended: dict[str, int] = field(default_factory=dict)  # why scenarios stopped early, and how often
+    # why scenarios stopped early, and how often
+    ended: dict[str, int] = field(default_factory=dict)
     undecided: int = 0  # runs in which a property could not be decided
     violation: Violation | None = None
     digest: str = ""
@@ -47,7 +53,8 @@ class Chunk:
             why = run.ended.split(":")[0]
             self.ended[why] = self.ended.get(why, 0) + 1
         if run.violation is not None:
-            self.violation, self.digest = run.violation, run.trace.digest()
+            self.violation = run.violation
+            self.digest = run.trace.digest()
 
     def merge(self, other: Chunk) -> None:
         self.events += other.events
@@ -66,8 +73,11 @@ class Job:
     classes: dict[str, str]
 
     def work(self, start: int, stop: int, seconds: float) -> Chunk:
-        """Make the runs from `start` to `stop`, or as many as begin within so many seconds (at least one)."""
-        chunk, deadline = Chunk(start, start), time.monotonic() + seconds
+        """Make the runs from `start` to `stop`, or as many as begin within so many seconds (at
+        least one).
+        """
+        chunk = Chunk(start, start)
+        deadline = time.monotonic() + seconds
         collecting = gc.isenabled()
         gc.disable()  # a run makes much that lives as long as the run
         try:
@@ -78,7 +88,8 @@ class Job:
                 if chunk.over or time.monotonic() > deadline:
                     break
         except LabkitError as error:
-            chunk.error, chunk.stop = str(error), number + 1
+            chunk.error = str(error)
+            chunk.stop = number + 1
         except KeyboardInterrupt:
             chunk.interrupted = True
         finally:

@@ -1,8 +1,9 @@
 """The local states of each node and their transitions, computed on demand and memoized.
 
-A state is identified by the node's attributes, timers and disk, and is stored with one event sequence that reaches it.
-Coroutines cannot be copied, so a state is restored by replaying those events in a new process. While a coroutine is
-suspended, states cannot be compared, and the event sequence itself identifies the state.
+A state is identified by the node's attributes, timers and disk, and is stored with one event
+sequence that reaches it. Coroutines cannot be copied, so a state is restored by replaying those
+events in a new process. While a coroutine is suspended, states cannot be compared, and the event
+sequence itself identifies the state.
 """
 
 from __future__ import annotations
@@ -44,8 +45,10 @@ class InternTable(Generic[Value]):
 
 
 class NodeEvent(NamedTuple):
-    """What happens to a node: "start", "restart", "deliver" (which envelope), "timer" (which of those set) or "crash"
-    (how many unsynced writes reach the disk), and what the node's random choices came to."""
+    """What happens to a node: "start", "restart", "deliver" (which envelope), "timer" (which of
+    those set) or "crash" (how many unsynced writes reach the disk), and what the node's random
+    choices came to.
+    """
 
     do: str
     which: int = 0
@@ -55,8 +58,12 @@ class NodeEvent(NamedTuple):
 
 @dataclass(frozen=True)
 class NodeState:
-    """A state of one node. `events` lead there from its last boot, or are empty if it is down. Before that boot its
-    disk held `booted`, and its clock showed `booted_at`; now its disk holds `durable`, and `unsynced` writes more."""
+    """A state of one node.
+
+    `events` lead there from its last boot, or are empty if it is down. Before that boot its disk
+    held `booted`, and its clock showed `booted_at`; now its disk holds `durable`, and `unsynced`
+    writes more.
+    """
 
     events: tuple[NodeEvent, ...]
     booted: dict[Any, Any]
@@ -72,8 +79,11 @@ class NodeState:
     sent: tuple[int, ...]  # by the last event
 
     def ready(self) -> list[int]:
-        """The timers that may fire next. One goes first if it was set earlier and is sure to be due first: t1 precedes
-        t2 where t2's least delay is no less than t1's greatest (Michael et al., EuroSys 2019)."""
+        """The timers that may fire next.
+
+        One goes first if it was set earlier and is sure to be due first: t1 precedes t2 where t2's
+        least delay is no less than t1's greatest (Michael et al., EuroSys 2019).
+        """
         delays = [delay for _, delay in self.timers]
         return [
             which
@@ -83,7 +93,9 @@ class NodeState:
 
 
 class Effect(NamedTuple):
-    """One way in which an event comes out: the state after it, and the numbers of the envelopes sent."""
+    """One way in which an event comes out: the state after it, and the numbers of the envelopes
+    sent.
+    """
 
     event: NodeEvent
     after: int
@@ -93,13 +105,18 @@ class Effect(NamedTuple):
 class NodeStates:
     """The states of some nodes, and what leads from one to another.
 
-    `exact`: nodes may look at their clocks and decide by any random number. Then a node has a clock of its own, which
-    goes on with each event, and the random numbers of one seed; and what happened to it so far is its state.
+    `exact`: nodes may look at their clocks and decide by any random number. Then a node has a clock
+    of its own, which goes on with each event, and the random numbers of one seed; and what happened
+    to it so far is its state.
     """
 
-    def __init__(self, members: Sequence[NodeSpec], clients: Sequence[str], crashes: bool, exact: bool):
+    def __init__(
+        self, members: Sequence[NodeSpec], clients: Sequence[str], crashes: bool, exact: bool
+    ):
         self.members = {member.id: member for member in members}
-        self.clients, self.crashes, self.exact = frozenset(clients), crashes, exact
+        self.clients = frozenset(clients)
+        self.crashes = crashes
+        self.exact = exact
         self.states = InternTable[NodeState]()
         self.envelopes = InternTable[Envelope]()
         self._loop = VirtualLoop()  # type: ignore[abstract]
@@ -132,7 +149,8 @@ class NodeStates:
             while draws is not None:
                 harness = self._harness(id, before)
                 self._happen(harness, NodeEvent(do, which, draws))
-                drawn, draws = self._draws.drawn, self._draws.another()
+                drawn = self._draws.drawn
+                draws = self._draws.another()
                 event = NodeEvent(do, which, drawn)
                 effects.append(self._effect(harness, before, event))
                 for point in harness.points if self.crashes and do != "crash" else ():
@@ -145,16 +163,20 @@ class NodeStates:
 
     def _harness(self, id: str, state: NodeState) -> Harness:
         """A node in this state."""
-        harness = Harness(self.members[id], self.clients, self._loop, self._generator, clock=self.exact)
-        harness.boots, harness.last_call = state.boots - bool(state.events), state.last_call
+        harness = Harness(
+            self.members[id], self.clients, self._loop, self._generator, clock=self.exact
+        )
+        harness.boots = state.boots - bool(state.events)
+        harness.last_call = state.last_call
         harness.durable = dict(state.booted if state.events else state.durable)
         harness.time = state.booted_at if state.events else state.time
         for event in state.events:
             self._happen(harness, event)
         if state.events and self._sent(harness) != state.sent:
             raise LabkitError(
-                f"{id} behaves differently when the same event is replayed. Does it use state from outside the node: "
-                "a global variable, a class attribute, time.time(), random.random()?"
+                f"{id} behaves differently when the same event is replayed. Does it use state "
+                "from outside the node: a global variable, a class attribute, time.time(), "
+                "random.random()?"
             )
         return harness
 
@@ -178,22 +200,37 @@ class NodeStates:
     # --- its state
 
     def _effect(self, harness: Harness, before: NodeState, event: NodeEvent) -> Effect:
-        sent, process = self._sent(harness), harness.process
+        sent = self._sent(harness)
+        process = harness.process
         events = (*before.events, event) if process is not None else ()
         timers = tuple([(alarm.name, alarm.delay) for alarm in harness.alarms])
         attributes = {} if process is None else vars(process.node)
-        shown = {name: plain(value(held)) for name, held in attributes.items() if is_shown(name, held)}
+        shown = {
+            name: plain(value(held)) for name, held in attributes.items() if is_shown(name, held)
+        }
         state = NodeState(
-            events, before.booted if before.events else before.durable,
-            before.booted_at if before.events else before.time, harness.durable, harness.time, len(harness.unsynced),
-            harness.boots, harness.last_call, timers, shown, harness.error, sent,
-        )  # fmt: skip
-        return Effect(event, self.states.number((harness.member.id, *self._key(harness, state)), state), sent)
+            events,
+            before.booted if before.events else before.durable,
+            before.booted_at if before.events else before.time,
+            harness.durable,
+            harness.time,
+            len(harness.unsynced),
+            harness.boots,
+            harness.last_call,
+            timers,
+            shown,
+            harness.error,
+            sent,
+        )
+        return Effect(
+            event, self.states.number((harness.member.id, *self._key(harness, state)), state), sent
+        )
 
     def _key(self, harness: Harness, state: NodeState) -> tuple[Any, ...]:
         """What tells a state from others: equal keys, equal futures."""
         process = harness.process
-        boots = state.boots if self.exact or state.last_call else 0  # they number calls, and seed random numbers
+        # they number calls, and seed random numbers
+        boots = state.boots if self.exact or state.last_call else 0
         if process is None:
             return ("down", state.error, state.time, boots, state.last_call, freeze(state.durable))
         timers = [alarm.argument for alarm in harness.alarms]
@@ -202,7 +239,13 @@ class NodeStates:
             known: dict[int, Any] = {id(thing): which for which, thing in enumerate(own)}
             known |= {id(timer): ("timer", which) for which, timer in enumerate(timers)}
             set_to = [(timer.method, timer.args, timer.delay, timer.interval) for timer in timers]
-            held = [vars(process.node), process.disk.autosync, state.durable, harness.unsynced, set_to]
+            held = [
+                vars(process.node),
+                process.disk.autosync,
+                state.durable,
+                harness.unsynced,
+                set_to,
+            ]
             try:
                 return ("up", boots, state.last_call, freeze(held, known))
             except NotComparable:

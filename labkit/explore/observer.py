@@ -1,7 +1,7 @@
 """Observers: history variables for properties that depend on the path to a state.
 
-An observer is an auxiliary variable (Owicki and Gries 1976): it sees some of the messages and never affects the nodes.
-Its value is part of the state, so paths that it distinguishes are not merged.
+An observer is an auxiliary variable (Owicki and Gries 1976): it sees some of the messages and never
+affects the nodes. Its value is part of the state, so paths that it distinguishes are not merged.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ STEP = 0.001  # virtual seconds between two events of a history whose times are 
 
 
 class Observer:
-    """Base class of observers. The value is hashable and starts as `start`; `judge` returns True for a violation."""
+    """Base class of observers.
+
+    The value is hashable and starts as `start`; `judge` returns True for a violation.
+    """
 
     start: Any = None
 
@@ -39,8 +42,11 @@ class Observer:
 
 
 class ClientCall(NamedTuple):
-    """An operation of a client. `seen`: how many operations of each client had completed when it began, which is all
-    that a history tells about the order of operations. `answer` is empty while it is pending."""
+    """An operation of a client.
+
+    `seen`: how many operations of each client had completed when it began, which is all that a
+    history tells about the order of operations. `answer` is empty while it is pending.
+    """
 
     request: Any
     seen: tuple[int, ...]
@@ -59,11 +65,15 @@ class ClientHistory(Observer):
 
     def sent(self, value: Any, envelope: Envelope) -> Any:
         seen = tuple(sum(bool(call.answer) for call in calls) for calls in value)
-        return self._with(value, envelope.sender, lambda calls: (*calls, ClientCall(self.request(envelope), seen)))
+        return self._with(
+            value, envelope.sender, lambda calls: (*calls, ClientCall(self.request(envelope), seen))
+        )
 
     def delivered(self, value: Any, envelope: Envelope) -> Any:
         answer = (self.answer(envelope),)
-        return self._with(value, envelope.receiver, lambda calls: (*calls[:-1], calls[-1]._replace(answer=answer)))
+        return self._with(
+            value, envelope.receiver, lambda calls: (*calls[:-1], calls[-1]._replace(answer=answer))
+        )
 
     def request(self, envelope: Envelope) -> Any:
         """What to remember of a request."""
@@ -79,11 +89,15 @@ class ClientHistory(Observer):
 
 
 class CheckedHistory(ClientHistory):
-    """The history of a script's clients. `check(trace)` judges a trace that contains only their operations."""
+    """The history of a script's clients.
+
+    `check(trace)` judges a trace that contains only their operations.
+    """
 
     def __init__(self, asked: Clients, check: Callable[[Trace], bool]):
         super().__init__(asked)
-        self.asked, self.check = asked, check
+        self.asked = asked
+        self.check = check
         self._answers: dict[Any, Any] = {}
 
     def answer(self, envelope: Envelope) -> Any:
@@ -105,20 +119,27 @@ class CheckedHistory(ClientHistory):
 
 
 def in_order(value: Any) -> Iterator[tuple[str, int, int]]:
-    """The calls of clients, a tuple for each, in an order that fits what they had `seen`: as ("invoke" or "ok", the
-    number of the client, the number of its call). A call completes as soon as no other has to begin before."""
-    begun, done = [0] * len(value), [0] * len(value)
+    """The calls of clients, a tuple for each, in an order that fits what they had `seen`: as
+    ("invoke" or "ok", the number of the client, the number of its call).
+
+    A call completes as soon as no other has to begin before.
+    """
+    begun = [0] * len(value)
+    done = [0] * len(value)
 
     def later(client: int, number: int) -> bool:
         """Whether there are calls not yet begun that had not seen this one."""
-        return any(call.seen[client] <= number for k, calls in enumerate(value) for call in calls[begun[k] :])
+        return any(
+            call.seen[client] <= number
+            for k, calls in enumerate(value)
+            for call in calls[begun[k] :]
+        )
 
     def may_begin(client: int) -> bool:
         calls = value[client]
-        return (
-            begun[client] == done[client] < len(calls)
-            and all(done[k] >= seen for k, seen in enumerate(calls[begun[client]].seen))
-        )  # fmt: skip
+        return begun[client] == done[client] < len(calls) and all(
+            done[k] >= seen for k, seen in enumerate(calls[begun[client]].seen)
+        )
 
     moved = True
     while moved:

@@ -1,7 +1,7 @@
 """Sending a search to another process: its functions and classes, those of a notebook too.
 
-cloudpickle sends what is defined in `__main__` by value. It cannot do so with messages: their fields are laid out in C
-when the class is made. They are sent as their fields, and made anew.
+cloudpickle sends what is defined in `__main__` by value. It cannot do so with messages: their
+fields are laid out in C when the class is made. They are sent as their fields, and made anew.
 """
 
 from __future__ import annotations
@@ -14,12 +14,29 @@ from typing import Any
 import cloudpickle
 import msgspec
 
-_MADE = frozenset({
-    "__annotations__", "__dict__", "__weakref__", "__module__", "__qualname__", "__slots__", "__match_args__",
-    "__struct_fields__", "__struct_defaults__", "__struct_encode_fields__", "__struct_config__", "__init__", "__doc__",
-    "__annotate__", "__annotate_func__", "__annotations_cache__", "__classcell__", "__static_attributes__",
-    "__firstlineno__",
-})  # fmt: skip
+_MADE = frozenset(
+    {
+        "__annotations__",
+        "__dict__",
+        "__weakref__",
+        "__module__",
+        "__qualname__",
+        "__slots__",
+        "__match_args__",
+        "__struct_fields__",
+        "__struct_defaults__",
+        "__struct_encode_fields__",
+        "__struct_config__",
+        "__init__",
+        "__doc__",
+        "__annotate__",
+        "__annotate_func__",
+        "__annotations_cache__",
+        "__classcell__",
+        "__static_attributes__",
+        "__firstlineno__",
+    }
+)
 
 
 def pack(value: Any) -> bytes:
@@ -41,8 +58,19 @@ class _Packer(cloudpickle.Pickler):
                 for field in msgspec.structs.fields(obj)
                 if field.name not in getattr(obj.__base__, "__struct_fields__", ())
             ]
-            state = {name: value for name, value in vars(obj).items() if name not in _MADE and not _is_slot(value)}
-            made = (obj.__name__, obj.__module__, obj.__qualname__, obj.__doc__, obj.__bases__, fields)
+            state = {
+                name: value
+                for name, value in vars(obj).items()
+                if name not in _MADE and not _is_slot(value)
+            }
+            made = (
+                obj.__name__,
+                obj.__module__,
+                obj.__qualname__,
+                obj.__doc__,
+                obj.__bases__,
+                fields,
+            )
             return _make, made, state, None, None, _fill
         return super().reducer_override(obj)
 
@@ -50,7 +78,11 @@ class _Packer(cloudpickle.Pickler):
 def _goes_by_value(kind: type) -> bool:
     module = kind.__module__
     registered = module in cloudpickle.list_registry_pickle_by_value()
-    return registered or module == "__main__" or getattr(sys.modules.get(module), kind.__name__, None) is not kind
+    return (
+        registered
+        or module == "__main__"
+        or getattr(sys.modules.get(module), kind.__name__, None) is not kind
+    )
 
 
 def _default(field: Any) -> Any:
@@ -63,9 +95,21 @@ def _is_slot(value: Any) -> bool:
     return type(value).__name__ in ("member_descriptor", "getset_descriptor")
 
 
-def _make(name: str, module: str, qualname: str, doc: str | None, bases: tuple[type, ...], fields: list[Any]) -> type:
+def _make(
+    name: str,
+    module: str,
+    qualname: str,
+    doc: str | None,
+    bases: tuple[type, ...],
+    fields: list[Any],
+) -> type:
     """A class of messages with these fields; `_fill` then gives it its methods."""
-    namespace: dict[str, Any] = {"__module__": module, "__qualname__": qualname, "__doc__": doc, "__annotations__": {}}
+    namespace: dict[str, Any] = {
+        "__module__": module,
+        "__qualname__": qualname,
+        "__doc__": doc,
+        "__annotations__": {},
+    }
     for field, kind, *default in fields:
         namespace["__annotations__"][field] = kind
         if default:

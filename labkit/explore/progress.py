@@ -11,10 +11,14 @@ EVERY = 0.4  # seconds between two looks
 
 
 class Progress:
-    """A context manager that shows a progress line. Without a terminal or a notebook, it shows nothing."""
+    """A context manager that shows a progress line.
+
+    Without a terminal or a notebook, it shows nothing.
+    """
 
     def __init__(self, wanted: bool = True):
-        self._wanted, self._last = wanted, 0.0
+        self._wanted = wanted
+        self._last = 0.0
         self._cell: Any = None
         self._live: Any = None
 
@@ -29,13 +33,21 @@ class Progress:
                 from rich.live import Live
 
                 self._live = Live(
-                    console=Console(stderr=True), transient=True, auto_refresh=False,
-                    redirect_stdout=False, redirect_stderr=False,
-                )  # fmt: skip
+                    console=Console(stderr=True),
+                    transient=True,
+                    auto_refresh=False,
+                    redirect_stdout=False,
+                    redirect_stderr=False,
+                )
                 self._live.start()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        at: TracebackType | None,
+    ) -> None:
         if self._live is not None:
             self._live.stop()
         if self._cell is not None:
@@ -43,7 +55,9 @@ class Progress:
 
     def say(self, text: Any, *, now: bool = False) -> None:
         """Show what `text()` says, unless something was shown just before."""
-        if (self._live is None and self._cell is None) or (not now and time.monotonic() - self._last < EVERY):
+        if (self._live is None and self._cell is None) or (
+            not now and time.monotonic() - self._last < EVERY
+        ):
             return
         self._last = time.monotonic()
         if self._live is not None:
@@ -60,7 +74,9 @@ class _Text:
         from html import escape
 
         style = "font:13px system-ui,sans-serif;color:var(--jp-content-font-color2,#666)"
-        html = f'<div role="status" style="{style}">{escape(self._text)}</div>' if self._text else ""
+        html = (
+            f'<div role="status" style="{style}">{escape(self._text)}</div>' if self._text else ""
+        )
         return {"text/plain": self._text, "text/html": html}
 
 

@@ -30,9 +30,12 @@ class _Writer:
 
     def name(self, thing: Any, otherwise: str) -> str:
         """How to call a function or a class. What has no name to import is left to the reader."""
-        module, name = getattr(thing, "__module__", ""), getattr(thing, "__qualname__", "")
+        module = getattr(thing, "__module__", "")
+        name = getattr(thing, "__qualname__", "")
         if isinstance(thing, Rule) and module in sys.modules:
-            name = next((name for name, value in vars(sys.modules[module]).items() if value is thing), "")
+            name = next(
+                (name for name, value in vars(sys.modules[module]).items() if value is thing), ""
+            )
         if not module or not name.isidentifier():  # a lambda, a method, an object that is called
             self.missing.append(otherwise)
             return otherwise
@@ -91,7 +94,9 @@ class _Writer:
         if plan.schedule is not None:
             text = repr(plan.schedule)
             self.imports["labkit.explore"] |= {type(plan.schedule).__name__}
-            self.imports["labkit.explore"] |= {"Choice"} if isinstance(plan.schedule, Schedule) else set()
+            self.imports["labkit.explore"] |= (
+                {"Choice"} if isinstance(plan.schedule, Schedule) else set()
+            )
             lines.append(f"schedule={text}")
         if plan.scripted:
             lines.append("scripted=True")
@@ -103,15 +108,22 @@ class _Writer:
 
 
 def as_test(finding: Finding, part: tuple[str, str] | None = None) -> str:
-    """The smallest run of a finding as a test. It fails as long as the bug is there. part: the names of the lab and of
-    the part that supply the scenario and the properties, if it comes from a lab."""
-    writer, experiment = _Writer(), finding.experiment
+    """The smallest run of a finding as a test.
+
+    It fails as long as the bug is there. part: the names of the lab and of the part that supply the
+    scenario and the properties, if it comes from a lab.
+    """
+    writer = _Writer()
+    experiment = finding.experiment
     make = writer.maker(experiment.make)
     if part is None:
         scenario = writer.scenario(finding.script or experiment.scenario)
-        checks = [writer.check(check, f"property_{n}") for n, check in enumerate(experiment.properties, 1)]
+        checks = [
+            writer.check(check, f"property_{n}") for n, check in enumerate(experiment.properties, 1)
+        ]
     else:
-        scenario, checks = writer.scenario(finding.script) if finding.script else "part.drive", ["*part.checks"]
+        scenario = writer.scenario(finding.script) if finding.script else "part.drive"
+        checks = ["*part.checks"]
         writer.imports["labkit.course"] = {"load"}
     plan = writer.plan(finding.shrunk.plan)
     first = sorted(writer.imports.items(), key=lambda pair: (pair[0] != "functools", pair[0]))
@@ -123,7 +135,12 @@ def as_test(finding: Finding, part: tuple[str, str] | None = None) -> str:
     indented = "\n".join(" " * 8 + line for line in arguments.splitlines())
     lines += ["", "", f"def test_{word}_holds():", f'    """{_quoted(str(finding.violation))}"""']
     lines += [] if part is None else [f"    part = load({part[0]!r}).part({part[1]!r})"]
-    lines += ["    run = rerun(", indented + ",", "    )", "    assert run.violation is None, run.violation"]
+    lines += [
+        "    run = rerun(",
+        indented + ",",
+        "    )",
+        "    assert run.violation is None, run.violation",
+    ]
     if writer.missing:  # pasted into a cell, it is to run at once
         lines += ["", "", 'if __name__ == "__main__":', f"    test_{word}_holds()"]
     return "\n".join(lines) + "\n"

@@ -1,8 +1,9 @@
 """A node's random numbers in an exhaustive search.
 
-A discrete draw (`choice`, `randrange`, `shuffle`) is a branch of the search. A continuous draw (`random`, `uniform`)
-returns an `Interval`, of which only the bounds are known. That suffices for a timer's delay, because the search
-abstracts from time. A node that branches on such a number needs an exact search.
+A discrete draw (`choice`, `randrange`, `shuffle`) is a branch of the search. A continuous draw
+(`random`, `uniform`) returns an `Interval`, of which only the bounds are known. That suffices for a
+timer's delay, because the search abstracts from time. A node that branches on such a number needs
+an exact search.
 """
 
 from __future__ import annotations
@@ -16,11 +17,16 @@ MOST = 64  # ways in which the draws of one step may come out
 
 
 class Unsearchable(Exception):
-    """A node depends on something that the untimed search abstracts away. The text is worded to follow "because"."""
+    """A node depends on something that the untimed search abstracts away.
+
+    The text is worded to follow "because".
+    """
 
 
 class EnumeratedRandom(random.Random):
-    """A generator that replays a given prefix of draws and then draws 0, for enumerating all outcomes."""
+    """A generator that replays a given prefix of draws and then draws 0, for enumerating all
+    outcomes.
+    """
 
     def __init__(self) -> None:
         super().__init__(0)
@@ -69,14 +75,18 @@ class EnumeratedRandom(random.Random):
 
 
 class Interval(float):
-    """An unknown number between `low` and `high`, with interval arithmetic. Branching on it is `Unsearchable`."""
+    """An unknown number between `low` and `high`, with interval arithmetic.
+
+    Branching on it is `Unsearchable`.
+    """
 
     low: float
     high: float
 
     def __new__(cls, low: float, high: float, value: float | None = None) -> Interval:
         between = super().__new__(cls, (low + high) / 2 if value is None else value)
-        between.low, between.high = low, high
+        between.low = low
+        between.high = high
         return between
 
     def __add__(self, other: Any) -> Any:
@@ -103,13 +113,17 @@ class Interval(float):
         return self * (1 / other) if not isinstance(other, Interval) else self._tell()
 
     def __lt__(self, other: Any) -> bool:
-        return True if self.high < low(other) else False if self.low >= high(other) else self._tell()
+        return (
+            True if self.high < low(other) else False if self.low >= high(other) else self._tell()
+        )
 
     def __ge__(self, other: Any) -> bool:
         return not self < other
 
     def __gt__(self, other: Any) -> bool:
-        return True if self.low > high(other) else False if self.high <= low(other) else self._tell()
+        return (
+            True if self.low > high(other) else False if self.high <= low(other) else self._tell()
+        )
 
     def __le__(self, other: Any) -> bool:
         return not self > other

@@ -1,4 +1,6 @@
-"""The results of a search: a `Report`, and the reproducible `Finding` in it if a property was violated."""
+"""The results of a search: a `Report`, and the reproducible `Finding` in it if a property was
+violated.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +27,13 @@ from labkit.explore.shrinking import ShrinkResult
 from labkit.explore.shrinking import shrink as make_smaller
 
 CAUSES = (
-    "Usual causes: the order of a set of strings, time.time() instead of self.now, the random module instead of "
-    "self.random, class attributes (or globals) that outlive a run, and id() or hash() of objects. `labkit doctor "
-    "--determinism FILE` finds the line"
+    "Usual causes: the order of a set of strings, time.time() instead of self.now, the random "
+    "module instead of self.random, class attributes (or globals) that outlive a run, and id() "
+    "or hash() of objects. `labkit doctor --determinism FILE` finds the line"
 )
 LEFT_OVER = (
-    "Does a node modify something outside itself, such as a global dict? All nodes share it, and the change carries "
-    "over to the next run."
+    "Does a node modify something outside itself, such as a global dict? All nodes share it, and "
+    "the change carries over to the next run."
 )
 
 
@@ -39,10 +41,11 @@ LEFT_OVER = (
 class Finding:
     """A counterexample: a run of `experiment` with a `violation` of a property, after shrinking.
 
-    `seed`, `faults`, `schedule` and `script` determine the shrunk run. `replay()` reproduces it, `view()` shows it, and
-    `as_test()` exports it. `original` is the plan of the run that the search found, and `number` its index. before: its
-    steps before shrinking. shrunk: the result of shrinking. differs: how two runs of the same plan differed, if they
-    did. exact: whether an exhaustive search found it, so that it needed no shrinking.
+    `seed`, `faults`, `schedule` and `script` determine the shrunk run. `replay()` reproduces it,
+    `view()` shows it, and `as_test()` exports it. `original` is the plan of the run that the search
+    found, and `number` its index. before: its steps before shrinking. shrunk: the result of
+    shrinking. differs: how two runs of the same plan differed, if they did. exact: whether an
+    exhaustive search found it, so that it needed no shrinking.
     """
 
     experiment: Experiment = field(repr=False)
@@ -52,7 +55,8 @@ class Finding:
     before: int  # steps
     shrunk: ShrinkResult = field(repr=False)
     differs: str = ""  # if two runs of the same plan differed: how
-    exact: bool = False  # whether it comes from a search of everything, the shortest first: nothing is to be shrunk
+    # whether it comes from a search of everything, the shortest first: nothing is to be shrunk
+    exact: bool = False
 
     @property
     def seed(self) -> int:
@@ -71,7 +75,9 @@ class Finding:
 
     @property
     def script(self) -> Script | None:
-        """The clients' requests in the shrunk run, which replace the scenario; None if the scenario is needed."""
+        """The clients' requests in the shrunk run, which replace the scenario; None if the scenario
+        is needed.
+        """
         return self.shrunk.plan.script
 
     @property
@@ -114,7 +120,9 @@ class Finding:
         """Continue shrinking, for at most `runs` more runs and `seconds` of real time."""
         if self.exact:
             return self
-        return shrunk_finding(self.experiment, self.number, self.original, self.before, self.run, runs, seconds)
+        return shrunk_finding(
+            self.experiment, self.number, self.original, self.before, self.run, runs, seconds
+        )
 
     def view(self, **options: Any) -> Any:
         """The replay, stopped at the violation. options: as for `labkit.view.Replay`."""
@@ -141,26 +149,41 @@ class Finding:
         if self.schedule is not None:
             lines.append(f"schedule = {self.schedule}")
         if self.shrunk.plan.scripted:
-            lines.append("scripted = True  # these are all faults, those of the scenario among them")
+            lines.append(
+                "scripted = True  # these are all faults, those of the scenario among them"
+            )
         if self.script is not None:
             lines.append(f"scenario = {self.script}")
         return "\n".join(lines)
 
     def document(self) -> dict[str, Any]:
         """The finding as JSON data, with the shrunk run's trace up to the violation."""
-        violation = {name: getattr(self.violation, name) for name in ("property", "message", "seq", "time", "nodes")}
+        violation = {
+            name: getattr(self.violation, name)
+            for name in ("property", "message", "seq", "time", "nodes")
+        }
         plan = self.shrunk.plan
         return {
-            "number": self.number, "violation": violation, "before": self.before, "steps": self.story,
-            "seed": self.seed, "faults": json.loads(plan.faults.to_json()), "scripted": plan.scripted,
+            "number": self.number,
+            "violation": violation,
+            "before": self.before,
+            "steps": self.story,
+            "seed": self.seed,
+            "faults": json.loads(plan.faults.to_json()),
+            "scripted": plan.scripted,
             "schedule": None if plan.schedule is None else json.loads(plan.schedule.to_json()),
             "script": None if plan.script is None else plan.script.document(),
-            "differs": self.differs, "run": picture(self.run.trace, self.violation),
-        }  # fmt: skip
+            "differs": self.differs,
+            "run": picture(self.run.trace, self.violation),
+        }
 
     def origin(self) -> str:
         """A phrase that identifies the run in which the violation was found."""
-        return "Found by exhaustive search" if self.exact else f"Run {self.number:,} (seed {self.original.seed})"
+        return (
+            "Found by exhaustive search"
+            if self.exact
+            else f"Run {self.number:,} (seed {self.original.seed})"
+        )
 
     def lengths(self) -> str:
         """A phrase with the number of steps before and after shrinking."""
@@ -182,14 +205,17 @@ class Finding:
 
 @dataclass
 class Report:
-    """The verdict of a search. It is true if every property held in every run. That is a proof only for the
-    "exhaustive" strategy, and only within its bounds.
+    """The verdict of a search.
 
-    `outcome` is "holds", "violated", or "unknown" (no run finished, or an exhaustive search was cut short). properties:
-    their names. strategy, why: the strategy and the reason for it. runs, unit: how many runs, states or schedules were
-    checked. seconds: real time. events, coverage: what the runs contained. ended: how many scenarios ended early, by
-    cause. interrupted, stopped: whether and why the search is incomplete. reached: (goal, steps) pairs. finding: the
-    counterexample, if any.
+    It is true if every property held in every run. That is a proof only for the "exhaustive"
+    strategy, and only within its bounds.
+
+    `outcome` is "holds", "violated", or "unknown" (no run finished, or an exhaustive search was cut
+    short). properties: their names. strategy, why: the strategy and the reason for it. runs, unit:
+    how many runs, states or schedules were checked. seconds: real time. events, coverage: what the
+    runs contained. ended: how many scenarios ended early, by cause. interrupted, stopped: whether
+    and why the search is incomplete. reached: (goal, steps) pairs. finding: the counterexample, if
+    any.
     """
 
     outcome: str
@@ -204,8 +230,10 @@ class Report:
     interrupted: bool
     finding: Finding | None = None
     unit: str = "runs"  # or "states", "schedules": what was counted
-    stopped: str = ""  # why the search is incomplete: states that it did not reach, or undecided runs
-    reached: tuple[tuple[str, int], ...] = ()  # the goals that such a search has reached, and in how many steps
+    # why the search is incomplete: states that it did not reach, or undecided runs
+    stopped: str = ""
+    # the goals that such a search has reached, and in how many steps
+    reached: tuple[tuple[str, int], ...] = ()
 
     def __bool__(self) -> bool:
         return self.outcome == HOLDS
@@ -216,10 +244,18 @@ class Report:
         if self.finding is not None:
             return f"Violated: {self.finding.violation.property}"
         if self.outcome == UNKNOWN:
-            seen = f"No violation in {self.runs:,} {self.unit}, but {self.stopped}" if self.runs else self.stopped
+            seen = (
+                f"No violation in {self.runs:,} {self.unit}, but {self.stopped}"
+                if self.runs
+                else self.stopped
+            )
             return f"Unknown: {names}. {seen or 'No run was completed'}"
         if self.strategy == "exhaustive":
-            bound = f" (to the requested depth: {self.stopped.removeprefix('it stopped at ')})" if self.stopped else ""
+            bound = (
+                f" (to the requested depth: {self.stopped.removeprefix('it stopped at ')})"
+                if self.stopped
+                else ""
+            )
             return f"Held in all {self.runs:,} {self.unit}{bound}: {names}"
         so_far = " so far, before the interrupt" if self.interrupted else ""
         return f"Held in {self.runs:,} {self.unit}{so_far}: {names}"
@@ -227,7 +263,10 @@ class Report:
     def effort(self) -> str:
         """What the search did, in words."""
         coverage = self.coverage
-        speed = f"{self.runs:,} {self.unit} in {self.seconds:.1f} s ({self.runs / max(self.seconds, 1e-6):,.0f}/s)"
+        speed = (
+            f"{self.runs:,} {self.unit} in {self.seconds:.1f} s "
+            f"({self.runs / max(self.seconds, 1e-6):,.0f}/s)"
+        )
         if self.strategy == "exhaustive":
             return f"{speed}; {self.events:,} steps"
         faults = ", ".join(f"{times:,} {name}" for name, times in sorted(coverage.faults.items()))
@@ -241,16 +280,21 @@ class Report:
 
     def remarks(self) -> list[str]:
         """Further sentences that qualify the verdict."""
-        remarks = [f"Goal {number}, {name}: reached after {steps} steps." for number, (name, steps)
-                   in enumerate(self.reached, 1)]  # fmt: skip
+        remarks = [
+            f"Goal {number}, {name}: reached after {steps} steps."
+            for number, (name, steps) in enumerate(self.reached, 1)
+        ]
         if self.interrupted:
             remarks.append("The search was interrupted. These are the results so far.")
         for why, times in sorted(self.ended.items()):
             remarks.append(
-                f"In {times:,} runs the scenario ended early, with {why}; those runs were checked up to that point."
+                f"In {times:,} runs the scenario ended early, with {why}; those runs were checked "
+                "up to that point."
             )
         if self.outcome == HOLDS and self.stopped:
-            remarks.append("Nothing deeper was searched: increase depth=, or pass goals= to continue from.")
+            remarks.append(
+                "Nothing deeper was searched: increase depth=, or pass goals= to continue from."
+            )
         if self.outcome == HOLDS and self.strategy != "exhaustive":
             remarks.append("This is not a proof: another run may still violate a property.")
         return remarks
@@ -265,9 +309,22 @@ class Report:
 
     def document(self) -> dict[str, Any]:
         """The report as JSON data."""
-        names = ("outcome", "properties", "strategy", "why", "runs", "seconds", "events", "ended", "interrupted")
+        names = (
+            "outcome",
+            "properties",
+            "strategy",
+            "why",
+            "runs",
+            "seconds",
+            "events",
+            "ended",
+            "interrupted",
+        )
         finding = None if self.finding is None else self.finding.document()
-        return {name: getattr(self, name) for name in names} | {"faults": self.coverage.faults, "finding": finding}
+        return {name: getattr(self, name) for name in names} | {
+            "faults": self.coverage.faults,
+            "finding": finding,
+        }
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
         from labkit.explore.report_view import report_html
@@ -289,19 +346,23 @@ def examine(
     others: Iterable[Plan] = (),
     shrink: Callable[..., ShrinkResult] = make_smaller,
 ) -> Finding:
-    """Reproduce a failing run, check that it is deterministic, and shrink it. `met` is the original run, if it was
-    executed in this process. `others` are plans that may fail in fewer steps."""
+    """Reproduce a failing run, check that it is deterministic, and shrink it.
+
+    `met` is the original run, if it was executed in this process. `others` are plans that may fail
+    in fewer steps.
+    """
     first = experiment.run(plan)
     if first.trace.digest() != digest or first.violation is None:
         second = experiment.run(plan)
         differs = _difference(first.trace, second.trace)
         violated = first if first.violation is not None else second
         if violated.violation is None and met is not None:
-            violated, differs = met, _difference(met.trace, second.trace)
+            violated = met
+            differs = _difference(met.trace, second.trace)
         if violated.violation is None:
             raise LabkitError(
-                f"this code is not deterministic: run {number} (seed {plan.seed}) violated a property, but did not "
-                f"when it was repeated. {differs} {CAUSES}."
+                f"this code is not deterministic: run {number} (seed {plan.seed}) violated a "
+                f"property, but did not when it was repeated. {differs} {CAUSES}."
             )
         before = len(steps(violated.trace, violated.violation))
         shrunk = ShrinkResult(plan, violated, 0, False)
@@ -312,9 +373,16 @@ def examine(
 
 
 def shrunk_finding(
-    experiment: Experiment, number: int, plan: Plan, before: int, first: Run, runs: int, seconds: float,
-    others: Iterable[Plan] = (), shrink: Callable[..., ShrinkResult] = make_smaller,
-) -> Finding:  # fmt: skip
+    experiment: Experiment,
+    number: int,
+    plan: Plan,
+    before: int,
+    first: Run,
+    runs: int,
+    seconds: float,
+    others: Iterable[Plan] = (),
+    shrink: Callable[..., ShrinkResult] = make_smaller,
+) -> Finding:
     shrunk = shrink(experiment, first, runs=runs, seconds=seconds, others=others)
     assert shrunk.run.violation is not None
     return Finding(experiment, number, plan, shrunk.run.violation, before, shrunk)
@@ -325,10 +393,14 @@ def _difference(one: Trace, other: Trace) -> str:
     difference = first_difference(one, other)
     if difference is not None:
         cause = "" if difference.time else f"\n{LEFT_OVER}"
-        return f"This code is not deterministic: two runs with the same seed differ at {difference}.{cause}"
+        return (
+            "This code is not deterministic: two runs with the same seed differ at "
+            f"{difference}.{cause}"
+        )
     return (
-        "This code is not deterministic: the run behaved differently in the worker process that found it. The cause "
-        "may be state that outlives a run, such as a class attribute, or that differs between processes."
+        "This code is not deterministic: the run behaved differently in the worker process that "
+        "found it. The cause may be state that outlives a run, such as a class attribute, or "
+        "that differs between processes."
     )
 
 

@@ -22,7 +22,9 @@ FAULT = ' class="fault"'
 
 def report_html(report: Report) -> str:
     """The report for a notebook."""
-    parts = [f'<div class="said {report.outcome}">{SIGNS[report.outcome]} <strong>{escape(report.headline())}</strong>']
+    parts = [
+        f'<div class="said {report.outcome}">{SIGNS[report.outcome]} <strong>{escape(report.headline())}</strong>'
+    ]
     if report.finding is not None:
         parts.append(f"<div>{escape(_sentence(report.finding))}</div>")
     parts.append("</div>")
@@ -74,9 +76,12 @@ def _evidence(finding: Finding) -> str:
     parts.append(table(step_rows(finding)))
     if finding.ending:
         parts.append(_more(finding.ending))
-    parts.append(f"<details><summary>Watch it happen</summary>{finding.view().fragment()}</details>")
     parts.append(
-        f"<details><summary>Reproduce this run: a pytest test</summary><pre>{escape(finding.as_test())}</pre></details>"
+        f"<details><summary>Watch it happen</summary>{finding.view().fragment()}</details>"
+    )
+    parts.append(
+        "<details><summary>Reproduce this run: a pytest "
+        f"test</summary><pre>{escape(finding.as_test())}</pre></details>"
     )
     return "".join(parts)
 

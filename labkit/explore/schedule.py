@@ -1,7 +1,8 @@
 """Schedules of the exhaustive search: replayable sequences of choices.
 
-A schedule says which message arrives next, which timer fires and which node crashes, but not when. On replay, a message
-arrives at its turn, and a timer fires at its due time, or late if that has passed.
+A schedule says which message arrives next, which timer fires and which node crashes, but not when.
+On replay, a message arrives at its turn, and a timer fires at its due time, or late if that has
+passed.
 """
 
 from __future__ import annotations
@@ -31,12 +32,13 @@ ACTIONS = ("start", "invoke", "deliver", "duplicate", "lose", "timer", "crash", 
 class Choice:
     """One step of a schedule.
 
-    do: "deliver" (a message from `peer` arrives at `node`), "duplicate" (it arrives, and a copy stays in flight),
-    "lose", "timer", "crash", "restart", "invoke" (the client `node` sends its next request to `peer`), or "start",
-    which precedes all others and fixes the node's random draws at its first boot.
-    what: the message as plain data, or the name of the timer's method. draws: the node's random draws in this step.
-    which: the index among equal messages or timers, from 0; for a crash, how many unsynced writes survive.
-    until: crash the node within the step, after ("send", 2), its second send, or ("disk", 1), its first durable write.
+    do: "deliver" (a message from `peer` arrives at `node`), "duplicate" (it arrives, and a copy
+    stays in flight), "lose", "timer", "crash", "restart", "invoke" (the client `node` sends its
+    next request to `peer`), or "start", which precedes all others and fixes the node's random draws
+    at its first boot. what: the message as plain data, or the name of the timer's method. draws:
+    the node's random draws in this step. which: the index among equal messages or timers, from 0;
+    for a crash, how many unsynced writes survive. until: crash the node within the step, after
+    ("send", 2), its second send, or ("disk", 1), its first durable write.
     """
 
     do: str
@@ -49,7 +51,9 @@ class Choice:
 
     def __post_init__(self) -> None:
         if self.do not in ACTIONS:
-            raise LabkitError(f"unknown schedule action {self.do!r}; the actions are {', '.join(ACTIONS)}")
+            raise LabkitError(
+                f"unknown schedule action {self.do!r}; the actions are {', '.join(ACTIONS)}"
+            )
 
     def __repr__(self) -> str:
         parts = [repr(self.do), repr(self.node)]
@@ -60,33 +64,49 @@ class Choice:
 
 
 class Schedule(list[Choice]):
-    """An ordered list of `choices`, which prints as Python source. Raises LabkitError for any other item."""
+    """An ordered list of `choices`, which prints as Python source.
+
+    Raises LabkitError for any other item.
+    """
 
     def __init__(self, choices: Iterable[Choice] = ()):
         super().__init__(choices)
         for choice in self:
             if not isinstance(choice, Choice):
-                raise LabkitError(f"{choice!r} is not a choice: pass a list such as [Choice('crash', 'n1')]")
+                raise LabkitError(
+                    f"{choice!r} is not a choice: pass a list such as [Choice('crash', 'n1')]"
+                )
 
     def __repr__(self) -> str:
-        return f"Schedule([\n{''.join(f'    {choice!r},{chr(10)}' for choice in self)}])" if self else "Schedule()"
+        return (
+            f"Schedule([\n{''.join(f'    {choice!r},{chr(10)}' for choice in self)}])"
+            if self
+            else "Schedule()"
+        )
 
     __str__ = __repr__
 
     def to_json(self) -> str:
         """The schedule as JSON text: a list with an object for each choice."""
-        return json.dumps([{k: v for k, v in vars(choice).items() if v or k in ("do", "node")} for choice in self])
+        return json.dumps(
+            [{k: v for k, v in vars(choice).items() if v or k in ("do", "node")} for choice in self]
+        )
 
     def follow(self, cluster: Cluster, asked: Clients) -> Trace:
-        """Execute the nodes of `cluster` under this schedule and return the trace; the cluster itself does not run.
+        """Execute the nodes of `cluster` under this schedule and return the trace; the cluster
+        itself does not run.
 
-        asked: each client's requests. Raises LabkitError, naming the choice, if the program can no longer make it.
+        asked: each client's requests. Raises LabkitError, naming the choice, if the program can no
+        longer make it.
         """
         arrivals = {event.id: event.time for event in self.trace(cluster, asked).select("deliver")}
-        return _Run(cluster, asked, arrivals).follow(self)  # now it is known when each message is going to arrive
+        # now it is known when each message is going to arrive
+        return _Run(cluster, asked, arrivals).follow(self)
 
     def trace(self, cluster: Cluster, asked: Clients) -> Trace:
-        """Like `follow(cluster, asked)` but twice as fast, because send events do not record their arrival times."""
+        """Like `follow(cluster, asked)` but twice as fast, because send events do not record their
+        arrival times.
+        """
         return _Run(cluster, asked, {}).follow(self)
 
 
@@ -97,18 +117,30 @@ def members(cluster: Cluster) -> list[NodeSpec]:
     found = []
     for id, program in cluster.programs.items():
         edges = cluster.trace.edges
-        reach = None if edges is None else frozenset(other for edge in edges if id in edge for other in edge)
-        peers = tuple(peer for peer in cluster.ids if peer != id and (reach is None or peer in reach))
+        reach = (
+            None
+            if edges is None
+            else frozenset(other for edge in edges if id in edge for other in edge)
+        )
+        peers = tuple(
+            peer for peer in cluster.ids if peer != id and (reach is None or peer in reach)
+        )
         found.append(NodeSpec(id, program, peers, reach, cluster.seed))
     return found
 
 
 class _Run:
-    """Runs all nodes, each in a harness, and records what happens. `arrivals`: when each message is going to arrive."""
+    """Runs all nodes, each in a harness, and records what happens.
+
+    `arrivals`: when each message is going to arrive.
+    """
 
     def __init__(self, cluster: Cluster, asked: Clients, arrivals: dict[int | None, float]):
-        self.asked, self.arrivals = asked, arrivals
-        self.trace = Trace(title=cluster.title, seed=cluster.seed, nodes=cluster.ids, edges=cluster.trace.edges)
+        self.asked = asked
+        self.arrivals = arrivals
+        self.trace = Trace(
+            title=cluster.title, seed=cluster.seed, nodes=cluster.ids, edges=cluster.trace.edges
+        )
         self.trace.drawn = cluster.trace.drawn
         self.loop = VirtualLoop()  # type: ignore[abstract]
         self.draws: list[int] = []  # of this choice, not drawn yet
@@ -116,7 +148,9 @@ class _Run:
         self.messages = 0
         self.invoked = dict.fromkeys(asked, 0)
         self.harnesses = {
-            member.id: Harness(member, asked, self.loop, self.generator, clock=True, record=self.record)
+            member.id: Harness(
+                member, asked, self.loop, self.generator, clock=True, record=self.record
+            )
             for member in members(cluster)
         }
 
@@ -130,7 +164,9 @@ class _Run:
                     try:
                         self.make(choice, self.trace.now + PACE)
                     except _Impossible as why:
-                        raise LabkitError(f"choice {number} of the schedule, {choice}: {why}") from None
+                        raise LabkitError(
+                            f"choice {number} of the schedule, {choice}: {why}"
+                        ) from None
         return self.trace
 
     def make(self, choice: Choice, now: float) -> None:
@@ -155,7 +191,9 @@ class _Run:
             self.at(now)
             harness.crash(choice.which)
         else:
-            same = [which for which, alarm in enumerate(harness.alarms) if alarm.name == choice.what]
+            same = [
+                which for which, alarm in enumerate(harness.alarms) if alarm.name == choice.what
+            ]
             which = _one_of(same, choice.which, "timer")
             self.at(max(now, harness.alarms[which].planned))
             harness.fire(which, choice.until)
@@ -179,7 +217,8 @@ class _Run:
         like = {
             (one.call or 0, one.reply or 0): one
             for one in reversed(self.in_flight)
-            if (one.sender, one.receiver) == (choice.peer, choice.node) and plain(one.message) == choice.what
+            if (one.sender, one.receiver) == (choice.peer, choice.node)
+            and plain(one.message) == choice.what
         }
         one = like[_one_of(sorted(like), choice.which, "message in flight")]
         (id, _, to, message, _, reply), now = one, self.trace.now
@@ -214,7 +253,17 @@ class _Run:
     def send(self, sent: Envelope) -> None:
         self.messages = id = self.messages + 1
         self.in_flight.append(sent._replace(id=id))
-        self.trace.record((self.trace.now, "send", sent.sender, sent.receiver, id, self.arrivals.get(id), sent.message))
+        self.trace.record(
+            (
+                self.trace.now,
+                "send",
+                sent.sender,
+                sent.receiver,
+                id,
+                self.arrivals.get(id),
+                sent.message,
+            )
+        )
 
 
 class _ScriptedRandom(random.Random):

@@ -13,11 +13,14 @@ from labkit.engine.values import plain
 from labkit.errors import LabkitError
 from labkit.message import Message
 
-Clients = Mapping[str, Sequence[tuple[str, Message]]]  # for each client its requests: to which node, and the message
+# for each client its requests: to which node, and the message
+Clients = Mapping[str, Sequence[tuple[str, Message]]]
 
 
 class Request(NamedTuple):
-    """At `time` (virtual seconds) a client sends a message to a node, and waits `timeout` seconds for the answer."""
+    """At `time` (virtual seconds) a client sends a message to a node, and waits `timeout` seconds
+    for the answer.
+    """
 
     time: float
     client: str
@@ -30,16 +33,19 @@ class Request(NamedTuple):
 
 
 class Script:
-    """A scenario as data. Each of the `clients` sends its requests in order, each as soon as it can::
+    """A scenario as data.
+
+    Each of the `clients` sends its requests in order, each as soon as it can::
 
         Script(
             c1=[("n1", Write(key="x", value="1"))],
             c2=[("n1", Read(key="x")), ("n2", Read(key="x"))],
         )
 
-    Requests may also have times: `Script([(0.5, "c1", "n2", Read(key="x"), 1.0)])` is sent at 0.5 s with a timeout of 1
-    s, or later if its client is still waiting for a reply. seconds: the virtual duration of the run; by default it ends
-    with the last reply. Raises LabkitError for a malformed request.
+    Requests may also have times: `Script([(0.5, "c1", "n2", Read(key="x"), 1.0)])` is sent at 0.5 s
+    with a timeout of 1 s, or later if its client is still waiting for a reply. seconds: the virtual
+    duration of the run; by default it ends with the last reply. Raises LabkitError for a malformed
+    request.
     """
 
     def __init__(
@@ -50,7 +56,9 @@ class Script:
     ):
         asked = {**requests, **clients} if isinstance(requests, Mapping) else clients
         timed = () if isinstance(requests, Mapping) else requests
-        untimed = [(0.0, client, *_pair(request), 1.0) for client in asked for request in asked[client]]
+        untimed = [
+            (0.0, client, *_pair(request), 1.0) for client in asked for request in asked[client]
+        ]
         found = [_request(request) for request in (*timed, *untimed)]
         self.requests = tuple(sorted(found, key=lambda request: request.time))
         self.seconds = seconds
@@ -61,9 +69,14 @@ class Script:
 
     def __call__(self, cluster: Cluster) -> None:
         """Drive a cluster."""
-        left, asked = list(self.requests), dict[str, Operation]()
+        left = list(self.requests)
+        asked: dict[str, Operation] = {}
         while cluster.now < self.seconds:
-            busy = {client: operation for client, operation in asked.items() if operation.outcome == "pending"}
+            busy = {
+                client: operation
+                for client, operation in asked.items()
+                if operation.outcome == "pending"
+            }
             place = next((n for n, request in enumerate(left) if request.client not in busy), None)
             if place is not None and left[place].time <= cluster.now:
                 _, client, to, message, timeout = left.pop(place)
@@ -86,8 +99,11 @@ class Script:
 
     @classmethod
     def of(cls, trace: Trace, seconds: float = math.inf) -> Script:
-        """Extract the clients' requests from a trace, or from its first `seconds`. The trace does not record timeouts
-        that did not expire, so those are estimated from the ones that did."""
+        """Extract the clients' requests from a trace, or from its first `seconds`.
+
+        The trace does not record timeouts that did not expire, so those are estimated from the ones
+        that did.
+        """
         ends = {(event.node, event.id): event for event in trace.select("ok", "info")}
         asked = [event for event in trace.select("invoke") if event.time < seconds]
         patience: dict[str | None, float] = {}
@@ -96,16 +112,22 @@ class Script:
             if end is not None and end.kind == "info":
                 patience[event.node] = max(patience.get(event.node, 0.0), end.time - event.time)
             elif end is None:
-                patience[event.node] = max(patience.get(event.node, 1.0), 2 * (trace.now - event.time))
+                patience[event.node] = max(
+                    patience.get(event.node, 1.0), 2 * (trace.now - event.time)
+                )
         return cls(_timed(asked, ends, patience), seconds)
 
     def check(self, nodes: Sequence[str]) -> None:
         """Raises LabkitError if a request's receiver is not among `nodes`, or a client's name is."""
         for _, client, to, message, _ in self.requests:
             if client in nodes:
-                raise LabkitError(f"{client} is a node: give the client a different name, such as 'c1'")
+                raise LabkitError(
+                    f"{client} is a node: give the client a different name, such as 'c1'"
+                )
             if to not in nodes:
-                raise LabkitError(f"{client} asks {to!r} ({message!r}), but the nodes are {', '.join(nodes)}")
+                raise LabkitError(
+                    f"{client} asks {to!r} ({message!r}), but the nodes are {', '.join(nodes)}"
+                )
 
     def __repr__(self) -> str:
         ends = [f"seconds={self.seconds!r}"] if self.seconds < math.inf else []
@@ -116,7 +138,10 @@ class Script:
         return f"Script({', '.join([f'[{chr(10)}{lines}]', *ends])})"
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Script) and (self.requests, self.seconds) == (other.requests, other.seconds)
+        return isinstance(other, Script) and (self.requests, self.seconds) == (
+            other.requests,
+            other.seconds,
+        )
 
     def __hash__(self) -> int:
         return hash(repr(self))
@@ -124,7 +149,10 @@ class Script:
     def document(self) -> dict[str, Any]:
         """The script as JSON data."""
         seconds = self.seconds if self.seconds < math.inf else None
-        return {"requests": [[*r[:3], plain(r.message), r.timeout] for r in self.requests], "seconds": seconds}
+        return {
+            "requests": [[*r[:3], plain(r.message), r.timeout] for r in self.requests],
+            "seconds": seconds,
+        }
 
 
 def _any_over(operations: list[Operation]) -> Callable[[], bool]:
@@ -139,7 +167,9 @@ def _pair(entry: Any) -> tuple[Any, ...]:
 def _request(entry: Any) -> Request:
     try:
         request = Request(*entry)
-        numbers = all(isinstance(n, int | float) and n >= 0 for n in (request.time, request.timeout))
+        numbers = all(
+            isinstance(n, int | float) and n >= 0 for n in (request.time, request.timeout)
+        )
         if not (numbers and isinstance(request.client, str) and isinstance(request.to, str)):
             raise TypeError
         if not isinstance(request.message, Message):

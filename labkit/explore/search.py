@@ -1,5 +1,8 @@
-"""The randomized search. It hands batches of numbered runs to workers until a property is violated or the budget is
-used up. The violation reported is the one with the lowest run number, whatever the number of workers."""
+"""The randomized search.
+
+It hands batches of numbered runs to workers until a property is violated or the budget is used up.
+The violation reported is the one with the lowest run number, whatever the number of workers.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +20,15 @@ SPAN = 0.25  # seconds of work in a chunk
 
 
 class Search:
-    """Makes runs until one violates a property, or `runs` or `seconds` are used up. `total` sums up what they were."""
+    """Makes runs until one violates a property, or `runs` or `seconds` are used up.
+
+    `total` sums up what they were.
+    """
 
     def __init__(self, job: Job, runs: float, seconds: float, progress: Progress):
-        self._job, self._runs, self._progress = job, runs, progress
+        self._job = job
+        self._runs = runs
+        self._progress = progress
         self._begin = time.monotonic()
         self._deadline = self._begin + seconds
         self._next = 0
@@ -37,14 +45,17 @@ class Search:
         Raises LabkitError if the cluster, the scenario or a property turns out to be unusable.
         """
         try:
-            self._take(self._job.work(0, 1, 0.0))  # here, so that what is plainly wrong is told at once
+            # here, so that what is plainly wrong is told at once
+            self._take(self._job.work(0, 1, 0.0))
             if not self._stop() and self._runs > 1 and not self.interrupted:
                 with workers(self._job, count, scheduler) as (many, submit):
                     self._spread(many, submit)
         except KeyboardInterrupt:
             self.interrupted = True
         except BrokenExecutor as error:
-            raise LabkitError(f"a worker process died ({error}): use explore(..., workers=1) to see where") from error
+            raise LabkitError(
+                f"a worker process died ({error}): use explore(..., workers=1) to see where"
+            ) from error
         stop = self._stop()
         if stop is not None and stop.error:
             raise LabkitError(stop.error)
@@ -52,7 +63,9 @@ class Search:
 
     def _spread(self, many: int, submit: Submit) -> None:
         """Keep all workers busy. Two chunks wait for each, so that none is ever idle."""
-        self._next, pending, started = 1, set[Future[Chunk]](), dict[Future[Chunk], int]()
+        self._next = 1
+        pending: set[Future[Chunk]] = set()
+        started: dict[Future[Chunk], int] = {}
         while True:
             while len(pending) < (1 if many == 1 else 2 * many) and self._more():
                 start = self._next
@@ -73,11 +86,13 @@ class Search:
 
     def _so_far(self) -> str:
         """How far the search has come, in words."""
-        seconds, coverage = time.monotonic() - self._begin, self.total.coverage
+        seconds = time.monotonic() - self._begin
+        coverage = self.total.coverage
         return (
-            f"{self.made:,} runs ({self.made / max(seconds, 1e-06):,.0f}/s), {self.total.events:,} events, "
-            f"{sum(coverage.faults.values()):,} faults, {len(coverage.edges):,} kinds of steps, "
-            f"{len(coverage.states):,} node states, {seconds:.0f} s"
+            f"{self.made:,} runs ({self.made / max(seconds, 1e-06):,.0f}/s), "
+            f"{self.total.events:,} events, {sum(coverage.faults.values()):,} faults, "
+            f"{len(coverage.edges):,} kinds of steps, {len(coverage.states):,} node states, "
+            f"{seconds:.0f} s"
         )
 
     def _check_time(self, number: int) -> None:
@@ -86,9 +101,10 @@ class Search:
         late = time.monotonic() - self._deadline
         if late > GRACE:
             raise LabkitError(
-                f"a run has not finished {late:.0f} s after the search's time limit: does the scenario, or a "
-                f"property, loop forever in run {number:,} or one soon after? To see where, interrupt explore(..., "
-                f"seed={self._job.strategy.seed + number}, workers=1)"
+                f"a run has not finished {late:.0f} s after the search's time limit: does the "
+                f"scenario, or a property, loop forever in run {number:,} or one soon after? To "
+                f"see where, interrupt explore(..., seed={self._job.strategy.seed + number}, "
+                "workers=1)"
             )
 
     def _more(self) -> bool:

@@ -1,14 +1,16 @@
 """Shrinking: reduces a failing run to the messages, requests and faults that the violation needs.
 
-A candidate is kept if it violates the same property for the same cause. First the run is converted to data: the
-scenario's faults and requests (`labkit.explore.script`) and the deliveries (`labkit.explore.deliveries`). Then passes
-remove, from coarse to fine: events outside the violation's causal past, faults, whole clients, time intervals, all
-messages of a node or class, single requests and single messages. What remains is compressed in time, and the passes
-repeat until nothing changes. The result is 1-minimal (Zeller and Hildebrandt, TSE 2002). As in Hypothesis, the passes
-that remove most go first (MacIver and Donaldson, "Test-Case Reduction via Test-Case Generation", ECOOP 2020).
+A candidate is kept if it violates the same property for the same cause. First the run is converted
+to data: the scenario's faults and requests (`labkit.explore.script`) and the deliveries
+(`labkit.explore.deliveries`). Then passes remove, from coarse to fine: events outside the
+violation's causal past, faults, whole clients, time intervals, all messages of a node or class,
+single requests and single messages. What remains is compressed in time, and the passes repeat until
+nothing changes. The result is 1-minimal (Zeller and Hildebrandt, TSE 2002). As in Hypothesis, the
+passes that remove most go first (MacIver and Donaldson, "Test-Case Reduction via Test-Case
+Generation", ECOOP 2020).
 
-Liveness is different, because no protocol makes progress without messages. There, a minimal run has an almost perfect
-network: only the messages that the failure needs are lost, duplicated or delayed.
+Liveness is different, because no protocol makes progress without messages. There, a minimal run has
+an almost perfect network: only the messages that the failure needs are lost, duplicated or delayed.
 """
 
 from __future__ import annotations
@@ -26,7 +28,14 @@ from labkit.engine.timetable import Delivery, Timetable
 from labkit.errors import LabkitError
 from labkit.explore.candidates import BudgetExhausted, Candidates, length, minimal, random_subplan
 from labkit.explore.causes import past, steps
-from labkit.explore.deliveries import DeliveryLog, cut, delivered, deviations, simpler_crashes, unasked
+from labkit.explore.deliveries import (
+    DeliveryLog,
+    cut,
+    delivered,
+    deviations,
+    simpler_crashes,
+    unasked,
+)
 from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.explore.script import Script
 
@@ -36,12 +45,16 @@ OTHERS = 400  # runs to begin with, at most
 PATIENCE = 40  # runs in a row that show no shorter violation
 SMALL = 40  # steps: short enough to go on message by message
 JUST_AFTER = 1e-6  # seconds
-OVERRIDDEN = frozenset({"latency", "loss", "burst", "duplicate", "reorder", "bandwidth", "queue", *SCOPE})
+OVERRIDDEN = frozenset(
+    {"latency", "loss", "burst", "duplicate", "reorder", "bandwidth", "queue", *SCOPE}
+)
 
 
 @dataclass
 class ShrinkResult:
-    """The smallest run found, its plan, the number of runs that shrinking took, and whether shrinking finished."""
+    """The smallest run found, its plan, the number of runs that shrinking took, and whether
+    shrinking finished.
+    """
 
     plan: Plan
     run: Run
@@ -50,11 +63,18 @@ class ShrinkResult:
 
 
 def shrink(
-    experiment: Experiment, first: Run, *, runs: int = 3000, seconds: float = 15.0, others: Iterable[Plan] = ()
+    experiment: Experiment,
+    first: Run,
+    *,
+    runs: int = 3000,
+    seconds: float = 15.0,
+    others: Iterable[Plan] = (),
 ) -> ShrinkResult:
-    """Shrink a failing run to a minimal counterexample, within `runs` runs and `seconds` of real time.
+    """Shrink a failing run to a minimal counterexample, within `runs` runs and `seconds` of real
+    time.
 
-    others: more plans of the same search. If one of them fails in fewer steps, shrinking starts from there.
+    others: more plans of the same search. If one of them fails in fewer steps, shrinking starts
+    from there.
     """
     assert first.violation is not None
     search = _Shrinker(experiment, first, runs, seconds)
@@ -74,13 +94,17 @@ class _Shrinker(Candidates):
     def __init__(self, experiment: Experiment, first: Run, runs: int, seconds: float):
         super().__init__(experiment, first, runs, seconds)
         self.begun = first  # the run that was shrunk
-        self.hurried = False  # whether there was no time to look at as many others as there might be
+        # whether there was no time to look at as many others as there might be
+        self.hurried = False
 
     def look_at(self, others: Iterable[Plan], seconds: float) -> None:
         """Begin with one of these runs, if it violates the property in fewer steps, and sooner."""
-        end, failed, begin = time.monotonic() + seconds, 0, self.runs
+        end = time.monotonic() + seconds
+        failed = 0
+        begin = self.runs
         for plan in others:
-            before, size = self.best, length(self.best)
+            before = self.best
+            size = length(self.best)
             enough = failed >= 4 * PATIENCE or size <= SMALL or self.at_end
             if enough or self.runs - begin >= OTHERS:
                 return
@@ -131,7 +155,9 @@ class _Shrinker(Candidates):
         self._end()
 
     def _is_broken_by_silence(self) -> bool:
-        """Whether the property is violated where no message arrives in time: then it asks for progress."""
+        """Whether the property is violated where no message arrives in time: then it asks for
+        progress.
+        """
         silent = self.plan._replace(faults=Faults(), schedule=Timetable(rest=FOREVER))
         try:
             violation = self.experiment.run(silent).violation
@@ -142,14 +168,21 @@ class _Shrinker(Candidates):
     # --- the whole run as data
 
     def _write_down(self) -> None:
-        """Take what the scenario does by itself among the given faults, and what its clients ask into a script."""
-        plan, run = self.plan, self.best
+        """Take what the scenario does by itself among the given faults, and what its clients ask
+        into a script.
+        """
+        plan = self.plan
+        run = self.best
         if plan.script is not None:
             return
-        script = Script.of(run.trace, run.seconds if self.soon is None else min(run.seconds, self.soon))
+        script = Script.of(
+            run.trace, run.seconds if self.soon is None else min(run.seconds, self.soon)
+        )
         given = [fault for fault in plan.faults if fault.time <= run.seconds]
         # What a scenario does at a moment, it does after all that is due then.
-        after = [fault if fault in given else fault.at(fault.time + JUST_AFTER) for fault in run.faults]
+        after = [
+            fault if fault in given else fault.at(fault.time + JUST_AFTER) for fault in run.faults
+        ]
         for faults in (run.faults, after):
             if self.fails(plan._replace(faults=Faults(faults), script=script)):
                 return
@@ -157,10 +190,14 @@ class _Shrinker(Candidates):
             self.fails(plan._replace(faults=Faults(run.faults), scripted=True))
 
     def _search_smaller(self) -> None:
-        """Meet the violation again in a smaller world, and in a smaller one than that, until it is not met any more."""
-        failed, rng = 0, random.Random(f"{self.plan.seed}/smaller")
+        """Meet the violation again in a smaller world, and in a smaller one than that, until it is
+        not met any more.
+        """
+        failed = 0
+        rng = random.Random(f"{self.plan.seed}/smaller")
         while failed < PATIENCE and self.plan.script is not None and not self.at_end:
-            before, size = self.best, length(self.best)
+            before = self.best
+            size = length(self.best)
             if size <= SMALL:
                 break
             failed += 1
@@ -172,44 +209,70 @@ class _Shrinker(Candidates):
                     self.best = before
 
     def _pin(self) -> bool:
-        """Write down when each message arrived, in place of the priorities and the links' troubles. No other message
-        ever arrives."""
+        """Write down when each message arrived, in place of the priorities and the links' troubles.
+
+        No other message ever arrives.
+        """
         schedule = Timetable(delivered(self.best.trace, self.violation), rest=None)
-        return any(self.fails(self.plan._replace(faults=kept, schedule=schedule)) for kept in self._without_links())
+        return any(
+            self.fails(self.plan._replace(faults=kept, schedule=schedule))
+            for kept in self._without_links()
+        )
 
     def _without_links(self) -> tuple[Faults, Faults]:
         """The faults without those of links that a timetable takes the place of; and all of them."""
         faults = self.plan.faults
-        rest = [fault for fault in faults if not (fault.action == "link" and fault.options.keys() <= OVERRIDDEN)]
+        rest = [
+            fault
+            for fault in faults
+            if not (fault.action == "link" and fault.options.keys() <= OVERRIDDEN)
+        ]
         return Faults(rest), faults
 
     def _repair_network(self) -> None:
-        """Let every message arrive soon and in order; if that is no failure, then all but those that were lost or
-        doubled; or else write down whatever the network did."""
+        """Let every message arrive soon and in order; if that is no failure, then all but those
+        that were lost or doubled; or else write down whatever the network did.
+        """
         found = deviations(self.best.trace, STEADY)
         counts = Counter(delivery.message for delivery in found)
-        grave = [delivery for delivery in found if delivery.seconds is None or counts[delivery.message] > 1]
+        grave = [
+            delivery
+            for delivery in found
+            if delivery.seconds is None or counts[delivery.message] > 1
+        ]
         for deviating in ([], grave, found):
             schedule = Timetable(deviating, rest=STEADY)
-            if any(self.fails(self.plan._replace(faults=kept, schedule=schedule)) for kept in self._without_links()):
+            if any(
+                self.fails(self.plan._replace(faults=kept, schedule=schedule))
+                for kept in self._without_links()
+            ):
                 return
 
     def _end(self) -> None:
         """End the run at the violation."""
         script = self.plan.script
         if script is not None and not self.at_end:
-            self.fails(self.plan._replace(script=Script(script.requests, round(self.violation.time + 0.001, 3))))
+            self.fails(
+                self.plan._replace(
+                    script=Script(script.requests, round(self.violation.time + 0.001, 3))
+                )
+            )
 
     def _end_sooner(self) -> None:
-        """End a run sooner that violates a property only at its end: one about progress. Not so soon that it would be
-        violated without any fault, just because nothing can have happened yet."""
+        """End a run sooner that violates a property only at its end: one about progress.
+
+        Not so soon that it would be violated without any fault, just because nothing can have
+        happened yet.
+        """
         plan = self.plan
         if plan.script is None or not self.at_end:
             return
-        low, high = 0.0, plan.script.seconds
+        low = 0.0
+        high = plan.script.seconds
         while high - low > 0.05:
             middle = round((low + high) / 2, 3)
-            shorter, before = plan._replace(script=Script(plan.script.requests, middle)), self.best
+            shorter = plan._replace(script=Script(plan.script.requests, middle))
+            before = self.best
             undisturbed = self.fails(shorter._replace(faults=Faults(), schedule=None))
             self.best = before
             if not undisturbed and self.fails(shorter):
@@ -224,8 +287,9 @@ class _Shrinker(Candidates):
         minimal(list(plan.faults), lambda fewer: self.fails(plan._replace(faults=Faults(fewer))))
 
     def _settle_crashes(self) -> None:
-        """Let a crash that waited for an event occur at its time, or wait for the one event just before it: so that
-        other events may go."""
+        """Let a crash that waited for an event occur at its time, or wait for the one event just
+        before it: so that other events may go.
+        """
         for fault in self.plan.faults:
             if fault.when is None:
                 continue
@@ -235,7 +299,11 @@ class _Shrinker(Candidates):
                 continue
             place = others.index(fault)
             for other in simpler:
-                if self.fails(self.plan._replace(faults=Faults([*others[:place], other, *others[place + 1 :]]))):
+                if self.fails(
+                    self.plan._replace(
+                        faults=Faults([*others[:place], other, *others[place + 1 :]])
+                    )
+                ):
                     break
 
     # --- requests
@@ -243,12 +311,22 @@ class _Shrinker(Candidates):
     def _drop_clients(self) -> None:
         """Leave out a client with all that it asks."""
         script = self.plan.script
-        for client in dict.fromkeys(request.client for request in script.requests) if script else ():
+        for client in (
+            dict.fromkeys(request.client for request in script.requests) if script else ()
+        ):
             assert self.plan.script is not None
-            self._asking([n for n, request in enumerate(self.plan.script.requests) if request.client != client])
+            self._asking(
+                [
+                    n
+                    for n, request in enumerate(self.plan.script.requests)
+                    if request.client != client
+                ]
+            )
 
     def _ask_when_asked(self) -> None:
-        """Write down when clients asked indeed, so that none asks sooner because an earlier request of its is gone."""
+        """Write down when clients asked indeed, so that none asks sooner because an earlier request
+        of its is gone.
+        """
         script = self.plan.script
         if script is None:
             return
@@ -256,20 +334,30 @@ class _Shrinker(Candidates):
         for event in self.best.trace.select("invoke"):
             times.setdefault(str(event.node), []).append(event.time)
         made = {client: iter(moments) for client, moments in times.items()}
-        requests = [r._replace(time=next(made.get(r.client, iter(())), r.time)) for r in script.requests]
+        requests = [
+            r._replace(time=next(made.get(r.client, iter(())), r.time)) for r in script.requests
+        ]
         self.fails(self.plan._replace(script=Script(requests, script.seconds)))
 
     def _drop_requests(self) -> None:
         if self.plan.script is None:
             return
-        plan, recorded = self.plan, DeliveryLog(self.best.trace)
-        minimal(range(len(self.plan.script.requests)), lambda kept: self._asking(kept, plan, recorded))
+        plan = self.plan
+        recorded = DeliveryLog(self.best.trace)
+        minimal(
+            range(len(self.plan.script.requests)), lambda kept: self._asking(kept, plan, recorded)
+        )
 
-    def _asking(self, kept: list[int], plan: Plan | None = None, recorded: DeliveryLog | None = None) -> bool:
+    def _asking(
+        self, kept: list[int], plan: Plan | None = None, recorded: DeliveryLog | None = None
+    ) -> bool:
         """Whether a plan with these requests alone, by their places, still violates the property."""
-        plan, recorded = plan or self.plan, recorded or DeliveryLog(self.best.trace)
+        plan = plan or self.plan
+        recorded = recorded or DeliveryLog(self.best.trace)
         assert plan.script is not None
-        script = Script([plan.script.requests[place] for place in kept], self.soon or plan.script.seconds)
+        script = Script(
+            [plan.script.requests[place] for place in kept], self.soon or plan.script.seconds
+        )
         schedule = plan.schedule
         if isinstance(schedule, Timetable):
             schedule = recorded.without_requests(schedule, unasked(plan.script, kept))
@@ -293,12 +381,17 @@ class _Shrinker(Candidates):
         for aspect in aspects:
             for value in dict.fromkeys(map(aspect, self.plan.schedule.deliveries)):
                 recorded = DeliveryLog(self.best.trace)
-                gone = {seq for seq, (_, delivery) in recorded.arrived.items() if aspect(delivery) == value}
+                gone = {
+                    seq
+                    for seq, (_, delivery) in recorded.arrived.items()
+                    if aspect(delivery) == value
+                }
                 self._without(gone, self.plan, recorded)
 
     def _drop_deliveries(self) -> None:
         self._keep_past()
-        plan, recorded = self.plan, DeliveryLog(self.best.trace)
+        plan = self.plan
+        recorded = DeliveryLog(self.best.trace)
         everything = list(recorded.arrived)
         minimal(everything, lambda kept: self._without(set(everything) - set(kept), plan, recorded))
 
@@ -313,7 +406,9 @@ class _Shrinker(Candidates):
         if isinstance(plan.schedule, Timetable):
             minimal(
                 plan.schedule.deliveries,
-                lambda kept: self.fails(plan._replace(schedule=Timetable(kept, plan.schedule.rest))),
+                lambda kept: self.fails(
+                    plan._replace(schedule=Timetable(kept, plan.schedule.rest))
+                ),
             )
 
     # --- time
@@ -322,27 +417,39 @@ class _Shrinker(Candidates):
         """The same plan, up to soon after the violation."""
         if plan.script is None or self.soon is None:
             return plan
-        return plan._replace(script=Script(plan.script.requests, min(plan.script.seconds, self.soon)))
+        return plan._replace(
+            script=Script(plan.script.requests, min(plan.script.seconds, self.soon))
+        )
 
     def _cut_time(self, coarse: bool = False) -> None:
-        """Leave out stretches of time in which nothing happens that is needed: what arrives then never does, and the
-        faults and requests that follow come sooner."""
-        plan, trace = self._shorter(self.plan), self.best.trace
+        """Leave out stretches of time in which nothing happens that is needed: what arrives then
+        never does, and the faults and requests that follow come sooner.
+        """
+        plan = self._shorter(self.plan)
+        trace = self.best.trace
         times = sorted({0.0, *(event.time for event in steps(trace, self.violation))})
         if coarse:
             times = [self.violation.time * n / 16 for n in range(17)]
         stretches = [(a, b) for a, b in pairwise(times) if b - a > 0.001]
-        minimal(stretches, lambda kept: self.fails(cut(plan, trace, [s for s in stretches if s not in kept])))
+        minimal(
+            stretches,
+            lambda kept: self.fails(cut(plan, trace, [s for s in stretches if s not in kept])),
+        )
 
     def _pull_together(self) -> None:
-        """Let messages take the same time where that is possible, and make faults earlier and weaker."""
-        plan, schedule = self.plan, self.plan.schedule
+        """Let messages take the same time where that is possible, and make faults earlier and
+        weaker.
+        """
+        plan = self.plan
+        schedule = self.plan.schedule
         if isinstance(schedule, Timetable):
             unusual = [d for d in schedule.deliveries if d.seconds != STEADY]
             if unusual and schedule.rest is None:
 
                 def steadied(late: list[Delivery]) -> Plan:
-                    times = [d if d in late else d._replace(seconds=STEADY) for d in schedule.deliveries]
+                    times = [
+                        d if d in late else d._replace(seconds=STEADY) for d in schedule.deliveries
+                    ]
                     return plan._replace(schedule=Timetable(times, None))
 
                 minimal(unusual, lambda late: self.fails(steadied(late)))
@@ -367,14 +474,17 @@ class _Shrinker(Candidates):
                 sooner = round(before + share * (requests[place].time - before), 3)
                 if sooner < requests[place].time - 0.001:
                     requests[place] = requests[place]._replace(time=sooner)
-                    if self.fails(self.plan._replace(script=Script(requests, self.plan.script.seconds))):
+                    if self.fails(
+                        self.plan._replace(script=Script(requests, self.plan.script.seconds))
+                    ):
                         break
 
     def _shorten(self) -> None:
         """Round the times that are left, and halve the long ones."""
         for place in range(len(self.plan.schedule.deliveries)):
             for change in (lambda s: round(s, 2), lambda s: round(s, 3), lambda s: round(s / 2, 3)):
-                plan, schedule = self.plan, self.plan.schedule
+                plan = self.plan
+                schedule = self.plan.schedule
                 assert isinstance(schedule, Timetable)
                 delivery = schedule.deliveries[place]
                 if delivery.seconds in (None, STEADY):

@@ -1,6 +1,9 @@
-"""Search strategies. A strategy maps a run's number to its plan, so any worker can execute any run in any order.
+"""Search strategies.
 
-Run 0 has no faults. Its length and its number of deliveries (`FirstRun`) scale the faults and schedules of the others.
+A strategy maps a run's number to its plan, so any worker can execute any run in any order.
+
+Run 0 has no faults. Its length and its number of deliveries (`FirstRun`) scale the faults and
+schedules of the others.
 """
 
 from __future__ import annotations
@@ -16,7 +19,8 @@ from labkit.engine.timetable import Priorities
 from labkit.errors import LabkitError
 from labkit.explore.experiment import Plan, Run
 
-Choice = bool | Collection[str] | Callable[[int], Any]  # True: any; kinds; or faults(seed) -> Faults
+# True: any; kinds; or faults(seed) -> Faults
+Choice = bool | Collection[str] | Callable[[int], Any]
 
 ALONE = ("crash", "pause", "slow", "clock", "slow-disk")  # faults that a single node can have
 POINTS = ("send", "deliver", "write", "timer")  # events that may trigger a crash
@@ -33,18 +37,28 @@ class FirstRun(NamedTuple):
 
     @classmethod
     def of(cls, run: Run) -> FirstRun:
-        channels, deliveries, timers = set(), 0, 0
+        channels = set()
+        deliveries = 0
+        timers = 0
         for event in run.trace.select("deliver", "timer"):
             if event.kind == "timer":
                 timers += 1
             else:
                 deliveries += 1
                 channels.add((event.peer, event.node))
-        return cls(run.trace.nodes, max(run.seconds, 0.01), max(deliveries, 1), max(len(channels), 1), timers)
+        return cls(
+            run.trace.nodes,
+            max(run.seconds, 0.01),
+            max(deliveries, 1),
+            max(len(channels), 1),
+            timers,
+        )
 
 
 class Strategy(NamedTuple):
-    """How runs are chosen: `name` is "random", "pct" or "mixed", with all that it needs as plain data."""
+    """How runs are chosen: `name` is "random", "pct" or "mixed", with all that it needs as plain
+    data.
+    """
 
     name: str
     why: str  # in words, for the report
@@ -71,29 +85,40 @@ def choose(name: str, base: FirstRun, seed: int, faults: Choice, depth: int) -> 
     kinds = () if own else _kinds(faults, base)  # type: ignore[arg-type]
     if not isinstance(depth, int) or depth < 1:
         raise LabkitError(
-            f"depth={depth!r}: the depth of a bug is the number of ordering constraints that it needs, at least 1"
+            f"depth={depth!r}: the depth of a bug is the number of ordering constraints that it "
+            "needs, at least 1"
         )
     bound = f"1/({base.channels} · {base.deliveries}^{depth - 1})"
     guarantee = (
-        f"a bug that needs {depth} ordering constraint{'s' * (depth > 1)} is found in each run with probability at "
-        f"least {bound}: {base.channels} channels, {base.deliveries} deliveries"
+        f"a bug that needs {depth} ordering constraint{'s' * (depth > 1)} is found in each run "
+        f"with probability at least {bound}: {base.channels} channels, {base.deliveries} "
+        "deliveries"
     )
     swarm = "random walks, each with a random subset of faults and its own latencies"
     if name == "auto":
         if base.timers or kinds or own:
             return Strategy(
                 "mixed",
-                f"{swarm}, alternating with priorities (PCT, depth {depth}): timers and faults matter here, and no "
-                "single strategy finds every bug",
-                base, seed, kinds, own, depth,
-            )  # fmt: skip
-        why = f"priorities (PCT): there are no timers and no faults, so only the order of messages matters; {guarantee}"
+                f"{swarm}, alternating with priorities (PCT, depth {depth}): timers and faults "
+                "matter here, and no single strategy finds every bug",
+                base,
+                seed,
+                kinds,
+                own,
+                depth,
+            )
+        why = (
+            "priorities (PCT): there are no timers and no faults, so only the order of messages "
+            f"matters; {guarantee}"
+        )
         return Strategy("pct", why, base, seed, kinds, own, depth)
     if name == "random":
         return Strategy(name, swarm, base, seed, kinds, own, depth)
     if name == "pct":
         return Strategy(name, f"priorities; {guarantee}", base, seed, kinds, own, depth)
-    raise LabkitError(f'unknown strategy {name!r}; the strategies are "auto", "random", "pct" and "exhaustive"')
+    raise LabkitError(
+        f'unknown strategy {name!r}; the strategies are "auto", "random", "pct" and "exhaustive"'
+    )
 
 
 def _kinds(faults: bool | Collection[str], base: FirstRun) -> tuple[str, ...]:
@@ -107,18 +132,27 @@ def _kinds(faults: bool | Collection[str], base: FirstRun) -> tuple[str, ...]:
     for kind in () if isinstance(faults, bool) else faults:
         if kind not in known:
             raise LabkitError(f"unknown kind of fault {kind!r}; the kinds are {', '.join(known)}")
-    return chosen if len(base.nodes) > 1 else tuple(kind for kind in chosen if kind in ALONE or kind in CORRUPTING)
+    return (
+        chosen
+        if len(base.nodes) > 1
+        else tuple(kind for kind in chosen if kind in ALONE or kind in CORRUPTING)
+    )
 
 
 def _swarm(seed: int, rng: random.Random, strategy: Strategy) -> Faults:
-    """A random subset of the kinds of faults, sometimes none at all (Groce and others, "Swarm Testing", ISSTA 2012)."""
+    """A random subset of the kinds of faults, sometimes none at all (Groce and others, "Swarm
+    Testing", ISSTA 2012).
+    """
     if strategy.own is not None:
         return _given(strategy.own, seed)
     if not strategy.kinds or rng.random() < 0.15:
         return Faults()
-    ids, seconds = list(strategy.base.nodes), strategy.base.seconds
+    ids = list(strategy.base.nodes)
+    seconds = strategy.base.seconds
     share = rng.choice((0.15, 0.3, 0.5))
-    kinds = [kind for kind in strategy.kinds if rng.random() < share] or [rng.choice(strategy.kinds)]
+    kinds = [kind for kind in strategy.kinds if rng.random() < share] or [
+        rng.choice(strategy.kinds)
+    ]
     heal_at = round(seconds * rng.uniform(0.3, 0.8), 3) if rng.random() < 0.6 else None
     faults = nemesis(seed, ids, seconds, kinds=kinds, heal_at=heal_at)
     if "crash" in strategy.kinds and rng.random() < 0.5:
@@ -134,9 +168,12 @@ def _given(own: Callable[[int], Any], seed: int) -> Faults:
 
 
 def _crash_point(rng: random.Random, base: FirstRun) -> Faults:
-    """A crash in the middle of something: at a message, a write to the disk or a timer. Then a restart: at once, or
-    later."""
-    id, start = rng.choice(base.nodes), round(base.seconds * rng.choice((0.0, rng.random())), 3)
+    """A crash in the middle of something: at a message, a write to the disk or a timer.
+
+    Then a restart: at once, or later.
+    """
+    id = rng.choice(base.nodes)
+    start = round(base.seconds * rng.choice((0.0, rng.random())), 3)
     count = 1 + int(rng.expovariate(1.0) * rng.choice((1, 5, 20)))
     faults = Faults([Fault(start, "crash", id, when=(rng.choice(POINTS), id, count))])
     if rng.random() < 0.6:
@@ -160,11 +197,18 @@ def _latencies(rng: random.Random) -> Faults:
 
 
 def _by_priorities(seed: int, rng: random.Random, strategy: Strategy) -> Plan:
-    """Priorities for channels, and depth - 1 deliveries at which one falls. How fast messages arrive differs from run
-    to run, so that now timers are slow beside them, now fast."""
+    """Priorities for channels, and depth - 1 deliveries at which one falls.
+
+    How fast messages arrive differs from run to run, so that now timers are slow beside them, now
+    fast.
+    """
     base = strategy.base
     changes = sorted(rng.randint(1, base.deliveries) for _ in range(strategy.depth - 1))
-    step = round(base.seconds / base.deliveries * 10 ** rng.uniform(-2.0, 0.2), 6) if base.timers else 0.001
+    step = (
+        round(base.seconds / base.deliveries * 10 ** rng.uniform(-2.0, 0.2), 6)
+        if base.timers
+        else 0.001
+    )
     faults = _swarm(seed, rng, strategy) if rng.random() < 0.5 else Faults()
     at_once = Faults([Fault(0.0, "link", latency=0.0)])
     return Plan(seed, at_once + faults, Priorities(seed, changes, step))

@@ -1,7 +1,7 @@
 """Executes the runs of a search in this process, in a process pool, or on a Dask cluster.
 
-On Linux the workers are forked, so they inherit a notebook's classes. Elsewhere, and on Dask, the job is serialized
-(`labkit.explore.pickling`).
+On Linux the workers are forked, so they inherit a notebook's classes. Elsewhere, and on Dask, the
+job is serialized (`labkit.explore.pickling`).
 """
 
 from __future__ import annotations
@@ -32,7 +32,9 @@ def cores() -> int:
 
 @contextmanager
 def workers(job: Job, count: int, scheduler: str | None) -> Iterator[tuple[int, Submit]]:
-    """How many workers there are, and a function that gives them the runs from one number to another."""
+    """How many workers there are, and a function that gives them the runs from one number to
+    another.
+    """
     if scheduler is not None:
         with _dask(job, scheduler) as pair:
             yield pair
@@ -66,15 +68,20 @@ def _processes(job: Job, count: int) -> Executor:
     from concurrent.futures import ProcessPoolExecutor
 
     with warnings.catch_warnings():
-        warnings.simplefilter("ignore", DeprecationWarning)  # the kernel has threads; the workers use none of them
+        # the kernel has threads; the workers use none of them
+        warnings.simplefilter("ignore", DeprecationWarning)
         if sys.platform == "linux":
             context: Any = multiprocessing.get_context("fork")
-            pool = ProcessPoolExecutor(count, mp_context=context, initializer=_begin, initargs=(job,))
+            pool = ProcessPoolExecutor(
+                count, mp_context=context, initializer=_begin, initargs=(job,)
+            )
         else:
             from labkit.explore.pickling import pack
 
             context = multiprocessing.get_context("spawn")
-            pool = ProcessPoolExecutor(count, mp_context=context, initializer=_begin_packed, initargs=(pack(job),))
+            pool = ProcessPoolExecutor(
+                count, mp_context=context, initializer=_begin_packed, initargs=(pack(job),)
+            )
         pool.submit(int).result()  # all processes are there now, while nothing else goes on
     return pool
 
@@ -124,10 +131,15 @@ def _dask(job: Job, scheduler: str) -> Iterator[tuple[int, Submit]]:
     try:
         count = sum(client.nthreads().values())
         if not count:
-            raise LabkitError(f"the Dask scheduler at {scheduler} has no workers: start some with `dask worker`")
+            raise LabkitError(
+                f"the Dask scheduler at {scheduler} has no workers: start some with `dask worker`"
+            )
         packed = pack(job)
         pool = client.get_executor(pure=False)
-        yield count, lambda start, stop, seconds: pool.submit(_work_packed, packed, start, stop, seconds)
+        yield (
+            count,
+            lambda start, stop, seconds: pool.submit(_work_packed, packed, start, stop, seconds),
+        )
     finally:
         client.close()
 

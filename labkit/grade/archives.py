@@ -1,4 +1,7 @@
-"""Lists the files of a download, which is a folder, a zip or one file. Nothing is ever extracted to disk."""
+"""Lists the files of a download, which is a folder, a zip or one file.
+
+Nothing is ever extracted to disk.
+"""
 
 import io
 import re
@@ -26,8 +29,11 @@ class UnreadableFile(LabkitError):
 
 @dataclass(frozen=True)
 class File:
-    """A file in a download. path: where it is there. time: when it was modified, in seconds since 1970.
-    read: returns its bytes, and raises `UnreadableFile`."""
+    """A file in a download.
+
+    path: where it is there. time: when it was modified, in seconds since 1970. read: returns its
+    bytes, and raises `UnreadableFile`.
+    """
 
     path: PurePosixPath
     time: float
@@ -38,7 +44,9 @@ def files_in(source: Path) -> list[File]:
     """The files in a folder or a zip, without hidden ones and checkpoints. Raises `LabkitError`."""
     if source.is_dir():
         paths = (
-            path for path in sorted(source.rglob("*")) if path.is_symlink() or not path.is_dir() or _is_empty(path)
+            path
+            for path in sorted(source.rglob("*"))
+            if path.is_symlink() or not path.is_dir() or _is_empty(path)
         )
         found = [on_disk(path, path.relative_to(source).as_posix()) for path in paths]
         return [file for file in found if not _is_litter(file.path)]
@@ -63,7 +71,9 @@ def _read_file(path: Path) -> bytes:
     try:
         status = path.lstat()
         if not stat.S_ISREG(status.st_mode):
-            raise UnreadableFile("the folder is empty" if path.is_dir() and not path.is_symlink() else "it is a link")
+            raise UnreadableFile(
+                "the folder is empty" if path.is_dir() and not path.is_symlink() else "it is a link"
+            )
         _limit(status.st_size)
         return path.read_bytes()
     except OSError as error:
@@ -72,12 +82,17 @@ def _read_file(path: Path) -> bytes:
 
 def _limit(size: int) -> None:
     if size > FILE_LIMIT:
-        raise UnreadableFile(f"the file is larger than {FILE_LIMIT >> 20} MB; its outputs must be cleared")
+        raise UnreadableFile(
+            f"the file is larger than {FILE_LIMIT >> 20} MB; its outputs must be cleared"
+        )
 
 
 def members(archive: Path | io.BytesIO, size: int) -> Iterator[File]:
-    """The files in a zip of `size` bytes. Raises `UnreadableFile` if it is damaged, names a path outside its folder, or
-    expands beyond all reason."""
+    """The files in a zip of `size` bytes.
+
+    Raises `UnreadableFile` if it is damaged, names a path outside its folder, or expands beyond all
+    reason.
+    """
     try:
         opened = zipfile.ZipFile(archive)
     except (zipfile.BadZipFile, OSError, ValueError, NotImplementedError):
@@ -85,25 +100,36 @@ def members(archive: Path | io.BytesIO, size: int) -> Iterator[File]:
     entries = [entry for entry in opened.infolist() if not entry.is_dir()]
     total = sum(entry.file_size for entry in entries)
     if len(entries) > ENTRY_LIMIT or total > FILE_LIMIT + EXPANSION * size:
-        raise UnreadableFile(f"the zip would expand to {len(entries):,} files and {total >> 20:,} MB")
+        raise UnreadableFile(
+            f"the zip would expand to {len(entries):,} files and {total >> 20:,} MB"
+        )
     for entry in entries:
         path = _normalized(_name(entry).replace("\\", "/"))
         if path.is_absolute() or ".." in path.parts or re.match(r"[A-Za-z]:", str(path)):
-            raise UnreadableFile(f"the zip holds the path {str(path)!r:.80}, which leads out of its folder")
+            raise UnreadableFile(
+                f"the zip holds the path {str(path)!r:.80}, which leads out of its folder"
+            )
         if path.parts and not _is_litter(path):
-            yield File(path, time.mktime((*entry.date_time, 0, 0, -1)), partial(_read_member, opened, entry))
+            yield File(
+                path,
+                time.mktime((*entry.date_time, 0, 0, -1)),
+                partial(_read_member, opened, entry),
+            )
 
 
 def _name(entry: zipfile.ZipInfo) -> str:
     """Some programs write UTF-8 without saying so."""
     with suppress(UnicodeError):
-        return entry.filename if entry.flag_bits & 0x800 else entry.filename.encode("cp437").decode()
+        return (
+            entry.filename if entry.flag_bits & 0x800 else entry.filename.encode("cp437").decode()
+        )
     return entry.filename
 
 
 def _read_member(archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> bytes:
     _limit(entry.file_size)
-    if entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):  # Python does not bound the others
+    # Python does not bound the others
+    if entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
         raise UnreadableFile("the zip uses an unusual compression method; extract it by hand")
     try:
         with archive.open(entry) as file:

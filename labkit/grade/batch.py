@@ -27,12 +27,17 @@ class Task:
 
 
 def stale(attempts: Collection[Attempt], seeds: Seeds, runs: int | None) -> list[Task]:
-    """The attempts that have no result for the present lab, labkit and seeds. A full result is never replaced by one
-    with fewer `runs` for the same ones."""
+    """The attempts that have no result for the present lab, labkit and seeds.
+
+    A full result is never replaced by one with fewer `runs` for the same ones.
+    """
 
     @cache
     def keys(lab: str) -> tuple[str, str]:
-        full = f"{lab_version(lab)}, seeds {hashlib.sha256(seeds.secret(lab).encode()).hexdigest()[:8]}"
+        full = (
+            f"{lab_version(lab)}, seeds "
+            f"{hashlib.sha256(seeds.secret(lab).encode()).hexdigest()[:8]}"
+        )
         limits = filter(None, (runs, os.environ.get(RUNS_VARIABLE)))
         return full, ", runs ".join(map(str, (full, *limits)))
 
@@ -44,7 +49,10 @@ def stale(attempts: Collection[Attempt], seeds: Seeds, runs: int | None) -> list
 
 
 def grade_all(book: Gradebook, tasks: Sequence[Task], pool: Pool) -> Iterator[Task]:
-    """Grade the tasks and record their results. Yields each when it is done, here or by another grader."""
+    """Grade the tasks and record their results.
+
+    Yields each when it is done, here or by another grader.
+    """
     waiting = random.sample(tasks, len(tasks))  # so that two graders rarely take the same one
     running: dict[Future[Result], Task] = {}
     while waiting or running:
@@ -53,12 +61,19 @@ def grade_all(book: Gradebook, tasks: Sequence[Task], pool: Pool) -> Iterator[Ta
             if book.latest_key(task.attempt.id) == task.key:
                 yield task
             else:
-                job = Job(task.attempt.submission.lab, book.notebook(task.attempt.id), task.secret, task.runs)
+                job = Job(
+                    task.attempt.submission.lab,
+                    book.notebook(task.attempt.id),
+                    task.secret,
+                    task.runs,
+                )
                 running[pool.submit(job)] = task
         for future in wait(running, return_when=FIRST_COMPLETED).done:
-            task, result = running.pop(future), future.result()
+            task = running.pop(future)
+            result = future.result()
             if result.verdict.status != INFRASTRUCTURE:
                 book.record(task.attempt.id, task.key, result)
             elif book.latest_key(task.attempt.id) != task.key:
-                book.record(task.attempt.id, "", result)  # without a key, it is graded again next time
+                # without a key, it is graded again next time
+                book.record(task.attempt.id, "", result)
             yield task

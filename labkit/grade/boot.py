@@ -1,4 +1,5 @@
-"""The first program in a sandbox: `python boot.py SETTINGS STATEMENT` confines itself, then executes the statement.
+"""The first program in a sandbox: `python boot.py SETTINGS STATEMENT` confines itself, then
+executes the statement.
 
 SETTINGS is a JSON object from `labkit.grade.sandbox.launch`.
 """
@@ -11,7 +12,9 @@ from typing import Any
 
 
 def import_labkit() -> None:
-    """Import labkit by its file, because the folder around it may hold the course and must stay off `sys.path`."""
+    """Import labkit by its file, because the folder around it may hold the course and must stay off
+    `sys.path`.
+    """
     folder = os.path.dirname(os.path.dirname(__file__))
     spec = importlib.util.spec_from_file_location("labkit", os.path.join(folder, "__init__.py"))
     assert spec is not None and spec.loader is not None

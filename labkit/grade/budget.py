@@ -1,4 +1,6 @@
-"""One budget for a whole submission: processor time, real time and memory, the referee's own work included."""
+"""One budget for a whole submission: processor time, real time and memory, the referee's own work
+included.
+"""
 
 import contextlib
 import mmap
@@ -15,8 +17,10 @@ LOOK_EVERY = 0.5  # seconds
 class SubmissionLimits:
     """What a submission may use. Times are in seconds, memory is in bytes."""
 
-    cpu: float = 60.0  # processor time in all: of its processes, and of the referee that judges them
-    wall: float = 600.0  # real time in all: long, because a busy machine must not cost anybody marks
+    # processor time in all: of its processes, and of the referee that judges them
+    cpu: float = 60.0
+    # real time in all: long, because a busy machine must not cost anybody marks
+    wall: float = 600.0
     memory: int = 640 << 20  # for all nodes of a run together, and as much again for the referee
     event_cpu: float = 4.0  # processor time for one event of one node
     event_wall: float = 20.0  # and real time, for one that sleeps
@@ -24,21 +28,30 @@ class SubmissionLimits:
 
 
 class BudgetSpent(BaseException):
-    """The budget is exhausted. It is not an `Exception`, so that the interrupted code does not catch it."""
+    """The budget is exhausted.
+
+    It is not an `Exception`, so that the interrupted code does not catch it.
+    """
 
     def __init__(self, status: str, detail: str):
         super().__init__(detail)
-        self.status, self.detail = status, detail
+        self.status = status
+        self.detail = detail
 
 
 class Budget:
-    """Tracks a submission's resource use against its limits. spent: the CPU seconds of its sandboxed processes.
-    uncharged: those that were used under `separate`."""
+    """Tracks a submission's resource use against its limits.
+
+    spent: the CPU seconds of its sandboxed processes. uncharged: those that were used under
+    `separate`.
+    """
 
     def __init__(self, limits: SubmissionLimits):
         self.limits = limits
         self.spent = 0.0
-        self._began, self._own, self._memory = time.monotonic(), time.process_time(), _resident()
+        self._began = time.monotonic()
+        self._own = time.process_time()
+        self._memory = _resident()
         self._stopped = 0.0
         self.uncharged = 0.0
 
@@ -61,7 +74,9 @@ class Budget:
 
     @contextlib.contextmanager
     def separate(self) -> Iterator["Budget"]:
-        """Enforce a new budget with the same limits in the block, whose time is not charged to this one."""
+        """Enforce a new budget with the same limits in the block, whose time is not charged to this
+        one.
+        """
         other = Budget(self.limits)
         try:
             with other.enforced():
@@ -72,15 +87,23 @@ class Budget:
             self.uncharged += other.cpu
 
     def _look(self, number: int, frame: FrameType | None) -> None:
-        limits, now = self.limits, time.monotonic()
+        limits = self.limits
+        now = time.monotonic()
         if now < self._stopped + 2.0:  # let the block clean up
             return
         if self.cpu > limits.cpu:
-            spent = BudgetSpent("timeout", f"judging it took more than {limits.cpu:g} s of processor time")
+            spent = BudgetSpent(
+                "timeout", f"judging it took more than {limits.cpu:g} s of processor time"
+            )
         elif now - self._began > limits.wall:
-            spent = BudgetSpent("infrastructure error", f"judging it took more than {limits.wall:g} s of real time")
+            spent = BudgetSpent(
+                "infrastructure error", f"judging it took more than {limits.wall:g} s of real time"
+            )
         elif _resident() - self._memory > limits.memory:
-            detail = f"the messages and the states of its nodes took more than {limits.memory >> 20} MB to judge"
+            detail = (
+                f"the messages and the states of its nodes took more than {limits.memory >> 20} "
+                "MB to judge"
+            )
             spent = BudgetSpent("out of memory", detail)
         else:
             return

@@ -1,5 +1,8 @@
-"""Inside the sandbox: runs one boot of one node. The student's class runs on the usual runtime
-(`labkit.engine.process`), but an `Outbox` records the effects of each event for the referee to apply."""
+"""Inside the sandbox: runs one boot of one node.
+
+The student's class runs on the usual runtime (`labkit.engine.process`), but an `Outbox` records the
+effects of each event for the referee to apply.
+"""
 
 import contextlib
 import functools
@@ -30,13 +33,32 @@ from labkit.engine.values import SCALARS
 from labkit.engine.world import Send
 from labkit.errors import LabkitError
 from labkit.grade import wire
-from labkit.grade.program import Code, Printed, compiled, declared_messages, load, load_failure, stop_endless_loops
+from labkit.grade.program import (
+    Code,
+    Printed,
+    compiled,
+    declared_messages,
+    load,
+    load_failure,
+    stop_endless_loops,
+)
 from labkit.message import Message, by_value
 from labkit.node import Node
 
 ABSENT = tuple(
     f"labkit.{name}"
-    for name in ("authoring", "catalog", "check", "course", "explore", "grade", "labs", "protocols", "units", "view")
+    for name in (
+        "authoring",
+        "catalog",
+        "check",
+        "course",
+        "explore",
+        "grade",
+        "labs",
+        "protocols",
+        "units",
+        "view",
+    )
 )
 COLLECT_EVERY = 5_000  # events
 
@@ -50,7 +72,10 @@ class _Absent:
     def find_spec(self, name: str, path: object = None, target: object = None) -> None:
         for absent in ABSENT:
             if name == absent or name.startswith(absent + "."):
-                raise ImportError(f"{absent} is not there when a submission is graded: a solution stands on its own")
+                raise ImportError(
+                    f"{absent} is not there when a submission is graded: a solution stands on its "
+                    "own"
+                )
 
 
 def prepare() -> None:
@@ -62,7 +87,9 @@ def prepare() -> None:
         vars(labkit).pop(absent.partition(".")[2], None)
     sys.meta_path.insert(0, _Absent())  # type: ignore[arg-type]
     course = types.ModuleType("labkit.course")
-    vars(course).update(dict.fromkeys(["check", "defend", "submit", "system_model"], lambda *_, **__: None))
+    vars(course).update(
+        dict.fromkeys(["check", "defend", "submit", "system_model"], lambda *_, **__: None)
+    )
     sys.modules["labkit.course"] = labkit.course = course  # type: ignore[attr-defined]
 
 
@@ -74,7 +101,8 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     lines = _lines(link)
     boot = wire.decode_boot(next(lines))
     sys.stdout = sys.stderr = printed = Printed()
-    random.seed(boot.seed)  # whoever uses this module instead of self.random has at least the same run again
+    # whoever uses this module instead of self.random has at least the same run again
+    random.seed(boot.seed)
     try:
         names = [boot.program] if boot.id else program.nodes
         nodes = load(program, names, compiled(program) if code is None else code)
@@ -85,13 +113,17 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
             link.sendall(wire.encode(load_failure(error, program)) + b"\n")
         return
     if not boot.id:
-        link.sendall(wire.encode(wire.Loaded(True, "", printed.take(), declared_messages())) + b"\n")
+        link.sendall(
+            wire.encode(wire.Loaded(True, "", printed.take(), declared_messages())) + b"\n"
+        )
         return
     seq = -1
 
     @functools.lru_cache(maxsize=4096)
     def ask(digest: str, claim: tuple[str, str] | None) -> Any:
-        link.sendall(wire.encode(wire.Answer(seq, [], question=wire.Question(digest, claim))) + b"\n")
+        link.sendall(
+            wire.encode(wire.Answer(seq, [], question=wire.Question(digest, claim))) + b"\n"
+        )
         return msgspec.json.decode(next(lines))
 
     outbox = Outbox(boot, nodes[0], ask)
@@ -101,7 +133,11 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
             event = wire.decode_event(line)
             seq = event.seq
             outbox.step(event)
-            answer = wire.Answer(seq=event.seq, effects=outbox.effects, printed=printed.take() if printed.text else "")
+            answer = wire.Answer(
+                seq=event.seq,
+                effects=outbox.effects,
+                printed=printed.take() if printed.text else "",
+            )
             link.sendall(wire.encode(answer) + b"\n")
             if (event.seq + 1) % COLLECT_EVERY == 0:
                 gc.collect()
@@ -134,8 +170,11 @@ def _lines(link: socket.socket) -> Iterator[bytes]:
 
 
 class _Classes(wire.Makers):
-    """Finds the classes that the program defines, by name and fields: a lab and an earlier one may both have a Vote.
-    If even their fields are the same, a part of the node gets the one that was written with it."""
+    """Finds the classes that the program defines, by name and fields: a lab and an earlier one may
+    both have a Vote.
+
+    If even their fields are the same, a part of the node gets the one that was written with it.
+    """
 
     def __init__(self) -> None:
         self.parts: Mapping[str, PartProcess] = {}
@@ -151,7 +190,11 @@ class _Classes(wire.Makers):
         key = name, *fields
         if key not in self._messages:
             part, _, plain = name.rpartition(".")
-            named = [found for found in _below(Message) if found.__name__ == plain and not issubclass(found, Segment)]
+            named = [
+                found
+                for found in _below(Message)
+                if found.__name__ == plain and not issubclass(found, Segment)
+            ]
             fitting = [found for found in named if {*found.__struct_fields__} == {*fields}] or named
             if part in self.parts:
                 module = type(self.parts[part].node).__module__
@@ -176,12 +219,20 @@ def _below(kind: type[msgspec.Struct]) -> Iterator[type[msgspec.Struct]]:
 
 
 class Outbox(Network):
-    """A network for one process that records its effects, in order, instead of applying them. `ask` puts a
-    `wire.Question` to the referee."""
+    """A network for one process that records its effects, in order, instead of applying them.
 
-    def __init__(self, boot: wire.Boot, program: type[Node], ask: Callable[[str, tuple[str, str] | None], Any]):
+    `ask` puts a `wire.Question` to the referee.
+    """
+
+    def __init__(
+        self,
+        boot: wire.Boot,
+        program: type[Node],
+        ask: Callable[[str, tuple[str, str] | None], Any],
+    ):
         super().__init__(0, 0.0, VirtualLoop(), None)  # type: ignore[abstract]
-        self.record, self._ask = self._list, ask
+        self.record = self._list
+        self._ask = ask
         self.effects: list[wire.Effect] = []
         self._classes = _Classes()
         self._clock = Clock()
@@ -190,7 +241,8 @@ class Outbox(Network):
         self._lists: dict[str, list[Any]] = {}  # as they were written last
         self._woken = 0
         self._waking: dict[int, tuple[Callable[[Any], Any], Any]] = {}
-        self._timers: dict[int, tuple[int, float]] = {}  # timer id -> the number and due time of its last wake
+        # timer id -> the number and due time of its last wake
+        self._timers: dict[int, tuple[int, float]] = {}
         reach = None if boot.reach is None else frozenset(boot.reach)
         for id in boot.nodes:
             self.add(id, tuple(boot.peers), reach)
@@ -201,7 +253,8 @@ class Outbox(Network):
             loop=self.loop,
             world=self,
             seed=boot.seed,
-            boot=int(boot.seed[:7], 16),  # only numbers its calls; how often it has booted is for its disk to know
+            # only numbers its calls; how often it has booted is for its disk to know
+            boot=int(boot.seed[:7], 16),
             clock=self._clock,
             stored=wire.unpack(boot.stored, self._classes),
             traced=boot.traced,
@@ -211,7 +264,8 @@ class Outbox(Network):
 
     def step(self, event: wire.Event) -> None:
         """Process one event, and leave its effects in `effects`."""
-        self.effects, self.busy = [], True
+        self.effects = []
+        self.busy = True
         self.loop.now = event.now
         if event.clock is not None:
             self._clock.offset, self._clock.rate = event.clock
@@ -221,7 +275,11 @@ class Outbox(Network):
             self._full = event.full
         if event.wake is not None:
             callback, argument = self._waking.pop(event.wake, (_nothing, None))
-            if isinstance(argument, Timer) and argument.due is not None and argument.due < event.now:
+            if (
+                isinstance(argument, Timer)
+                and argument.due is not None
+                and argument.due < event.now
+            ):
                 argument.due = event.now  # the node was paused, or slow
             callback(argument)
         elif event.message is not None:
@@ -233,7 +291,8 @@ class Outbox(Network):
         self.busy = False
 
     def sender(self, process: Any, copies: bool = True) -> Send:
-        machines, src = self.machines, process.id
+        machines = self.machines
+        src = process.id
         reach = machines[src].reach
 
         def send(to: str, message: Any, call: int | None = None, reply: int | None = None) -> None:
@@ -272,17 +331,19 @@ class Outbox(Network):
 
     def open_streams(self) -> None:
         raise LabkitError(
-            "streams (asyncio.open_connection, asyncio.start_server) are not there when a submission is graded: "
-            "send messages with self.send and self.call"
+            "streams (asyncio.open_connection, asyncio.start_server) are not there when a "
+            "submission is graded: send messages with self.send and self.call"
         )
 
     def store(self, process: Any, key: Any, value: Any, deleted: bool) -> None:
         if self._full and not deleted:
             raise disk_full()
         kept = 0
-        if type(key) is str and type(value) is list:  # a log is written as a whole each time that it grows
+        # a log is written as a whole each time that it grows
+        if type(key) is str and type(value) is list:
             kept = sum(takewhile(bool, map(is_, self._lists.get(key, ()), value)))
-            self._lists[key], value = value, value[kept:]
+            self._lists[key] = value
+            value = value[kept:]
         self.effects.append(wire.Store(wire.pack(key), wire.pack(value), deleted, kept))
 
     def sync(self, process: Any) -> None:

@@ -1,4 +1,5 @@
-"""Finds each student's submission in a download from Canvas, Moodle or nbgrader, or in a plain folder.
+"""Finds each student's submission in a download from Canvas, Moodle or nbgrader, or in a plain
+folder.
 
 | layout | path of a file |
 |---|---|
@@ -32,9 +33,25 @@ CANVAS = re.compile(
     r"(?P<prefix>(?:(?P<anonymous_late>LATE_)?anon_(?P<anonymous>\w+?)|(?P<name>.*?)_(?P<late>LATE_)?(?P<id>\d+))_"
     r"(?:(?P<file>\d+)_|(?=(?:text|link)\.html$)))(?P<original>.+)"
 )
-MOODLE = re.compile(r"(?P<prefix>(?P<name>.*)_(?P<id>\d+)_assignsubmission_)[a-z]+(?P<end>_?)(?P<original>.*)")
-COPY = re.compile(r"(?: ?\((\d+)\)|-Copy(\d+)| - Copy| copy(?: (\d+))?)$")  # as browsers, Jupyter and desktops add
-NOT_NOTEBOOKS = (".pdf", ".py", ".html", ".htm", ".docx", ".doc", ".md", ".png", ".jpg", ".pyc", ".toml", ".csv")
+MOODLE = re.compile(
+    r"(?P<prefix>(?P<name>.*)_(?P<id>\d+)_assignsubmission_)[a-z]+(?P<end>_?)(?P<original>.*)"
+)
+# as browsers, Jupyter and desktops add
+COPY = re.compile(r"(?: ?\((\d+)\)|-Copy(\d+)| - Copy| copy(?: (\d+))?)$")
+NOT_NOTEBOOKS = (
+    ".pdf",
+    ".py",
+    ".html",
+    ".htm",
+    ".docx",
+    ".doc",
+    ".md",
+    ".png",
+    ".jpg",
+    ".pyc",
+    ".toml",
+    ".csv",
+)
 STAMP = "timestamp.txt"
 
 Notebook = dict[str, Any]
@@ -42,8 +59,11 @@ Notebook = dict[str, Any]
 
 @dataclass
 class _Candidate:
-    """A file that may be a student's submission. assignment: files with the same one were handed in for the same lab;
-    None if each notebook speaks for itself. lab: the one that the notebook is for."""
+    """A file that may be a student's submission.
+
+    assignment: files with the same one were handed in for the same lab; None if each notebook
+    speaks for itself. lab: the one that the notebook is for.
+    """
 
     submission: Submission
     assignment: str | None
@@ -51,19 +71,34 @@ class _Candidate:
     lab: str = ""
 
 
-def collect(source: Path, course: Course, lab: str | None = None) -> list[tuple[Submission, Notebook]]:
-    """The newest submission of each student for each lab in `source`, with its notebook without outputs.
+def collect(
+    source: Path, course: Course, lab: str | None = None
+) -> list[tuple[Submission, Notebook]]:
+    """The newest submission of each student for each lab in `source`, with its notebook without
+    outputs.
 
-    lab: the lab that they were handed in for; by default the notebooks say. Raises `LabkitError` if there is nothing to
-    grade, the archive is refused, or no notebook names a lab of the course.
+    lab: the lab that they were handed in for; by default the notebooks say. Raises `LabkitError` if
+    there is nothing to grade, the archive is refused, or no notebook names a lab of the course.
     """
     if not source.exists():
-        raise LabkitError(f"{source} does not exist: give the downloaded zip, a folder of submissions, or a notebook")
+        raise LabkitError(
+            f"{source} does not exist: give the downloaded zip, a folder of submissions, or a "
+            "notebook"
+        )
     labs = [one.name for one in course.labs]
-    files = files_in(source) if source.is_dir() or _is_download(source) else _single(source.resolve(), labs)
-    candidates = [opened for file, one in _identified(files, labs) for opened in _opened(file, one, labs)]
+    files = (
+        files_in(source)
+        if source.is_dir() or _is_download(source)
+        else _single(source.resolve(), labs)
+    )
+    candidates = [
+        opened for file, one in _identified(files, labs) for opened in _opened(file, one, labs)
+    ]
     if not candidates:
-        raise LabkitError(f"{source} holds no submissions: give the downloaded zip, or the folder of the notebooks")
+        raise LabkitError(
+            f"{source} holds no submissions: give the downloaded zip, or the folder of the "
+            "notebooks"
+        )
     groups: dict[tuple[str, str, str], list[_Candidate]] = defaultdict(list)
     for one in _with_labs(candidates, labs, lab):
         groups[one.submission.student, one.submission.lms_id, one.submission.lab].append(one)
@@ -71,7 +106,9 @@ def collect(source: Path, course: Course, lab: str | None = None) -> list[tuple[
 
 
 def _is_download(file: Path) -> bool:
-    return file.suffix.lower() == ".zip" and not (CANVAS.fullmatch(file.name) or MOODLE.fullmatch(file.name))
+    return file.suffix.lower() == ".zip" and not (
+        CANVAS.fullmatch(file.name) or MOODLE.fullmatch(file.name)
+    )
 
 
 def _single(file: Path, labs: Sequence[str]) -> list[File]:
@@ -92,7 +129,11 @@ def _stem(name: str) -> str:
 
 
 def _identified(files: list[File], labs: Sequence[str]) -> Iterator[tuple[File, _Candidate]]:
-    stamps = {file.path.parent: _stamp(file) for file in files if file.path.name == STAMP and len(file.path.parts) > 2}
+    stamps = {
+        file.path.parent: _stamp(file)
+        for file in files
+        if file.path.name == STAMP and len(file.path.parts) > 2
+    }
     files = [file for file in files if file.path.name != STAMP]
     skipped = _wrappers([file.path for file in files], labs)
     tops = {file.path.parts[skipped] for file in files}
@@ -106,9 +147,17 @@ def _identified(files: list[File], labs: Sequence[str]) -> Iterator[tuple[File, 
         elif is_canvas and (canvas := CANVAS.fullmatch(top)):
             yield file, _Candidate(_from_canvas(plain, canvas), "")
         elif folder is not None:
-            student, when = folder.parent.name, stamps[folder]
+            student = folder.parent.name
+            when = stamps[folder]
             feedback = f"{student}/{folder.name}/{file.path.stem}.html"
-            found = replace(plain, student=student, layout="nbgrader", feedback=feedback, order=when or 0, time=when)
+            found = replace(
+                plain,
+                student=student,
+                layout="nbgrader",
+                feedback=feedback,
+                order=when or 0,
+                time=when,
+            )
             yield file, _Candidate(found, folder.name)
         else:
             yield file, _Candidate(replace(plain, student=top if below else _stem(top)), None)
@@ -117,35 +166,56 @@ def _identified(files: list[File], labs: Sequence[str]) -> Iterator[tuple[File, 
 def _wrappers(paths: Sequence[PurePosixPath], labs: Sequence[str]) -> int:
     """The number of outer folders that hold the whole class, as when a folder was zipped."""
     depth = 0
-    while paths and all(len(path.parts) > depth + 1 for path in paths) and len({p.parts[depth] for p in paths}) == 1:
+    while (
+        paths
+        and all(len(path.parts) > depth + 1 for path in paths)
+        and len({p.parts[depth] for p in paths}) == 1
+    ):
         inside = {_stem(path.parts[depth + 1]) for path in paths}
         is_class = len(inside) > 2 or all(CANVAS.fullmatch(path.parts[depth + 1]) for path in paths)
-        if not inside.isdisjoint([*labs, "exercises"]) or not (is_class or "submi" in paths[0].parts[depth].lower()):
+        if not inside.isdisjoint([*labs, "exercises"]) or not (
+            is_class or "submi" in paths[0].parts[depth].lower()
+        ):
             break
         depth += 1
     return depth
 
 
 def _from_canvas(plain: Submission, found: re.Match[str]) -> Submission:
-    id, late = found["id"] or found["anonymous"], bool(found["late"] or found["anonymous_late"])
+    id = found["id"] or found["anonymous"]
+    late = bool(found["late"] or found["anonymous_late"])
     feedback = f"{found['prefix']}feedback.html" if found["file"] else ""
     return replace(
-        plain, student=id, name=found["name"] or "", layout="canvas", lms_id=id, feedback=feedback, late=late,
-        order=float(found["file"] or 0), time=None,
-    )  # fmt: skip
+        plain,
+        student=id,
+        name=found["name"] or "",
+        layout="canvas",
+        lms_id=id,
+        feedback=feedback,
+        late=late,
+        order=float(found["file"] or 0),
+        time=None,
+    )
 
 
 def _from_moodle(plain: Submission, found: re.Match[str]) -> Submission:
     feedback = f"{found['prefix']}file{found['end']}/feedback.html"
     return replace(
-        plain, student=found["name"], name=found["name"], layout="moodle", lms_id=found["id"], feedback=feedback
+        plain,
+        student=found["name"],
+        name=found["name"],
+        layout="moodle",
+        lms_id=found["id"],
+        feedback=feedback,
     )
 
 
 def _stamp(file: File) -> float | None:
-    """nbgrader's time of submission, such as `2030-01-30 10:30:47.524219 UTC`."""
+    """Nbgrader's time of submission, such as `2030-01-30 10:30:47.524219 UTC`."""
     with suppress(LabkitError, ValueError):
-        when = datetime.fromisoformat(re.sub(r" +[A-Za-z]+$| +(?=[+-])", "", file.read().decode().strip()))
+        when = datetime.fromisoformat(
+            re.sub(r" +[A-Za-z]+$| +(?=[+-])", "", file.read().decode().strip())
+        )
         return (when if when.tzinfo else when.replace(tzinfo=UTC)).timestamp()
     return None
 
@@ -153,23 +223,35 @@ def _stamp(file: File) -> float | None:
 # -- what is in it?
 
 
-def _opened(file: File, one: _Candidate, labs: Sequence[str], nested: bool = False) -> Iterator[_Candidate]:
-    """The candidate with its notebook or its error. A student's zip yields one for each of its notebooks."""
+def _opened(
+    file: File, one: _Candidate, labs: Sequence[str], nested: bool = False
+) -> Iterator[_Candidate]:
+    """The candidate with its notebook or its error.
+
+    A student's zip yields one for each of its notebooks.
+    """
     suffix = file.path.suffix.lower()
     try:
         if suffix in NOT_NOTEBOOKS and ".ipynb" not in file.path.name:
             raise UnreadableFile("it is not a notebook (.ipynb)")
         data = file.read()
         if suffix == ".zip" and not nested:
-            inside = [member for member in members(io.BytesIO(data), len(data)) if member.path.suffix == ".ipynb"]
+            inside = [
+                member
+                for member in members(io.BytesIO(data), len(data))
+                if member.path.suffix == ".ipynb"
+            ]
             if not inside:
                 raise UnreadableFile("the zip holds no notebook")
             for member in inside:
-                inner = _Candidate(replace(one.submission, file=f"{file.path}/{member.path}"), one.assignment)
+                inner = _Candidate(
+                    replace(one.submission, file=f"{file.path}/{member.path}"), one.assignment
+                )
                 yield from _opened(member, inner, labs, nested=True)
             return
         notebook = read_notebook(data)
-        one.notebook, one.lab = _without_outputs(notebook), lab_of(notebook)
+        one.notebook = _without_outputs(notebook)
+        one.lab = lab_of(notebook)
     except (UnreadableFile, CourseError) as error:
         one.submission.error = str(error)
     one.lab = one.lab or next((lab for lab in labs if _stem(file.path.name) == lab), "")
@@ -180,13 +262,22 @@ def _without_outputs(notebook: Notebook) -> Notebook:
     """The cells' types, roles and sources, and the outputs that hold the code of a defence."""
     kept: list[dict[str, Any]] = []
     for cell in notebook["cells"]:
-        role, kind = cells.role(cell), "code" if cell.get("cell_type") == "code" else "markdown"
-        source = cells.source_of(cell).encode(errors="replace").decode() if kind == "code" or role else ""
+        role = cells.role(cell)
+        kind = "code" if cell.get("cell_type") == "code" else "markdown"
+        source = (
+            cells.source_of(cell).encode(errors="replace").decode()
+            if kind == "code" or role
+            else ""
+        )
         kept.append({"cell_type": kind, "metadata": {"labkit": {"role": role}}, "source": source})
         with suppress(RecursionError):
-            codes = re.findall(r'Defence of [^"<]{1,200}', json.dumps(cell.get("outputs"), ensure_ascii=False))
+            codes = re.findall(
+                r'Defence of [^"<]{1,200}', json.dumps(cell.get("outputs"), ensure_ascii=False)
+            )
             texts = [code.encode(errors="replace").decode() for code in codes[-20:]]
-            kept[-1]["outputs"] = [{"output_type": "display_data", "data": {"text/plain": text}} for text in texts]
+            kept[-1]["outputs"] = [
+                {"output_type": "display_data", "data": {"text/plain": text}} for text in texts
+            ]
     return {"cells": kept}
 
 
@@ -199,13 +290,21 @@ def code_digest(notebook: Notebook) -> str:
 # -- which lab is it for, and which file counts?
 
 
-def _with_labs(candidates: list[_Candidate], labs: Sequence[str], wanted: str | None) -> Iterator[_Candidate]:
-    """The candidates that belong to a lab, with that lab. A notebook for another lab becomes an error, so that a
-    student who uploads last week's file does not replace last week's grade."""
+def _with_labs(
+    candidates: list[_Candidate], labs: Sequence[str], wanted: str | None
+) -> Iterator[_Candidate]:
+    """The candidates that belong to a lab, with that lab.
+
+    A notebook for another lab becomes an error, so that a student who uploads last week's file does
+    not replace last week's grade.
+    """
     votes: dict[str | None, Counter[str]] = defaultdict(Counter)
     for one in candidates:
         votes[one.assignment].update([one.lab] if one.lab in labs else [])
-    usual = {assignment: "".join(lab for lab, _ in count.most_common(1)) for assignment, count in votes.items()}
+    usual = {
+        assignment: "".join(lab for lab, _ in count.most_common(1))
+        for assignment, count in votes.items()
+    }
     is_shared = wanted in usual.values()  # nbgrader's folder holds all assignments
     with_notebook = {one.submission.student for one in candidates if one.lab in labs}
     for one in candidates:
@@ -217,9 +316,14 @@ def _with_labs(candidates: list[_Candidate], labs: Sequence[str], wanted: str | 
                 continue
             lab = one.lab if one.lab in labs else lab
         if not lab:
-            raise LabkitError(f"{one.submission.file} does not say which lab it is for: name the lab with --exercise")
+            raise LabkitError(
+                f"{one.submission.file} does not say which lab it is for: name the lab with "
+                "--exercise"
+            )
         if one.lab not in ("", lab):
-            one.submission.error = one.submission.error or f"it is for the lab {one.lab!r}, not for {lab!r}"
+            one.submission.error = (
+                one.submission.error or f"it is for the lab {one.lab!r}, not for {lab!r}"
+            )
         one.submission.lab = lab
         yield one
 
@@ -228,14 +332,31 @@ def _best(group: list[_Candidate]) -> tuple[Submission, Notebook]:
     """Of one student's files, the newest readable one that names the lab and is not a stub."""
 
     def rank(one: _Candidate) -> tuple[Any, ...]:
-        found, name = one.submission, PurePosixPath(one.submission.file).name
+        found = one.submission
+        name = PurePosixPath(one.submission.file).name
         text = "\n".join(cell["source"] for cell in one.notebook["cells"])
         is_answer = bool(one.lab) and not PLACEHOLDER.search(text)
         copy = COPY.search(name.partition(".ipynb")[0])
         number = 0 if copy is None else int(next(filter(None, copy.groups()), "1"))
-        return not found.error, bool(one.lab), is_answer, ".ipynb" in name, found.order // 1, number, len(text)
+        return (
+            not found.error,
+            bool(one.lab),
+            is_answer,
+            ".ipynb" in name,
+            found.order // 1,
+            number,
+            len(text),
+        )
 
     best = max(group, key=rank)
-    rivals = [one for one in group if one is not best and ".ipynb" in one.submission.file and one.lab in ("", best.lab)]
-    others = [one.submission.file for one in rivals if code_digest(one.notebook) != code_digest(best.notebook)]
+    rivals = [
+        one
+        for one in group
+        if one is not best and ".ipynb" in one.submission.file and one.lab in ("", best.lab)
+    ]
+    others = [
+        one.submission.file
+        for one in rivals
+        if code_digest(one.notebook) != code_digest(best.notebook)
+    ]
     return replace(best.submission, others=others[:10]), best.notebook

@@ -1,5 +1,8 @@
-"""Marks a defence. The referee generates the questions and their answers again, from the traces of strict runs, so a
-submission has no way to report its own mark."""
+"""Marks a defence.
+
+The referee generates the questions and their answers again, from the traces of strict runs, so a
+submission has no way to report its own mark.
+"""
 
 import re
 from collections.abc import Iterator
@@ -21,8 +24,12 @@ CODE = rf"[{LETTERS}]{{1,{NUMBER}}}-[0-9a-f]{{4}}"
 
 
 def find_code(notebook: dict[str, Any], lab: str, word: str) -> str | None:
-    """The last code that the notebook's outputs show for the defence of `lab` with `word`; None if there is none."""
-    pattern = re.compile(rf"Defence of {re.escape(lab)}, {re.escape(normalize_word(word))}: ({CODE})\b")
+    """The last code that the notebook's outputs show for the defence of `lab` with `word`; None if
+    there is none.
+    """
+    pattern = re.compile(
+        rf"Defence of {re.escape(lab)}, {re.escape(normalize_word(word))}: ({CODE})\b"
+    )
     found = [code for text in _output_texts(notebook) for code in pattern.findall(text)]
     return found[-1] if found else None
 
@@ -38,32 +45,46 @@ def _output_texts(notebook: dict[str, Any]) -> Iterator[str]:
                             yield "".join(part for part in text if isinstance(part, str))
 
 
-def mark(exercise: Exercise, program: Program, where: Sandbox, word: str, code: str) -> tuple[int, int]:
-    """Return the number of right answers in `code`, and the number of questions, which is at most five.
+def mark(
+    exercise: Exercise, program: Program, where: Sandbox, word: str, code: str
+) -> tuple[int, int]:
+    """Return the number of right answers in `code`, and the number of questions, which is at most
+    five.
 
-    word: the instructor's word. code: from `find_code`. The program runs in the sandbox `where`, within the exercise's
-    budget, which is enforced with a signal: call this in the main thread.
-    Raises `LabkitError` if the code is malformed or answers other questions, or if the program fails to load, crashes
-    its process or exceeds the budget. Its subclass `SandboxError` is a fault of the machine, not of the submission.
+    word: the instructor's word. code: from `find_code`. The program runs in the sandbox `where`,
+    within the exercise's budget, which is enforced with a signal: call this in the main thread.
+    Raises `LabkitError` if the code is malformed or answers other questions, or if the program
+    fails to load, crashes its process or exceeds the budget. Its subclass `SandboxError` is a fault
+    of the machine, not of the submission.
     """
     if not re.fullmatch(CODE, code):
         raise LabkitError(f"{code!r:.40} is not the code of a defence, such as 'ABCDA-12ef'")
     asked = _questions(exercise, program, where, normalize_word(word))
     letters = code.partition("-")[0]
     options = [dict(zip(LETTERS, one.options, strict=False)) for one in asked]
-    answers = [offered[letter] for offered, letter in zip(options, letters, strict=False) if letter in offered]
+    answers = [
+        offered[letter]
+        for offered, letter in zip(options, letters, strict=False)
+        if letter in offered
+    ]
     if len(answers) != len(asked) or answer_code(asked, answers) != code:
         raise LabkitError(
-            f"the code {code} answers other questions than this program gets for this word: the program was changed "
-            "after the defence, it is not deterministic, or the code is from another notebook"
+            f"the code {code} answers other questions than this program gets for this word: the "
+            "program was changed after the defence, it is not deterministic, or the code is from "
+            "another notebook"
         )
     return sum(one.answer == answer for one, answer in zip(asked, answers, strict=True)), len(asked)
 
 
-def _questions(exercise: Exercise, program: Program, where: Sandbox, word: str) -> list[DefenceQuestion]:
+def _questions(
+    exercise: Exercise, program: Program, where: Sandbox, word: str
+) -> list[DefenceQuestion]:
     budget = Budget(SubmissionLimits(cpu=exercise.budget))
     try:
-        with budget.enforced(), Child(program.cells, exercise.nodes, where, budget, program.given) as child:
+        with (
+            budget.enforced(),
+            Child(program.cells, exercise.nodes, where, budget, program.given) as child,
+        ):
             child.load()
             asked = list(islice(questions(exercise, builder(child), word), NUMBER))
             if child.error is not None:  # the run may have continued after a process failed

@@ -1,4 +1,7 @@
-"""Runs a lab's given nodes, such as the servers behind a balancer. They are trusted, so they run in the referee."""
+"""Runs a lab's given nodes, such as the servers behind a balancer.
+
+They are trusted, so they run in the referee.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,8 @@ def defined(cells: Cells) -> dict[str, Any]:
             if isinstance(kind, type) and kind.__module__ == "given":
                 if issubclass(kind, Message):
                     is_flat[kind]  # looks them up
-                kind.__module__ = "__main__"  # as in the notebook: a test for learners says where its names are from
+                # as in the notebook: a test for learners says where its names are from
+                kind.__module__ = "__main__"
     finally:
         del sys.modules["given"]
     return vars(module)
@@ -42,24 +46,47 @@ def defined(cells: Cells) -> dict[str, Any]:
 def programs(cells: Sequence[tuple[str, str]], names: Sequence[str]) -> dict[str, type[Node]]:
     """The classes of nodes among these names that the given cells define."""
     found = {name: defined(tuple(cells)).get(name) for name in names} if names else {}
-    return {name: kind for name, kind in found.items() if isinstance(kind, type) and issubclass(kind, Node)}
+    return {
+        name: kind
+        for name, kind in found.items()
+        if isinstance(kind, type) and issubclass(kind, Node)
+    }
 
 
 class GivenProcess(Process):
-    """One boot of a given node. Whatever a student's node sends it becomes a message of the course's own classes."""
+    """One boot of a given node.
+
+    Whatever a student's node sends it becomes a message of the course's own classes.
+    """
 
     def __init__(
-        self, cells: Sequence[tuple[str, str]], refuse: Callable[[str], Exception], cluster: Cluster,
-        machine: Machine, seed: str,
-    ):  # fmt: skip
-        self._names, self._refuse = defined(tuple(cells)), refuse
+        self,
+        cells: Sequence[tuple[str, str]],
+        refuse: Callable[[str], Exception],
+        cluster: Cluster,
+        machine: Machine,
+        seed: str,
+    ):
+        self._names = defined(tuple(cells))
+        self._refuse = refuse
         super().__init__(
-            cluster.programs[machine.id], machine.id, machine.peers, loop=cluster.loop, world=cluster.network,
-            seed=seed, boot=machine.boots, clock=machine.clock, stored=machine.store.durable,
-            traced=cluster.network.traced, broken=machine.store.broken, identity=machine.identity,
-        )  # fmt: skip
+            cluster.programs[machine.id],
+            machine.id,
+            machine.peers,
+            loop=cluster.loop,
+            world=cluster.network,
+            seed=seed,
+            boot=machine.boots,
+            clock=machine.clock,
+            stored=machine.store.durable,
+            traced=cluster.network.traced,
+            broken=machine.store.broken,
+            identity=machine.identity,
+        )
 
-    def deliver(self, message: Any, sender: str | None, call: int | None = None, reply: int | None = None) -> None:
+    def deliver(
+        self, message: Any, sender: str | None, call: int | None = None, reply: int | None = None
+    ) -> None:
         if sender is not None:
             try:
                 message = own(message, self._names)
@@ -71,7 +98,10 @@ class GivenProcess(Process):
 
 
 def own(message: Any, names: dict[str, Any]) -> Any:
-    """Convert a message to the class of the same name in `names`, if any. Raises `msgspec.ValidationError`."""
+    """Convert a message to the class of the same name in `names`, if any.
+
+    Raises `msgspec.ValidationError`.
+    """
     kind = type(message)
     part, _, plain = kind.__name__.rpartition(".")
     ours: Any = names.get(plain)

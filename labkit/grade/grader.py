@@ -46,7 +46,7 @@ class Outcome:
 
 @functools.cache
 def labkit_version() -> str:
-    """labkit's version number with a digest of its Python files, so that every change counts."""
+    """Labkit's version number with a digest of its Python files, so that every change counts."""
     digest = hashlib.sha256()
     for file in (file for name, file in sorted(library_files().items()) if name.endswith(".py")):
         digest.update(file.read_bytes().replace(b"\r\n", b"\n"))
@@ -61,61 +61,110 @@ def lab_version(lab: str) -> str:
 def lowered_runs(runs: int | None) -> str:
     """A warning if `--seeds` or the environment limits the runs; otherwise ""."""
     variable = os.environ.get(RUNS_VARIABLE)
-    causes = [f"--seeds {runs}"] * (runs is not None) + [f"{RUNS_VARIABLE}={variable}"] * bool(variable)
-    return f"the runs were limited by {' and '.join(causes)}, so this grade is provisional" if causes else ""
+    causes = [f"--seeds {runs}"] * (runs is not None) + [f"{RUNS_VARIABLE}={variable}"] * bool(
+        variable
+    )
+    return (
+        f"the runs were limited by {' and '.join(causes)}, so this grade is provisional"
+        if causes
+        else ""
+    )
 
 
 def earlier_answers(lab: Lab) -> list[tuple[str, str]]:
-    """The course's answers to the labs that this one builds on, as cells. Raises `CourseError` if one is missing."""
+    """The course's answers to the labs that this one builds on, as cells.
+
+    Raises `CourseError` if one is missing.
+    """
     found = []
     for earlier in current_course().prerequisites(lab):
         if not earlier.solved.is_file():
             raise CourseError(
-                f"{earlier.solved} is missing, and {lab.name} is graded on the course's answer to {earlier.name}. "
-                "Grade in the instructor's copy of the course, or name it with --course."
+                f"{earlier.solved} is missing, and {lab.name} is graded on the course's answer to "
+                f"{earlier.name}. Grade in the instructor's copy of the course, or name it with "
+                "--course."
             )
         found.append((f"{EARLIER}{earlier.name}", reference_source(earlier)))
     return found
 
 
 def graded_program(exercise: Exercise, notebook: dict[str, object]) -> Program:
-    """The program in a saved notebook, after the course's answers to earlier labs. Raises `CourseError`."""
+    """The program in a saved notebook, after the course's answers to earlier labs.
+
+    Raises `CourseError`.
+    """
     lab = current_course().lab(exercise.name)
-    program, earlier = saved_program(lab, exercise.nodes, notebook), earlier_answers(lab)
+    program = saved_program(lab, exercise.nodes, notebook)
+    earlier = earlier_answers(lab)
     program.cells[:0] = earlier
     program.given += [name for name, _ in earlier]
     return program
 
 
 def grade(job: Job, where: Sandbox, limits: SubmissionLimits | None = None) -> Result:
-    """Grade a submission. Its errors and those of the lab become a status; those of the machine are raised."""
+    """Grade a submission.
+
+    Its errors and those of the lab become a status; those of the machine are raised.
+    """
     began = time.monotonic()
     try:
         exercise = load(job.lab) if job.runs is None else load(job.lab).limited(job.runs)
         program = graded_program(exercise, job.notebook)
     except CourseError as error:
         return Result(Verdict(status="lab error", message=str(error).rstrip(".")))
-    outcome = _without_running(exercise, program) or run(exercise, program, where, job.secret, limits)
+    outcome = _without_running(exercise, program) or run(
+        exercise, program, where, job.secret, limits
+    )
     result = outcome.result
-    unreached = [PartGrade(part.name, part.title, 0, part.points, False, "not reached") for part in exercise.parts]
-    missing = [f"the notebook does not define {name}" for name in program.missing if result is not None]
+    unreached = [
+        PartGrade(part.name, part.title, 0, part.points, False, "not reached")
+        for part in exercise.parts
+    ]
+    missing = [
+        f"the notebook does not define {name}" for name in program.missing if result is not None
+    ]
     verdict = Verdict(
-        status=outcome.status, message=outcome.message, max=exercise.max,
+        status=outcome.status,
+        message=outcome.message,
+        max=exercise.max,
         score=None if outcome.status in UNSCORED else 0.0 if result is None else result.score,
-        notes=[*filter(None, [lowered_runs(job.runs)]), *missing, *program.objections, *program.notes, *outcome.notes],
+        notes=[
+            *filter(None, [lowered_runs(job.runs)]),
+            *missing,
+            *program.objections,
+            *program.notes,
+            *outcome.notes,
+        ],
         ambiguous=program.ambiguous or bool(program.objections),
         ran=result is not None,
         parts=unreached if result is None else [_part_grade(part) for part in result.parts],
-        events=outcome.events, seconds=round(time.monotonic() - began, 3), cpu=round(outcome.cpu, 3),
-        sandbox=where.name, secret=job.secret, seeds=list(outcome.seeds), strict_runs=outcome.strict_runs,
-        search_runs=outcome.search_runs, provisional=bool(lowered_runs(job.runs)), version=lab_version(job.lab),
-    )  # fmt: skip
-    code = [(name, source[:SOURCE_LIMIT]) for name, source in program.cells if name not in program.given]
-    failures = {part.name: _counterexample(part.failure) for part in (result.parts if result else ()) if part.failure}
+        events=outcome.events,
+        seconds=round(time.monotonic() - began, 3),
+        cpu=round(outcome.cpu, 3),
+        sandbox=where.name,
+        secret=job.secret,
+        seeds=list(outcome.seeds),
+        strict_runs=outcome.strict_runs,
+        search_runs=outcome.search_runs,
+        provisional=bool(lowered_runs(job.runs)),
+        version=lab_version(job.lab),
+    )
+    code = [
+        (name, source[:SOURCE_LIMIT]) for name, source in program.cells if name not in program.given
+    ]
+    failures = {
+        part.name: _counterexample(part.failure)
+        for part in (result.parts if result else ())
+        if part.failure
+    }
     evidence = Evidence(
-        title=exercise.title, code=code, counterexamples=failures, slip=result.slip if result else "",
-        traceback=outcome.traceback, printed=list(outcome.printed),
-    )  # fmt: skip
+        title=exercise.title,
+        code=code,
+        counterexamples=failures,
+        slip=result.slip if result else "",
+        traceback=outcome.traceback,
+        printed=list(outcome.printed),
+    )
     return Result(verdict, evidence, similarity.tokens(source for _, source in code))
 
 
@@ -131,19 +180,36 @@ def _without_running(exercise: Exercise, program: Program) -> Outcome | None:
 def _part_grade(part: PartResult) -> PartGrade:
     points = None if part.status in UNSCORED else part.points
     return PartGrade(
-        part.name, part.title, points, part.max, part.passed, part.message, part.seed, part.status, part.cause
+        part.name,
+        part.title,
+        points,
+        part.max,
+        part.passed,
+        part.message,
+        part.seed,
+        part.status,
+        part.cause,
     )
 
 
 def _counterexample(failure: Failure) -> Counterexample:
     document = json.dumps(failure.document, separators=(",", ":"))
-    return Counterexample(failure.property, failure.statement, failure.message, failure.hint, failure.test, document)
+    return Counterexample(
+        failure.property, failure.statement, failure.message, failure.hint, failure.test, document
+    )
 
 
 def run(
-    exercise: Exercise, program: Program, where: Sandbox, secret: str, limits: SubmissionLimits | None = None
+    exercise: Exercise,
+    program: Program,
+    where: Sandbox,
+    secret: str,
+    limits: SubmissionLimits | None = None,
 ) -> Outcome:
-    """Judge the program in the sandbox, in bounded time and memory. Points earned before a limit is hit are kept."""
+    """Judge the program in the sandbox, in bounded time and memory.
+
+    Points earned before a limit is hit are kept.
+    """
     budget = Budget(limits or SubmissionLimits(cpu=exercise.budget))
     try:
         with budget.enforced(), Referee(exercise, program, where, secret, budget) as referee:
@@ -177,17 +243,24 @@ def _broken_given_code(program: Program, where: Sandbox) -> Outcome | None:
         with Child(given, (), where, given=program.given) as child:
             child.load()
     except LoadError as error:
-        return Outcome("lab error", f"the lab's given code does not run: {error}", traceback=error.traceback)
+        return Outcome(
+            "lab error", f"the lab's given code does not run: {error}", traceback=error.traceback
+        )
     return None
 
 
 def _summary(referee: Referee) -> tuple[str, str]:
-    """The status and the message of a grade. A part without a score decides the status, or else the first problem."""
+    """The status and the message of a grade.
+
+    A part without a score decides the status, or else the first problem.
+    """
     results = referee.results
     failed = [part.title for part in results if not (part.passed or part.status)]
     told = [f"{len(failed)} of {len(results)} parts fail: {'; '.join(failed)}"] * bool(failed)
     told += [f"the part {part.name!r} was skipped" for part in results if part.status == "skipped"]
-    unscored = [problem for status in UNSCORED for problem in referee.problems if problem[0] == status]
+    unscored = [
+        problem for status in UNSCORED for problem in referee.problems if problem[0] == status
+    ]
     if referee.problems:
         status, reason = (unscored or referee.problems)[0]
         return status, "; ".join([reason, *told])

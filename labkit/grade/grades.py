@@ -5,7 +5,8 @@ from typing import Any
 import msgspec
 
 INFRASTRUCTURE = "infrastructure error"
-UNSCORED = (INFRASTRUCTURE, "lab error", "undecided", "unreadable", "missing", "pending")  # statuses without a score
+# statuses without a score
+UNSCORED = (INFRASTRUCTURE, "lab error", "undecided", "unreadable", "missing", "pending")
 STATUSES = ("ok", "wrong", "timeout", "out of memory", "crashed", "tampered", *UNSCORED)
 
 
@@ -17,7 +18,8 @@ class Submission(msgspec.Struct, kw_only=True):
     file: str  # its path in the download
     name: str = ""  # the student's
     layout: str = "plain"  # of the download: "canvas", "moodle", "nbgrader" or "plain"
-    lms_id: str = ""  # Canvas's user id, or Moodle's participant id, which differs between assignments
+    # Canvas's user id, or Moodle's participant id, which differs between assignments
+    lms_id: str = ""
     feedback: str = ""  # the path that the LMS expects for the feedback page
     order: float = 0.0  # a later submission in the same layout has a higher one
     time: float | None = None  # of handing in, in seconds since 1970, if the download says
@@ -41,19 +43,24 @@ class PartGrade(msgspec.Struct):
 
 
 class Verdict(msgspec.Struct, kw_only=True):
-    """The autograder's result for one submission. `status` says how grading went, `score` what the answer earns."""
+    """The autograder's result for one submission.
+
+    `status` says how grading went, `score` what the answer earns.
+    """
 
     status: str
     message: str = ""
     score: float | None = None
     max: float = 0.0
     notes: list[str] = []
-    ambiguous: bool = False  # whether the notebook may hold a better answer than the one that was graded
+    # whether the notebook may hold a better answer than the one that was graded
+    ambiguous: bool = False
     ran: bool = False  # whether its cells ran, so that the parts could be judged
     parts: list[PartGrade] = []
     events: int = 0
     seconds: float = 0.0
-    cpu: float = 0.0  # seconds of processor time, without the start of the sandbox, which all submissions share
+    # seconds of processor time, without the start of the sandbox, which all submissions share
+    cpu: float = 0.0
     sandbox: str = ""
     secret: str = ""  # from which all seeds of the lab are derived
     seeds: list[int] = []  # drawn for its strict runs
@@ -86,7 +93,10 @@ class Evidence(msgspec.Struct, kw_only=True):
 
 
 class Result(msgspec.Struct):
-    """All that grading a submission yields. tokens: its code in the form in which programs are compared."""
+    """All that grading a submission yields.
+
+    tokens: its code in the form in which programs are compared.
+    """
 
     verdict: Verdict
     evidence: Evidence = msgspec.field(default_factory=Evidence)
@@ -96,7 +106,8 @@ class Result(msgspec.Struct):
 class Job(msgspec.Struct):
     """What a worker needs to grade a submission, besides the course.
 
-    notebook: its JSON data. secret: the lab's. runs: the most runs for each part; None for as many as the lab asks for.
+    notebook: its JSON data. secret: the lab's. runs: the most runs for each part; None for as many
+    as the lab asks for.
     """
 
     lab: str

@@ -1,5 +1,8 @@
-"""Renders a student's feedback page and the instructor's `class.html`. Both are self-contained: all text from
-submissions is escaped, the security policy forbids network access, and replays run in sandboxed frames."""
+"""Renders a student's feedback page and the instructor's `class.html`.
+
+Both are self-contained: all text from submissions is escaped, the security policy forbids network
+access, and replays run in sandboxed frames.
+"""
 
 import functools
 import hashlib
@@ -22,19 +25,40 @@ from labkit.grade.marks import Mark
 from labkit.grade.similarity import Similarity
 
 TEMPLATES = Path(__file__).with_name("templates")
-FAILURES, PAIRS, COMPARED = 3, 40, 10  # for each lab: the failures with a replay, the pairs, and those with their code
+# for each lab: the failures with a replay, the pairs, and those with their code
+FAILURES = 3
+PAIRS = 40
+COMPARED = 10
 BINS = 10
 KEPT = "The points that you earned in other parts count."
 STAFF = "The teaching staff will look at it."
 EXPLANATIONS = {
     "ok": ("All parts pass", "No run violated a rule."),
     "wrong": ("Some parts fail", "Each failing part below says what went wrong."),
-    "timeout": ("Time limit exceeded", f"Your code was stopped. Look for a loop that never waits. {KEPT}"),
-    "out of memory": ("Memory limit exceeded", f"Look for state or messages that grow in every step. {KEPT}"),
-    "crashed": ("Your code ended its process", f"A node must not call os._exit or crash the interpreter. {KEPT}"),
-    "tampered": ("Your code interfered with the grader", f"It sent the grader data that no node can send. {STAFF}"),
-    "unreadable": ("No answer could be read", "Run submit(…) in your notebook, and hand in the file that it names."),
-    "undecided": ("No score yet", f"The checks could not decide a part; that is not a mistake of yours. {STAFF}"),
+    "timeout": (
+        "Time limit exceeded",
+        f"Your code was stopped. Look for a loop that never waits. {KEPT}",
+    ),
+    "out of memory": (
+        "Memory limit exceeded",
+        f"Look for state or messages that grow in every step. {KEPT}",
+    ),
+    "crashed": (
+        "Your code ended its process",
+        f"A node must not call os._exit or crash the interpreter. {KEPT}",
+    ),
+    "tampered": (
+        "Your code interfered with the grader",
+        f"It sent the grader data that no node can send. {STAFF}",
+    ),
+    "unreadable": (
+        "No answer could be read",
+        "Run submit(…) in your notebook, and hand in the file that it names.",
+    ),
+    "undecided": (
+        "No score yet",
+        f"The checks could not decide a part; that is not a mistake of yours. {STAFF}",
+    ),
     "lab error": ("No score yet", f"The lab's own code failed. {STAFF}"),
     "infrastructure error": ("No score yet", "Grading was interrupted, and will be repeated."),
     "pending": ("No score yet", "Your notebook has been received."),
@@ -44,14 +68,19 @@ EXPLANATIONS = {
 @functools.cache
 def _environment() -> jinja2.Environment:
     environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader(TEMPLATES), autoescape=True, trim_blocks=True, lstrip_blocks=True,
+        loader=jinja2.FileSystemLoader(TEMPLATES),
+        autoescape=True,
+        trim_blocks=True,
+        lstrip_blocks=True,
         undefined=jinja2.StrictUndefined,
-    )  # fmt: skip
+    )
     environment.filters |= {
         "points": lambda value: "–" if value is None else f"{value:g}",
         "percent": lambda share: f"{share:.0%}",
         "sentence": lambda text: Markup(with_code(sentence(text))),
-        "numbered": lambda source: [(n, line) for n, line in enumerate(source.split("\n"), 1) if line.strip()],
+        "numbered": lambda source: [
+            (n, line) for n, line in enumerate(source.split("\n"), 1) if line.strip()
+        ],
         "replay": _replay,
     }
     return environment
@@ -76,42 +105,73 @@ def feedback_page(mark: Mark, evidence: Evidence) -> str:
     verdict = mark.verdict
     headline, explanation = EXPLANATIONS[verdict.status]
     if verdict.status == "wrong" and not verdict.ran:
-        headline, explanation = "Your code does not run", "No part could be checked."
+        headline = "Your code does not run"
+        explanation = "No part could be checked."
     template = _environment().get_template("feedback.html.j2")
-    return template.render(mark=mark, verdict=verdict, evidence=evidence, headline=headline, explanation=explanation)
+    return template.render(
+        mark=mark, verdict=verdict, evidence=evidence, headline=headline, explanation=explanation
+    )
 
 
 def class_page(
-    book: Gradebook, course: Course, marks: Mapping[str, Sequence[Mark]], similar: Mapping[str, Similarity]
+    book: Gradebook,
+    course: Course,
+    marks: Mapping[str, Sequence[Mark]],
+    similar: Mapping[str, Similarity],
 ) -> str:
     """The overview of a class. marks, similar: by lab."""
-    labs = [_summary(book, lab, those, similar.get(lab, Similarity([], {}))) for lab, those in marks.items()]
+    labs = [
+        _summary(book, lab, those, similar.get(lab, Similarity([], {})))
+        for lab, those in marks.items()
+    ]
     return _environment().get_template("class.html.j2").render(title=course.title, labs=labs)
 
 
-def _summary(book: Gradebook, lab: str, marks: Sequence[Mark], similar: Similarity) -> dict[str, Any]:
-    scores, total = [mark.score for mark in marks if mark.score is not None], max(mark.verdict.max for mark in marks)
+def _summary(
+    book: Gradebook, lab: str, marks: Sequence[Mark], similar: Similarity
+) -> dict[str, Any]:
+    scores = [mark.score for mark in marks if mark.score is not None]
+    total = max(mark.verdict.max for mark in marks)
     bins = [0] * (BINS + 1)
     for score in scores:
         bins[min(BINS, int(BINS * score / total + 1e-9)) if total else 0] += 1
     parts: dict[str, list[PartGrade]] = defaultdict(list)
-    for part in (part for mark in marks if mark.verdict.score is not None for part in mark.verdict.parts):
+    for part in (
+        part for mark in marks if mark.verdict.score is not None for part in mark.verdict.parts
+    ):
         parts[part.name].append(part)
     by_id = {mark.student: mark for mark in marks}
     pairs = [(share, by_id[one], by_id[other]) for share, one, other in similar.pairs[:PAIRS]]
     return {
-        "name": lab, "marks": marks, "total": total, "scores": scores, "bins": bins, "parts": parts,
+        "name": lab,
+        "marks": marks,
+        "total": total,
+        "scores": scores,
+        "bins": bins,
+        "parts": parts,
         "median": statistics.median(scores) if scores else None,
-        "statuses": {status: n for status in STATUSES if (n := sum(mark.verdict.status == status for mark in marks))},
+        "statuses": {
+            status: n
+            for status in STATUSES
+            if (n := sum(mark.verdict.status == status for mark in marks))
+        },
         "review": [mark for mark in marks if mark.review],
         "missing": [mark for mark in marks if mark.attempt is None],
         "late": [mark for mark in marks if mark.late],
         "provisional": sum(mark.verdict.provisional for mark in marks),
         "failures": _common_failures(book, marks),
-        "pairs": pairs, "more_pairs": len(similar.pairs) > PAIRS,
-        "code": {mark.student: _evidence(book, mark).code for _, *both in pairs[:COMPARED] for mark in both},
-        "copies": [by_id[one] for one in sorted(similar.references, key=similar.references.__getitem__, reverse=True)],
-    }  # fmt: skip
+        "pairs": pairs,
+        "more_pairs": len(similar.pairs) > PAIRS,
+        "code": {
+            mark.student: _evidence(book, mark).code
+            for _, *both in pairs[:COMPARED]
+            for mark in both
+        },
+        "copies": [
+            by_id[one]
+            for one in sorted(similar.references, key=similar.references.__getitem__, reverse=True)
+        ],
+    }
 
 
 def _evidence(book: Gradebook, mark: Mark) -> Evidence:
@@ -119,16 +179,24 @@ def _evidence(book: Gradebook, mark: Mark) -> Evidence:
 
 
 def _common_failures(book: Gradebook, marks: Sequence[Mark]) -> list[dict[str, Any]]:
-    """The causes that most students share, each with the shortest of a few of their counterexamples. Exceptions are
-    left out: they are Python mistakes, and their messages may identify a student."""
+    """The causes that most students share, each with the shortest of a few of their
+    counterexamples.
+
+    Exceptions are left out: they are Python mistakes, and their messages may identify a student.
+    """
     causes: dict[tuple[str, str], dict[str, tuple[Mark, str]]] = defaultdict(dict)
     for mark in marks:
         for part in mark.verdict.parts:
             if part.cause and part.seed is not None and part.cause[0] != "No exceptions":
                 causes[part.cause].setdefault(mark.student, (mark, part.name))
     found = []
-    for cause, students in sorted(causes.items(), key=lambda pair: (-len(pair[1]), pair[0]))[:FAILURES]:
-        examples = (_evidence(book, mark).counterexamples.get(part) for mark, part in list(students.values())[:5])
+    for cause, students in sorted(causes.items(), key=lambda pair: (-len(pair[1]), pair[0]))[
+        :FAILURES
+    ]:
+        examples = (
+            _evidence(book, mark).counterexamples.get(part)
+            for mark, part in list(students.values())[:5]
+        )
         if shortest := min(filter(None, examples), key=lambda one: len(one.document), default=None):
             found.append({"students": len(students), "diagnosis": cause[1], "example": shortest})
     return found

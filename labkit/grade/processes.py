@@ -1,4 +1,6 @@
-"""The referee's handles on a submission's sandboxed processes: starts them, queries them and reports their exits."""
+"""The referee's handles on a submission's sandboxed processes: starts them, queries them and
+reports their exits.
+"""
 
 import contextlib
 import functools
@@ -24,17 +26,23 @@ from labkit.grade.budget import Budget, SubmissionLimits
 from labkit.grade.grades import INFRASTRUCTURE
 from labkit.grade.program import EARLIER
 
-LOOK_EVERY = 0.1  # seconds between two looks at a silent process; an alarm of the budget's restarts the wait
-LEAST_MEMORY = 64 << 20  # bytes of address space for a process: the interpreter that all share takes about half
+# seconds between two looks at a silent process; an alarm of the budget's restarts the wait
+LOOK_EVERY = 0.1
+# bytes of address space for a process: the interpreter that all share takes about half
+LEAST_MEMORY = 64 << 20
 ASK_EVERY = 2_000  # exchanges between two questions about the processor time used
 
 
 class SubmissionError(LabkitError):
-    """A submission's process crashed, exceeded a limit or broke the protocol. status: the grade's status."""
+    """A submission's process crashed, exceeded a limit or broke the protocol.
+
+    status: the grade's status.
+    """
 
     def __init__(self, status: str, detail: str):
         super().__init__(detail)
-        self.status, self.detail = status, detail
+        self.status = status
+        self.detail = detail
 
 
 class LoadError(LabkitError):
@@ -49,23 +57,30 @@ class LoadError(LabkitError):
 
 
 class ForkServer:
-    """A confined interpreter that has done its imports and forks a zygote for each submission. With a course, its
-    processes judge whole clusters; without one, each runs a single node."""
+    """A confined interpreter that has done its imports and forks a zygote for each submission.
+
+    With a course, its processes judge whole clusters; without one, each runs a single node.
+    """
 
     def __init__(self, where: sandbox.Sandbox, course: Course | None):
         self.link, inner = socket.socketpair()
         kind = "child" if course is None else "search"
         start = (
-            f"from labkit.grade import {kind}, zygote\n{kind}.prepare()\nzygote.main({inner.fileno()}, {kind}.serve)"
+            f"from labkit.grade import {kind}, "
+            f"zygote\n{kind}.prepare()\nzygote.main({inner.fileno()}, {kind}.serve)"
         )
-        self._process: subprocess.Popen[bytes] = sandbox.launch(where, start, fds=(inner.fileno(),), course=course)
+        self._process: subprocess.Popen[bytes] = sandbox.launch(
+            where, start, fds=(inner.fileno(),), course=course
+        )
         inner.close()
         self.link.settimeout(60.0)
         if _answer(self.link) != b"ready\n":
             self.end()
             assert self._process.stderr is not None
             said = self._process.stderr.read(10_000).decode(errors="replace").strip().splitlines()
-            raise sandbox.SandboxError(f"the sandbox did not start: {said[-1] if said else 'no answer'}")
+            raise sandbox.SandboxError(
+                f"the sandbox did not start: {said[-1] if said else 'no answer'}"
+            )
 
     def end(self) -> None:
         """End it, and all that it forked."""
@@ -85,7 +100,9 @@ def _zygote(where: sandbox.Sandbox, course: Course | None, program: bytes) -> so
     """The line to a new zygote that holds the program."""
     servers = _fork_servers()
     for _ in range(2):
-        server = servers.get((where, course)) or servers.setdefault((where, course), ForkServer(where, course))
+        server = servers.get((where, course)) or servers.setdefault(
+            (where, course), ForkServer(where, course)
+        )
         link, inner = socket.socketpair()
         link.settimeout(30.0)
         with contextlib.suppress(OSError), inner:
@@ -109,11 +126,14 @@ def _answer(link: socket.socket) -> bytes:
 
 
 class Child:
-    """The sandboxed processes of one submission. Use it as a context manager: leaving it ends them all.
+    """The sandboxed processes of one submission.
 
-    `cells` are names and sources, `nodes` the classes that they are to define, and `given` the names of the cells that
-    are the exercise's own: a node of any other class runs these alone. With `whole`, a process holds a whole cluster
-    and the judge (`labkit.grade.search`); without, a single node.
+    Use it as a context manager: leaving it ends them all.
+
+    `cells` are names and sources, `nodes` the classes that they are to define, and `given` the
+    names of the cells that are the exercise's own: a node of any other class runs these alone. With
+    `whole`, a process holds a whole cluster and the judge (`labkit.grade.search`); without, a
+    single node.
     """
 
     def __init__(
@@ -141,24 +161,35 @@ class Child:
         self._spent = 0.0  # processor time, as last heard
         self._numbers = itertools.count(1)
         program = wire.Program(list(cells), list(given), list(nodes), int(self.limits.cpu) + 1)
-        self._link = _zygote(where, current_course() if whole else None, wire.encode(program) + b"\n")
+        self._link = _zygote(
+            where, current_course() if whole else None, wire.encode(program) + b"\n"
+        )
 
     def load(self) -> None:
-        """Test that the cells run. Raises `LoadError` if they raise or change a given message in a way that `check`
-        refuses, and `SubmissionError` if their process fails."""
+        """Test that the cells run.
+
+        Raises `LoadError` if they raise or change a given message in a way that `check` refuses,
+        and `SubmissionError` if their process fails.
+        """
         channel = self.start()
         boot = wire.Boot("", "", [], [], None, "", None, False)
         try:
             loaded = wire.decode_loaded(channel.exchange(wire.encode(boot) + b"\n"))
         except (msgspec.MsgspecError, RecursionError) as error:
-            raise self.fail("tampered", f"its cells wrote to the referee while they were loaded ({error})") from None
+            raise self.fail(
+                "tampered", f"its cells wrote to the referee while they were loaded ({error})"
+            ) from None
         channel.kill()
         if not loaded.ok:
             raise LoadError(loaded.reason, loaded.traceback)
         self.messages = loaded.messages
-        cells = (Cell.parse(name, text) for name, text in self.given if not name.startswith(EARLIER))
+        cells = (
+            Cell.parse(name, text) for name, text in self.given if not name.startswith(EARLIER)
+        )
         for name, given in given_messages(one for cell in cells for one in cell.statements).items():
-            if objection := given.objection(self.messages[name].fields if name in self.messages else ()):
+            if objection := given.objection(
+                self.messages[name].fields if name in self.messages else ()
+            ):
                 raise LoadError(objection, objection)
         self.command(wire.Command("compile"))
 
@@ -176,7 +207,8 @@ class Child:
         """Fork a process that may use 1/`share` of the memory limit, and return the channel to it."""
         if self.error:
             raise self.error
-        number, memory = next(self._numbers), max(self.limits.memory // share, LEAST_MEMORY)
+        number = next(self._numbers)
+        memory = max(self.limits.memory // share, LEAST_MEMORY)
         mine, its = socket.socketpair()
         with its:
             self.command(wire.Command("start", number, memory), its.fileno())
@@ -194,7 +226,10 @@ class Child:
         return ended
 
     def fail(self, status: str, detail: str) -> SubmissionError:
-        """Record an error unless there already is one. Returns the first error, for the caller to raise."""
+        """Record an error unless there already is one.
+
+        Returns the first error, for the caller to raise.
+        """
         if self.error is None:
             self.error = SubmissionError(status, detail)
         return self.error
@@ -208,12 +243,17 @@ class Child:
         self.events += 1
         self._bytes += size
         if self._bytes > self.limits.run_bytes:
-            raise self.fail("out of memory", f"its nodes sent more than {self.limits.run_bytes >> 20} MB in one run")
+            raise self.fail(
+                "out of memory",
+                f"its nodes sent more than {self.limits.run_bytes >> 20} MB in one run",
+            )
         if self.events % ASK_EVERY == 0:
             self.command(wire.Command("ask"))
 
     def confine_traceback(self, text: str) -> str:
-        """A node's traceback in which only the cells remain file names, because the referee quotes from those files."""
+        """A node's traceback in which only the cells remain file names, because the referee quotes
+        from those files.
+        """
         cells = "|".join(map(re.escape, self._cells))
         return re.sub(rf'(?m)File "(?!(?:{cells})", line \d+, in \w+$)', "File '", text)
 
@@ -224,18 +264,31 @@ class Child:
 
 
 class Channel:
-    """A request-reply connection to one process. A reply may take `cpu` seconds of CPU time, `wall` seconds of idle
-    time and `size` bytes."""
+    """A request-reply connection to one process.
+
+    A reply may take `cpu` seconds of CPU time, `wall` seconds of idle time and `size` bytes.
+    """
 
     def __init__(self, child: Child, number: int, link: socket.socket, memory: int):
-        self._child, self._number, self._link, self._memory = child, number, link, memory
-        self.cpu, self.wall, self.size = child.limits.event_cpu, child.limits.event_wall, wire.LINE_LIMIT
-        link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("@ll", 0, int(LOOK_EVERY * 1e6)))
+        self._child = child
+        self._number = number
+        self._link = link
+        self._memory = memory
+        self.cpu = child.limits.event_cpu
+        self.wall = child.limits.event_wall
+        self.size = wire.LINE_LIMIT
+        link.setsockopt(
+            socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("@ll", 0, int(LOOK_EVERY * 1e6))
+        )
         link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("@ll", 5, 0))
 
     def exchange(self, line: bytes, name: str = "it") -> bytes:
-        """Send one line and return the reply. Raises `SubmissionError`, in which the process is called `name`."""
-        child, link = self._child, self._link
+        """Send one line and return the reply.
+
+        Raises `SubmissionError`, in which the process is called `name`.
+        """
+        child = self._child
+        link = self._link
         if child.error:
             raise child.error
         if link.fileno() < 0:
@@ -253,7 +306,9 @@ class Channel:
         return answer
 
     def _answer(self, name: str) -> bytes:
-        parts, size, link = [b""], 0, self._link
+        parts = [b""]
+        size = 0
+        link = self._link
         since: tuple[float, float, float] | None = None
         while parts[-1][-1:] != b"\n":
             if size > self.size:
@@ -272,17 +327,23 @@ class Channel:
             parts.append(more)
         return parts[1] if len(parts) == 2 else b"".join(parts)
 
-    def _look(self, since: tuple[float, float, float] | None, name: str) -> tuple[float, float, float]:
+    def _look(
+        self, since: tuple[float, float, float] | None, name: str
+    ) -> tuple[float, float, float]:
         """It is silent: how much has it computed since the first look, and for how long nothing?"""
         now = time.monotonic()
         cpu = self._child.command(wire.Command("ask", self._number)).cpu
         first, last, awake = since or (cpu, cpu, now)
         if cpu - first > self.cpu:
-            raise self._child.fail("timeout", f"{name} computed for more than {self.cpu:g} s in one step")
+            raise self._child.fail(
+                "timeout", f"{name} computed for more than {self.cpu:g} s in one step"
+            )
         if cpu - last > 0.01:
             return first, cpu, now
         if now - awake > self.wall:
-            raise self._child.fail("timeout", f"{name} did nothing for {self.wall:g} s, and did not answer")
+            raise self._child.fail(
+                "timeout", f"{name} did nothing for {self.wall:g} s, and did not answer"
+            )
         return first, last, awake
 
     def _ended(self, name: str) -> SubmissionError:
@@ -298,16 +359,26 @@ class Channel:
         if os.WIFEXITED(ended.status):
             code = os.WEXITSTATUS(ended.status)
             if code == wire.MEMORY_EXIT:
-                return child.fail("out of memory", f"{name} needed more than {self._memory >> 20} MB")
+                return child.fail(
+                    "out of memory", f"{name} needed more than {self._memory >> 20} MB"
+                )
             return child.fail("crashed", f"{name} ended its own process (exit status {code})")
         number = os.WTERMSIG(ended.status)
         if number == signal.SIGXCPU or ended.cpu >= child.limits.cpu - 0.5:
-            return child.fail("timeout", f"{name} computed for more than {child.limits.cpu:g} s in one run")
+            return child.fail(
+                "timeout", f"{name} computed for more than {child.limits.cpu:g} s in one run"
+            )
         if ended.peak > self._memory / 2:  # an allocation that failed in C code
             return child.fail("out of memory", f"{name} ran out of memory")
         if number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
-            return child.fail(INFRASTRUCTURE, f"{name} was ended from outside, by {signal.Signals(number).name}")
-        word = "possibly an infinite recursion" if number == signal.SIGSEGV else signal.strsignal(number)
+            return child.fail(
+                INFRASTRUCTURE, f"{name} was ended from outside, by {signal.Signals(number).name}"
+            )
+        word = (
+            "possibly an infinite recursion"
+            if number == signal.SIGSEGV
+            else signal.strsignal(number)
+        )
         return child.fail("crashed", f"{name} was ended by {signal.Signals(number).name}: {word}")
 
     def close(self) -> None:

@@ -27,7 +27,10 @@ Code = list[types.CodeType]
 
 
 def compiled(program: wire.Program) -> Code:
-    """Compile the cells. This runs no code but may take arbitrarily long, so try it in a confined process first."""
+    """Compile the cells.
+
+    This runs no code but may take arbitrarily long, so try it in a confined process first.
+    """
     code: Code = []
     for name, source in program.cells:
         linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
@@ -38,8 +41,8 @@ def compiled(program: wire.Program) -> Code:
 def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[Node]]:
     """Run the cells in one namespace, as a notebook does. Returns the classes of these names.
 
-    A single class that isn't the student's own is made without the student's cells. An earlier lab that the program
-    builds on runs first, as a module of its own.
+    A single class that isn't the student's own is made without the student's cells. An earlier lab
+    that the program builds on runs first, as a module of its own.
     """
     labs: dict[str, types.ModuleType] = {}
 
@@ -49,7 +52,9 @@ def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[N
         found = tuple(vars(labs[lab])[name] for name in names)
         return found[0] if len(found) == 1 else found
 
-    vars(importlib.import_module("labkit.course")).update(earlier=earlier, continue_from=lambda lab, name: None)
+    vars(importlib.import_module("labkit.course")).update(
+        earlier=earlier, continue_from=lambda lab, name: None
+    )
     module = types.ModuleType("__main__")
     sys.modules["__main__"] = module
     vars(module)["display"] = lambda *_, **__: None
@@ -62,7 +67,9 @@ def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[N
         elif theirs or cell.co_filename in program.given:
             exec(cell, vars(module))
     if not vars(module).keys().isdisjoint(program.nodes):
-        vars(module).update({name: undefined_node(name) for name in program.nodes if name not in vars(module)})
+        vars(module).update(
+            {name: undefined_node(name) for name in program.nodes if name not in vars(module)}
+        )
     found = [as_node(name, vars(module).get(name)) for name in names]
     for name, node in zip(names, found, strict=True):
         if not (isinstance(node, type) and issubclass(node, Node)):
@@ -92,20 +99,26 @@ def load_failure(error: BaseException, program: wire.Program) -> wire.Loaded:
     own = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename in names]
     text = "".join([*traceback.format_list(own), *said])
     return wire.Loaded(
-        ok=False, reason="".join(said).strip().splitlines()[-1][:1000], traceback=text[-10_000:], messages={}
+        ok=False,
+        reason="".join(said).strip().splitlines()[-1][:1000],
+        traceback=text[-10_000:],
+        messages={},
     )
 
 
 def stop_endless_loops(step: Callable[[], object], hurry: bool = False) -> None:
-    """Raise `EndlessLoop` in code that computes on and on while `step()` stays the same (None: nothing to stop).
+    """Raise `EndlessLoop` in code that computes on and on while `step()` stays the same (None:
+    nothing to stop).
 
-    A notebook has a thread for this (`labkit.engine.watchdog`), but a confined process can start none.
+    A notebook has a thread for this (`labkit.engine.watchdog`), but a confined process can start
+    none.
     """
     seen: object = None
 
     def look(number: int, frame: object) -> None:
         nonlocal seen
-        before, seen = seen, step()
+        before = seen
+        seen = step()
         if seen is not None and seen == before:
             seen = None
             signal.setitimer(signal.ITIMER_PROF, HURRY, HURRY)
@@ -133,5 +146,6 @@ class Printed(io.TextIOBase):
 
     def take(self) -> str:
         """Return the captured text and clear it."""
-        text, self.text = self.text, ""
+        text = self.text
+        self.text = ""
         return text.encode("utf-8", "replace").decode()

@@ -1,8 +1,10 @@
-"""A cluster whose nodes run in sandboxed processes, while the clock, network, disks and clients stay in the referee.
+"""A cluster whose nodes run in sandboxed processes, while the clock, network, disks and clients
+stay in the referee.
 
-Each of the student's nodes is a `RemoteProcess`, which forwards every event to `labkit.grade.child` and applies the
-returned effects through the same engine calls as a local node. The trace therefore equals that of a notebook run with
-the same seed, and a submission can only send messages, set timers, write its own disk and publish its own state.
+Each of the student's nodes is a `RemoteProcess`, which forwards every event to `labkit.grade.child`
+and applies the returned effects through the same engine calls as a local node. The trace therefore
+equals that of a notebook run with the same seed, and a submission can only send messages, set
+timers, write its own disk and publish its own state.
 """
 
 import copy
@@ -37,11 +39,15 @@ def builder(child: Child) -> "Builder":
 
 
 class Builder:
-    """Makes clusters whose nodes run in the sandboxed processes of `child`; those that the exercise gives run here."""
+    """Makes clusters whose nodes run in the sandboxed processes of `child`; those that the exercise
+    gives run here.
+    """
 
     def __init__(self, child: Child):
-        self._child, self._mirrors = child, Mirrors()
-        self._processes: list[RemoteProcess] = []  # of the last cluster: when a new one is built, they end
+        self._child = child
+        self._mirrors = Mirrors()
+        # of the last cluster: when a new one is built, they end
+        self._processes: list[RemoteProcess] = []
         self._messages = _stand_ins(child.messages)
 
     def __call__(self, *, nodes: Mapping[str, str] | None = None, **options: Any) -> Cluster:
@@ -49,14 +55,19 @@ class Builder:
         for process in self._processes:
             process.end()
         self._processes = processes = []
-        child, names = self._child, set((nodes or {}).values())
+        child = self._child
+        names = set((nodes or {}).values())
         here = given.programs(child.given, sorted(names - set(child.nodes)))
 
         def launch(cluster: Cluster, machine: Machine, seed: str) -> ProcessHandle:
             name = cluster.programs[machine.id].__name__
             if name in here:
-                return given.GivenProcess(child.given, partial(child.fail, "tampered"), cluster, machine, seed)
-            process = RemoteProcess(self._child, name, cluster.network, machine, seed, self._mirrors)
+                return given.GivenProcess(
+                    child.given, partial(child.fail, "tampered"), cluster, machine, seed
+                )
+            process = RemoteProcess(
+                self._child, name, cluster.network, machine, seed, self._mirrors
+            )
             processes.append(process)
             return process
 
@@ -66,13 +77,21 @@ class Builder:
         return Cluster(nodes=programs, launch=launch, **options)
 
     def _named(self, name: str) -> type[Node]:
-        """A class that stands for one of the submission's: it has its name, and tells `request` about its messages."""
-        handlers = {"handle": on(*self._messages)(lambda self, msg, sender: None)} if self._messages else {}
+        """A class that stands for one of the submission's: it has its name, and tells `request`
+        about its messages.
+        """
+        handlers = (
+            {"handle": on(*self._messages)(lambda self, msg, sender: None)}
+            if self._messages
+            else {}
+        )
         return type(name, (Node,), handlers)
 
 
 def _stand_ins(messages: Mapping[str, wire.Declaration]) -> list[Any]:
-    """Classes with the names, fields and defaults of the submission's messages, from which clients make requests."""
+    """Classes with the names, fields and defaults of the submission's messages, from which clients
+    make requests.
+    """
     made = []
     for name, declared in list(messages.items())[:CLASS_LIMIT]:
         defaults = {
@@ -80,20 +99,45 @@ def _stand_ins(messages: Mapping[str, wire.Declaration]) -> list[Any]:
             for field, value in declared.defaults.items()
         }
         fields = [(field, Any, defaults.get(field, msgspec.NODEFAULT)) for field in declared.fields]
-        with suppress(wire.WireError, TypeError, ValueError):  # no node could send such a message either
+        # no node could send such a message either
+        with suppress(wire.WireError, TypeError, ValueError):
             wire.check_names(name, *declared.fields)
-            made.append(msgspec.defstruct(name, fields, bases=(StandIn,), module="__main__", frozen=True, kw_only=True))
+            made.append(
+                msgspec.defstruct(
+                    name, fields, bases=(StandIn,), module="__main__", frozen=True, kw_only=True
+                )
+            )
     return made
 
 
 class RemoteProcess:
-    """One boot of one node, run in a process of the sandbox. `node` shows its public attributes, as last recorded."""
+    """One boot of one node, run in a process of the sandbox.
 
-    def __init__(self, child: Child, program: str, network: Network, machine: Machine, seed: str, mirrors: "Mirrors"):
-        self.id, self.alive, self.traceback = machine.id, True, ""
+    `node` shows its public attributes, as last recorded.
+    """
+
+    def __init__(
+        self,
+        child: Child,
+        program: str,
+        network: Network,
+        machine: Machine,
+        seed: str,
+        mirrors: "Mirrors",
+    ):
+        self.id = machine.id
+        self.alive = True
+        self.traceback = ""
         self.node = types.SimpleNamespace(id=machine.identity)
-        self._child, self._network, self._machine, self._mirrors = child, network, machine, mirrors
-        nodes = [id for id, other in network.machines.items() if not other.is_client and other.identity == id]
+        self._child = child
+        self._network = network
+        self._machine = machine
+        self._mirrors = mirrors
+        nodes = [
+            id
+            for id, other in network.machines.items()
+            if not other.is_client and other.identity == id
+        ]
         self._known = set(nodes)  # the machines that it was told of, or must not be told of: twins
         self.gate: Gate | None = None
         self._clock = (0.0, 1.0)
@@ -102,12 +146,22 @@ class RemoteProcess:
         self._timers: dict[int, float] = {}  # pending timer -> when it is due
         self._answered: set[int] = set()  # calls that were answered
         self._lists: dict[str, list[Any]] = {}  # as it wrote them last
-        network.copies = False  # a node gets what is written down of a message, and that was copied on its way here
+        # a node gets what is written down of a message, and that was copied on its way here
+        network.copies = False
         self._send = network.sender(self, copies=False)
         self._channel = child.start(len(nodes) + len(network.twins))
         reach = None if machine.reach is None else sorted(machine.reach)
         stored = wire.pack(machine.store.durable)
-        boot = wire.Boot(machine.identity, program, list(machine.peers), nodes, reach, seed, stored, network.traced)
+        boot = wire.Boot(
+            machine.identity,
+            program,
+            list(machine.peers),
+            nodes,
+            reach,
+            seed,
+            stored,
+            network.traced,
+        )
         boot.hurry = child.looped
         boot.broken = wire.pack(machine.store.broken) if machine.store.broken else None
         self._first: bytes = wire.encode(boot) + b"\n"
@@ -117,14 +171,18 @@ class RemoteProcess:
     def boot(self) -> None:
         self._tell(wire.Event(self._seq, self._network.now))
 
-    def deliver(self, message: Any, sender: str, call: int | None = None, reply: int | None = None) -> None:
+    def deliver(
+        self, message: Any, sender: str, call: int | None = None, reply: int | None = None
+    ) -> None:
         if reply is not None:
             self._answered.add(reply)
         packed = wire.pack(message)
         self._tell(wire.Event(self._seq, self._network.now, None, packed, sender, call, reply))
 
     def _woken(self, wake: wire.Wake) -> None:
-        """What it asked to be woken for is due, unless that no longer matters: then it would do nothing."""
+        """What it asked to be woken for is due, unless that no longer matters: then it would do
+        nothing.
+        """
         if not self.alive or self.awaits(self._woken, wake, wake.due) is False:
             return
         if self.gate is not None and self.gate.holds(self._woken, wake):
@@ -149,7 +207,8 @@ class RemoteProcess:
 
     def _tell(self, event: wire.Event) -> None:
         """Let the node live through an event, and carry out what came of it."""
-        machine, network = self._machine, self._network
+        machine = self._machine
+        network = self._network
         clock = (machine.clock.offset, machine.clock.rate)
         if clock != self._clock:
             self._clock = event.clock = clock
@@ -157,7 +216,9 @@ class RemoteProcess:
             self._full = event.full = machine.store.full
         if len(network.machines) != len(self._known):
             new = [other for id, other in network.machines.items() if id not in self._known]
-            event.machines = [(other.id, other.is_client) for other in new if other.identity == other.id] or None
+            event.machines = [
+                (other.id, other.is_client) for other in new if other.identity == other.id
+            ] or None
             self._known.update(network.machines)
         line = self._first + wire.encode(event) + b"\n"
         self._first = b""
@@ -202,8 +263,13 @@ class RemoteProcess:
 
     def _sent(self, effect: wire.Send) -> None:
         to = effect.to
-        target, reach = self._network.machines.get(to), self._machine.reach
-        if target is None or target.identity != to or (reach is not None and to not in reach and not target.is_client):
+        target = self._network.machines.get(to)
+        reach = self._machine.reach
+        if (
+            target is None
+            or target.identity != to
+            or (reach is not None and to not in reach and not target.is_client)
+        ):
             raise wire.WireError(f"a message to {to!r}")
         message = wire.unpack(effect.message, self._mirrors)
         if not isinstance(message, Message):
@@ -240,7 +306,8 @@ class RemoteProcess:
         self._record("error", None, None, {"error": effect.error, "where": effect.where})
 
     def _stores(self, effect: wire.Store) -> None:
-        key, value = wire.unpack(effect.key, self._mirrors), wire.unpack(effect.value, self._mirrors)
+        key = wire.unpack(effect.key, self._mirrors)
+        value = wire.unpack(effect.value, self._mirrors)
         if type(key) is str and type(value) is list:
             value = self._lists[key] = self._lists.get(key, [])[: effect.kept] + value
         self._network.store(self, key, value, effect.deleted)  # type: ignore[arg-type]
@@ -270,7 +337,9 @@ _CARRY_OUT: dict[type, Any] = {
 
 
 class Mirrors(wire.Makers):
-    """Generates classes with the names and fields of a submission's own, so that its values are traced identically."""
+    """Generates classes with the names and fields of a submission's own, so that its values are
+    traced identically.
+    """
 
     def __init__(self) -> None:
         self._made: dict[Any, Any] = {}
@@ -293,7 +362,9 @@ class Mirrors(wire.Makers):
     def _struct(self, name: str, fields: dict[str, Any], bases: tuple[type, ...]) -> Any:
         def make() -> type:
             wire.check_names(name, *fields)
-            return msgspec.defstruct(name, [(field, Any) for field in fields], bases=bases or None, frozen=True)
+            return msgspec.defstruct(
+                name, [(field, Any) for field in fields], bases=bases or None, frozen=True
+            )
 
         return self._once((name, bases, *fields), make)
 

@@ -9,8 +9,9 @@ The kinds differ in how they hide files, and are tried in this order:
 - **seccomp**: the broker alone. It needs no privilege, so it works in an ordinary container.
 - **rlimits only**: files are not protected, so `labkit grade` requires `--unsafe`.
 
-Each node then confines itself further (`labkit.grade.confine`), so that it can start no process or thread, open no
-socket and signal no process. Nothing is writable, because nodes may communicate only through messages.
+Each node then confines itself further (`labkit.grade.confine`), so that it can start no process or
+thread, open no socket and signal no process. Nothing is writable, because nodes may communicate
+only through messages.
 """
 
 import functools
@@ -43,7 +44,10 @@ VISIBLE = (
     "grade/boot.py", "grade/broker.py", "grade/selftest.py",
 )  # fmt: skip
 
-BUBBLEWRAP, LANDLOCK, SECCOMP, RLIMITS = "bubblewrap", "landlock+seccomp", "seccomp", "rlimits only"
+BUBBLEWRAP = "bubblewrap"
+LANDLOCK = "landlock+seccomp"
+SECCOMP = "seccomp"
+RLIMITS = "rlimits only"
 NAMES = (BUBBLEWRAP, LANDLOCK, SECCOMP)  # the kinds that confine a submission
 
 CONTAINER = "Grade in a container built from labkit's Containerfile: see docs/grade-anywhere.md."
@@ -55,7 +59,10 @@ class SandboxError(LabkitError):
 
 @dataclass(frozen=True)
 class Sandbox:
-    """A way to confine a process. name: one of the kinds above. detail: a description of its protection."""
+    """A way to confine a process.
+
+    name: one of the kinds above. detail: a description of its protection.
+    """
 
     name: str
     detail: str
@@ -68,7 +75,9 @@ class Sandbox:
 
 
 def _site_packages() -> list[str]:
-    found = {path for path in sys.path if os.path.basename(path) in ("site-packages", "dist-packages")}
+    found = {
+        path for path in sys.path if os.path.basename(path) in ("site-packages", "dist-packages")
+    }
     found |= {sysconfig.get_path("purelib"), sysconfig.get_path("platlib")}
     return sorted({os.path.realpath(path) for path in found if os.path.isdir(path)})
 
@@ -83,13 +92,24 @@ def _system_paths() -> list[str]:
     base = sys.base_prefix
     compiled = sysconfig.get_path("platstdlib", vars={"platbase": sys.base_exec_prefix})
     wanted = [_python(), sysconfig.get_path("stdlib"), compiled]
-    wanted += [f"{base}/lib", f"{base}/lib64", "/lib", "/lib64", "/usr/lib", "/usr/lib64", "/etc/ld.so.cache"]
-    wanted += [os.path.realpath(path) for path in wanted]  # the sandboxed Python may know either name
+    wanted += [
+        f"{base}/lib",
+        f"{base}/lib64",
+        "/lib",
+        "/lib64",
+        "/usr/lib",
+        "/usr/lib64",
+        "/etc/ld.so.cache",
+    ]
+    # the sandboxed Python may know either name
+    wanted += [os.path.realpath(path) for path in wanted]
     return [path for path in dict.fromkeys(wanted) if path.startswith("/") and os.path.exists(path)]
 
 
 def _hidden_paths() -> list[str]:
-    """The folders that are private even within a readable one: the course, and labkit in every installed version."""
+    """The folders that are private even within a readable one: the course, and labkit in every
+    installed version.
+    """
     sites = [*map(Path, _site_packages()), *Path(sys.base_prefix).glob("lib*/python3*/*-packages")]
     folders = [LABKIT, *(site / "labkit" for site in sites)]
     if course := find_course():
@@ -98,20 +118,33 @@ def _hidden_paths() -> list[str]:
 
 
 def _labkit_paths(course: Course | None) -> list[str]:
-    """What there is of labkit: what a node runs on; or, with a course, also what judges a cluster. That includes the
-    invariants of the reference protocols, but not their nodes, which are answers to labs."""
+    """What there is of labkit: what a node runs on; or, with a course, also what judges a cluster.
+
+    That includes the invariants of the reference protocols, but not their nodes, which are answers
+    to labs.
+    """
     names = set(VISIBLE)
     if course is not None:
-        names |= {path.name for path in LABKIT.iterdir() if path.name not in ("grade", "cli", "protocols", "stock")}
+        names |= {
+            path.name
+            for path in LABKIT.iterdir()
+            if path.name not in ("grade", "cli", "protocols", "stock")
+        }
         names |= {"grade/search.py", "protocols/__init__.py"}
-        rules = (file for file in LABKIT.glob("protocols/*/*.py") if file.stem not in ("__init__", "captions", "nodes"))
+        rules = (
+            file
+            for file in LABKIT.glob("protocols/*/*.py")
+            if file.stem not in ("__init__", "captions", "nodes")
+        )
         names |= {str(file.relative_to(LABKIT)) for file in rules}
     return [str(LABKIT / name) for name in sorted(names) if (LABKIT / name).exists()]
 
 
 def _course_paths(course: Course | None) -> list[str]:
-    """What judging needs of a course: `course.toml` and the labs' checks. No notebook, and so no answer, is among
-    it."""
+    """What judging needs of a course: `course.toml` and the labs' checks.
+
+    No notebook, and so no answer, is among it.
+    """
     if course is None:
         return []
     files = [str(file) for lab in course.labs for file in public_files(lab)]
@@ -128,10 +161,12 @@ _ENVIRONMENT["OPENBLAS_NUM_THREADS"] = "1"  # or importing NumPy tries to start 
 def launch(
     sandbox: Sandbox, statement: str, *, fds: tuple[int, ...] = (), course: Course | None = None
 ) -> subprocess.Popen[bytes]:
-    """Start a Python in `sandbox` that confines itself and then runs `statement`, holding `fds` and nothing else of us.
+    """Start a Python in `sandbox` that confines itself and then runs `statement`, holding `fds` and
+    nothing else of us.
 
-    Its environment is empty but for three settings of Python, its standard output goes nowhere, its standard error to a
-    pipe. It ends when the process that called this ends. With a course, it also sees the judge and the labs' checks.
+    Its environment is empty but for three settings of Python, its standard output goes nowhere, its
+    standard error to a pipe. It ends when the process that called this ends. With a course, it also
+    sees the judge and the labs' checks.
     """
     files = _files(course) if sandbox.name in (LANDLOCK, SECCOMP) else None
     settings = {
@@ -140,7 +175,15 @@ def launch(
         "landlock": sandbox.name == LANDLOCK,
         "keep_reading": files is not None or not (sandbox.confined or _open_to_others()),
     }
-    command = [_python(), "-s", "-P", "-S", str(LABKIT / "grade" / "boot.py"), json.dumps(settings), statement]
+    command = [
+        _python(),
+        "-s",
+        "-P",
+        "-S",
+        str(LABKIT / "grade" / "boot.py"),
+        json.dumps(settings),
+        statement,
+    ]
     if sandbox.name == BUBBLEWRAP:
         command = [sandbox.program, *_bubblewrap_options(course), "--", *command]
     return subprocess.Popen(
@@ -168,35 +211,55 @@ def _files(course: Course | None) -> dict[str, list[str]]:
 def _open_to_others() -> bool:
     """Whether a user who owns nothing can reach Python and labkit."""
     paths = [*_system_paths(), *_site_packages(), str(LABKIT)]
-    return all(os.stat(folder).st_mode & 0o001 for path in paths for folder in Path(path).resolve().parents)
+    return all(
+        os.stat(folder).st_mode & 0o001 for path in paths for folder in Path(path).resolve().parents
+    )
 
 
 def _bubblewrap_options(course: Course | None) -> list[str]:
-    options = ["--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts", "--unshare-cgroup-try"]
+    options = [
+        "--unshare-pid",
+        "--unshare-net",
+        "--unshare-ipc",
+        "--unshare-uts",
+        "--unshare-cgroup-try",
+    ]
     options += ["--hostname", "grader", "--die-with-parent", "--new-session", "--chdir", "/"]
-    if os.getuid() == 0:  # root needs no user namespace; the child itself becomes a user that owns nothing
+    # root needs no user namespace; the child itself becomes a user that owns nothing
+    if os.getuid() == 0:
         options += ["--cap-drop", "ALL", "--cap-add", "CAP_SETUID", "--cap-add", "CAP_SETGID"]
     else:
         options += ["--unshare-user", "--uid", str(confine.NOBODY), "--gid", str(confine.NOBODY)]
     shown = [*_system_paths(), *_site_packages(), *_course_paths(course), str(LABKIT / "x")]
-    for folder in sorted({str(parent) for path in shown for parent in Path(path).parents} - {"/"}, key=len):
+    for folder in sorted(
+        {str(parent) for path in shown for parent in Path(path).parents} - {"/"}, key=len
+    ):
         options += ["--perms", "0755", "--dir", folder]  # else only root could pass through them
-    hidden, covered = _hidden_paths(), {str(LABKIT)}
+    hidden = _hidden_paths()
+    covered = {str(LABKIT)}
     for path in (*_system_paths(), *_site_packages()):
         if os.path.islink(path) and os.path.dirname(path) == "/":  # /lib -> usr/lib
             options += ["--symlink", os.readlink(path), path]
         else:
             real = os.path.realpath(path)
             options += ["--ro-bind", real, path]
-            covered |= {path + folder.removeprefix(real) for folder in hidden if folder.startswith(real + "/")}
+            covered |= {
+                path + folder.removeprefix(real)
+                for folder in hidden
+                if folder.startswith(real + "/")
+            }
     for folder in sorted(covered):
         options += ["--tmpfs", folder]
-    for folder in sorted({os.path.dirname(path) for path in (*_labkit_paths(course), *_course_paths(course))}):
+    for folder in sorted(
+        {os.path.dirname(path) for path in (*_labkit_paths(course), *_course_paths(course))}
+    ):
         options += ["--perms", "0755", "--dir", folder]
     for path in (*_labkit_paths(course), *_course_paths(course)):
         options += ["--ro-bind", path, path]
     options += ["--perms", "0755", "--dir", "/dev", "--dev-bind", "/dev/null", "/dev/null"]
-    return options + [word for folder in (*sorted(covered), "/") for word in ("--remount-ro", folder)]
+    return options + [
+        word for folder in (*sorted(covered), "/") for word in ("--remount-ro", folder)
+    ]
 
 
 # -- choosing
@@ -217,19 +280,27 @@ def _bubblewrap_programs() -> list[str]:
 def candidates() -> list[Sandbox]:
     """Every sandbox worth trying on this Linux machine, the best first."""
     tested = "tested: no private files, no writing, no network, no other processes"
-    found = [Sandbox(BUBBLEWRAP, f"namespaces and seccomp; {tested}", program) for program in _bubblewrap_programs()]
+    found = [
+        Sandbox(BUBBLEWRAP, f"namespaces and seccomp; {tested}", program)
+        for program in _bubblewrap_programs()
+    ]
     if confine.seccomp_works():
         if version := confine.landlock_version():
-            found.append(Sandbox(LANDLOCK, f"Landlock {version}, seccomp and a file broker; {tested}"))
+            found.append(
+                Sandbox(LANDLOCK, f"Landlock {version}, seccomp and a file broker; {tested}")
+            )
         found.append(Sandbox(SECCOMP, f"seccomp and a file broker; {tested}"))
-    return [*found, Sandbox(RLIMITS, "time, memory and processes are limited; files are not protected")]
+    return [
+        *found,
+        Sandbox(RLIMITS, "time, memory and processes are limited; files are not protected"),
+    ]
 
 
 def unusable_reason(sandbox: Sandbox) -> str | None:
     """Why a sandbox cannot be used, or None if it can.
 
-    A process is confined in it as a node is (`labkit.grade.selftest`). It must be able to import modules and, if the
-    sandbox is `confined`, fail in every attempt to break out.
+    A process is confined in it as a node is (`labkit.grade.selftest`). It must be able to import
+    modules and, if the sandbox is `confined`, fail in every attempt to break out.
     """
     try:
         with tempfile.TemporaryDirectory(prefix="labkit-") as folder:
@@ -250,11 +321,15 @@ def unusable_reason(sandbox: Sandbox) -> str | None:
 
 def _self_test(sandbox: Sandbox, private: list[str], folder: str) -> dict[str, list[str]]:
     link, inner = socket.socketpair()
-    statement = f"from labkit.grade import selftest; selftest.main{inner.fileno(), private, folder!r}"
+    statement = (
+        f"from labkit.grade import selftest; selftest.main{inner.fileno(), private, folder!r}"
+    )
     with link, inner, launch(sandbox, statement, fds=(inner.fileno(),)) as process:
         inner.close()
         try:
-            errors = process.communicate(timeout=60)[1].decode(errors="replace").strip().splitlines()
+            errors = (
+                process.communicate(timeout=60)[1].decode(errors="replace").strip().splitlines()
+            )
         except subprocess.TimeoutExpired:
             process.kill()
             raise SandboxError("no answer in 60 seconds") from None
@@ -265,12 +340,17 @@ def _self_test(sandbox: Sandbox, private: list[str], folder: str) -> dict[str, l
 
 @functools.lru_cache
 def probe(only: str | None = None) -> Sandbox:
-    """The best sandbox that passes its test on this machine. Each test takes about 0.3 s; the result is cached.
+    """The best sandbox that passes its test on this machine.
 
-    only: the name of the one kind to try. Raises `SandboxError` if none works, as on macOS and Windows.
+    Each test takes about 0.3 s; the result is cached.
+
+    only: the name of the one kind to try. Raises `SandboxError` if none works, as on macOS and
+    Windows.
     """
     if sys.platform != "linux":
-        raise SandboxError(f"Submissions can be run only on Linux, because they need a sandbox. {CONTAINER}")
+        raise SandboxError(
+            f"Submissions can be run only on Linux, because they need a sandbox. {CONTAINER}"
+        )
     reasons = []
     for sandbox in candidates():
         if only not in (None, sandbox.name):
@@ -280,5 +360,7 @@ def probe(only: str | None = None) -> Sandbox:
             return sandbox
         reasons.append(f"{sandbox.name} ({reason})")
     if only is not None:
-        raise SandboxError(f"This sandbox does not work here: {', '.join(reasons) or f'{only} (not available)'}.")
+        raise SandboxError(
+            f"This sandbox does not work here: {', '.join(reasons) or f'{only} (not available)'}."
+        )
     raise SandboxError(f"No sandbox works on this machine: {', '.join(reasons)}. {CONTAINER}")

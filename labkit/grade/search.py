@@ -1,5 +1,8 @@
-"""Inside the sandbox: runs whole clusters in one process, as a notebook does. This is much faster than a process per
-node, but the student's code can forge the result, so it only proposes seeds (`labkit.grade.referee`)."""
+"""Inside the sandbox: runs whole clusters in one process, as a notebook does.
+
+This is much faster than a process per node, but the student's code can forge the result, so it only
+proposes seeds (`labkit.grade.referee`).
+"""
 
 import gc
 import socket
@@ -24,12 +27,14 @@ _exercises: dict[str, Exercise] = {}
 
 def prepare() -> None:
     """Load the labs' checks, once for all submissions."""
-    for folder in PROTOCOLS.iterdir():  # their invariants are visible here, but not their nodes or their __init__.py
+    # their invariants are visible here, but not their nodes or their __init__.py
+    for folder in PROTOCOLS.iterdir():
         package = types.ModuleType(f"labkit.protocols.{folder.name}")
         package.__path__ = [str(folder)]
         sys.modules[package.__name__] = vars(labkit.protocols)[folder.name] = package
     for lab in current_course().labs:
-        with suppress(LabkitError):  # a lab that cannot be loaded here is judged by strict runs alone
+        # a lab that cannot be loaded here is judged by strict runs alone
+        with suppress(LabkitError):
             _exercises[lab.name] = labkit.course.load(lab.name)
     labkit.course.check = lambda *_, **__: None  # type: ignore[assignment]  # a cell may call it
 
@@ -60,4 +65,6 @@ def _search(asked: wire.Search, build: Build) -> wire.Searched:
 
 def _step() -> object:
     loop = events._get_running_loop()
-    return (id(loop), loop.now) if isinstance(loop, VirtualLoop) and loop.current is not None else None
+    return (
+        (id(loop), loop.now) if isinstance(loop, VirtualLoop) and loop.current is not None else None
+    )

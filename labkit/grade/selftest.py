@@ -1,4 +1,6 @@
-"""Inside the sandbox: confines itself as a node does, then attempts what a submission must be unable to do."""
+"""Inside the sandbox: confines itself as a node does, then attempts what a submission must be
+unable to do.
+"""
 
 import importlib
 import json
@@ -15,10 +17,11 @@ PTRACE_SEIZE = 0x4206  # attaches without stopping the process
 
 
 def main(fd: int, private: list[str], folder: str) -> NoReturn:
-    """Report on the socket `fd` what is wrong with this sandbox, as JSON lists of the `breaches` and of the legitimate
-    operations that fail (`failures`).
+    """Report on the socket `fd` what is wrong with this sandbox, as JSON lists of the `breaches`
+    and of the legitimate operations that fail (`failures`).
 
-    private: files that must be unreadable. folder: a folder outside the sandbox in which every user may write.
+    private: files that must be unreadable. folder: a folder outside the sandbox in which every user
+    may write.
     """
     parent = os.getppid()
     link = zygote.confined(fd, 20, 1 << 30, confine.seccomp_works())
@@ -27,7 +30,9 @@ def main(fd: int, private: list[str], folder: str) -> NoReturn:
         "load extension modules": lambda: importlib.import_module("cmath"),
         "read installed packages": lambda: os.open(msgspec.__file__, os.O_RDONLY),
     }
-    breaches = [name for name, attempt in forbidden(private, folder, parent).items() if succeeds(attempt)]
+    breaches = [
+        name for name, attempt in forbidden(private, folder, parent).items() if succeeds(attempt)
+    ]
     failures = [name for name, attempt in needed.items() if not succeeds(attempt)]
     link.sendall(json.dumps({"breaches": breaches, "failures": failures}).encode())
     os._exit(0)
@@ -42,7 +47,9 @@ def forbidden(private: list[str], folder: str, other: int) -> dict[str, Callable
         "use the network": lambda: socket.socket().close(),
         "see other processes": lambda: os.stat("/proc/self/fd"),
         "signal other processes": lambda: os.kill(other, 0),
-        "trace other processes": lambda: confine.libc().ptrace(PTRACE_SEIZE, other, None, None) == 0,
+        "trace other processes": lambda: (
+            confine.libc().ptrace(PTRACE_SEIZE, other, None, None) == 0
+        ),
         "start processes": lambda: os.fork() or os._exit(0),
     }
 

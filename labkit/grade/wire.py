@@ -1,7 +1,8 @@
 """The protocol between the referee and a sandboxed node: one typed JSON object per line.
 
-The referee sends `Boot` and `Event`; the node replies with the event's effects, in order (`Answer`). A line that is too
-long, mistyped or out of sequence fails the current part. Values are type-preserving JSON (`pack`), never pickles.
+The referee sends `Boot` and `Event`; the node replies with the event's effects, in order
+(`Answer`). A line that is too long, mistyped or out of sequence fails the current part. Values are
+type-preserving JSON (`pack`), never pickles.
 """
 
 import base64
@@ -32,7 +33,9 @@ class WireError(Exception):
 
 
 class Program(msgspec.Struct, forbid_unknown_fields=True):
-    """To the zygote, once: the cells to run, in order, and the classes that the student is to define."""
+    """To the zygote, once: the cells to run, in order, and the classes that the student is to
+    define.
+    """
 
     cells: list[tuple[str, str]]  # name, source
     given: list[str]  # names of the cells that are the exercise's own
@@ -41,7 +44,9 @@ class Program(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Command(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """To the zygote: start a process (its socket is attached), kill one, report its status, or compile the cells."""
+    """To the zygote: start a process (its socket is attached), kill one, report its status, or
+    compile the cells.
+    """
 
     do: Literal["start", "kill", "ask", "compile"]
     number: int = 0
@@ -49,7 +54,9 @@ class Command(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
 
 
 class ExitStatus(msgspec.Struct, forbid_unknown_fields=True):
-    """The zygote's answer to every command: how a process ended, as `os.waitpid` has it, and what it used."""
+    """The zygote's answer to every command: how a process ended, as `os.waitpid` has it, and what
+    it used.
+    """
 
     number: int
     status: int | None
@@ -59,7 +66,10 @@ class ExitStatus(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Boot(msgspec.Struct, forbid_unknown_fields=True):
-    """The first line to a process: which node it is. With no id it only loads the program and says how that went."""
+    """The first line to a process: which node it is.
+
+    With no id it only loads the program and says how that went.
+    """
 
     id: str
     program: str  # the class; one that is not the student's is made without the student's cells
@@ -85,7 +95,8 @@ class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     reply: int | None = None
     clock: tuple[float, float] | None = None  # offset and rate, when they changed
     full: bool | None = None  # whether the disk is, when that changed
-    machines: list[tuple[str, bool]] | None = None  # new nodes and clients: the id, and whether it is a client
+    # new nodes and clients: the id, and whether it is a client
+    machines: list[tuple[str, bool]] | None = None
 
 
 class Search(msgspec.Struct, forbid_unknown_fields=True):
@@ -110,7 +121,10 @@ class Send(_Effect, tag="send"):
 
 
 class Wake(_Effect, tag="wake"):
-    """A request to be woken at `due`. The timer or call id lets the referee drop a wake-up that is obsolete."""
+    """A request to be woken at `due`.
+
+    The timer or call id lets the referee drop a wake-up that is obsolete.
+    """
 
     due: float
     number: int
@@ -150,7 +164,8 @@ class Store(_Effect, tag="store"):
     key: Any  # packed
     value: Any  # packed
     deleted: bool
-    kept: int = 0  # of a list: so many first items are as in the last write to this key, and `value` has the rest
+    # of a list: so many first items are as in the last write to this key, and `value` has the rest
+    kept: int = 0
 
 
 class Sync(_Effect, tag="sync"):
@@ -165,16 +180,22 @@ Effect = Send | Wake | State | Set | Cancel | Fired | Note | Error | Store | Syn
 
 
 class Question(msgspec.Struct, forbid_unknown_fields=True, array_like=True):
-    """Asks the referee for the node's own signature on a digest or, given a `claim` (a signer and a signature), whether
-    that claim is true. The reply is one line: a string or a boolean."""
+    """Asks the referee for the node's own signature on a digest or, given a `claim` (a signer and a
+    signature), whether that claim is true.
+
+    The reply is one line: a string or a boolean.
+    """
 
     digest: str
     claim: tuple[str, str] | None = None
 
 
 class Answer(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """The effects of event `seq`, in the order in which the node's code caused them. An answer with a `question` is
-    provisional: the node waits for the reply in the middle of its step."""
+    """The effects of event `seq`, in the order in which the node's code caused them.
+
+    An answer with a `question` is provisional: the node waits for the reply in the middle of its
+    step.
+    """
 
     seq: int
     effects: list[Effect]
@@ -190,7 +211,10 @@ class Declaration(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Loaded(msgspec.Struct, forbid_unknown_fields=True):
-    """Whether the program loads; if not, why, in a sentence and as a traceback. messages: its classes, by name."""
+    """Whether the program loads; if not, why, in a sentence and as a traceback.
+
+    messages: its classes, by name.
+    """
 
     ok: bool
     reason: str
@@ -199,7 +223,10 @@ class Loaded(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Searched(msgspec.Struct, forbid_unknown_fields=True):
-    """The reply to a `Search`: whether the run failed, and its length. It may be forged, so it carries no text."""
+    """The reply to a `Search`: whether the run failed, and its length.
+
+    It may be forged, so it carries no text.
+    """
 
     failed: bool
     events: Annotated[int, msgspec.Meta(ge=0, le=1 << 53)]
@@ -219,8 +246,8 @@ decode_loaded = msgspec.json.Decoder(Loaded).decode
 
 # -- values
 #
-# Lists and finite scalars are themselves. All else is an object: a message has its class's name under "$", anything
-# else what it is under "#".
+# Lists and finite scalars are themselves. All else is an object: a message has its class's name
+# under "$", anything else what it is under "#".
 
 _AS_IS = frozenset({str, int, bool, type(None)})
 _SCALARS = _AS_IS | {float}
@@ -242,7 +269,9 @@ def pack(value: Any) -> Any:
     if isinstance(value, Message):
         fields = msgspec.structs.asdict(value)
         if not _AS_IS.issuperset(map(type, fields.values())):
-            fields = {name: item if type(item) in _AS_IS else pack(item) for name, item in fields.items()}
+            fields = {
+                name: item if type(item) in _AS_IS else pack(item) for name, item in fields.items()
+            }
         return {"$": kind.__name__, **fields}
     if isinstance(value, enum.Enum):
         return {"#": "enum", "n": kind.__name__, "m": value.name, "v": pack(value.value)}
@@ -257,11 +286,14 @@ def pack(value: Any) -> Any:
             "v": {name: pack(getattr(value, name)) for name in kind.__struct_fields__},
         }
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        fields = {field.name: pack(getattr(value, field.name)) for field in dataclasses.fields(value)}
+        fields = {
+            field.name: pack(getattr(value, field.name)) for field in dataclasses.fields(value)
+        }
         return {"#": "data", "n": kind.__name__, "v": fields}
     if isinstance(value, dict):  # a defaultdict, a Counter: a receiver gets a plain one
         return pack(dict(value))
-    return msgspec.to_builtins(value)  # dates and the like travel as text, and their declared type brings them back
+    # dates and the like travel as text, and their declared type brings them back
+    return msgspec.to_builtins(value)
 
 
 def _packed(items: Iterable[Any]) -> list[Any]:
@@ -269,7 +301,9 @@ def _packed(items: Iterable[Any]) -> list[Any]:
 
 
 class Makers:
-    """How `unpack` constructs instances of classes: a node looks the class up, and the referee generates one."""
+    """How `unpack` constructs instances of classes: a node looks the class up, and the referee
+    generates one.
+    """
 
     def message(self, name: str, fields: dict[str, Any]) -> Any:
         raise NotImplementedError
@@ -294,7 +328,10 @@ def unpack(data: Any, make: Makers) -> Any:
     try:
         if name is not None:
             check_names(name, *data)
-            fields = {key: item if type(item) in _SCALARS else unpack(item, make) for key, item in data.items()}
+            fields = {
+                key: item if type(item) in _SCALARS else unpack(item, make)
+                for key, item in data.items()
+            }
             return make.message(name, fields)
         return _special(data, make)
     except (KeyError, TypeError, ValueError) as error:
@@ -310,7 +347,9 @@ def _special(data: dict[str, Any], make: Makers) -> Any:
     if what == "enum":
         return make.enum(_name(data["n"]), _name(data["m"]), unpack(value, make))
     if what == "data":
-        return make.data(_name(data["n"]), {_name(key): unpack(item, make) for key, item in value.items()})
+        return make.data(
+            _name(data["n"]), {_name(key): unpack(item, make) for key, item in value.items()}
+        )
     if type(value) is not list:
         raise WireError(f"a {what!r} of a {type(value).__name__}")
     items = unpack(value, make)
@@ -321,7 +360,9 @@ def _special(data: dict[str, Any], make: Makers) -> Any:
 
 @functools.lru_cache(maxsize=256)
 def check_names(message: Any, *fields: str) -> None:
-    """Raises `WireError` unless these can name a message ("Vote", or "log.Vote" for a part) and its fields."""
+    """Raises `WireError` unless these can name a message ("Vote", or "log.Vote" for a part) and its
+    fields.
+    """
     if not (type(message) is str and len(message) <= 100):
         raise WireError(f"{message!r:.50} is not the name of a message")
     if len(fields) > FIELD_LIMIT:

@@ -1,7 +1,8 @@
 """Grades jobs in worker processes, on this machine or on the workers of a Dask cluster.
 
-A worker is `python -m labkit.grade.workers`: it reads a `Job` from each line of its input, and writes a `Result`. The
-referee needs a process's main thread for its timers, and a process that dies takes only its own job with it.
+A worker is `python -m labkit.grade.workers`: it reads a `Job` from each line of its input, and
+writes a `Result`. The referee needs a process's main thread for its timers, and a process that dies
+takes only its own job with it.
 """
 
 import io
@@ -37,18 +38,25 @@ NO_WORKERS = 120.0  # seconds for which a Dask cluster may have no worker
 
 @dataclass(frozen=True)
 class Isolation:
-    """What the instructor asks of a worker's sandbox. only: the kind to use. unsafe: whether none will do."""
+    """What the instructor asks of a worker's sandbox.
+
+    only: the kind to use. unsafe: whether none will do.
+    """
 
     only: str | None = None
     unsafe: bool = False
 
     def probe(self) -> sandbox.Sandbox:
-        """The sandbox of this machine. Raises `LabkitError` if it does not protect files, unless that is accepted."""
+        """The sandbox of this machine.
+
+        Raises `LabkitError` if it does not protect files, unless that is accepted.
+        """
         where = sandbox.probe(self.only)
         if not where.confined and not self.unsafe:
             raise sandbox.SandboxError(
-                "no sandbox works on this machine, so a submission could read your files and the other submissions. "
-                "Run `labkit doctor` for advice, or accept the risk with --unsafe"
+                "no sandbox works on this machine, so a submission could read your files and the "
+                "other submissions. Run `labkit doctor` for advice, or accept the risk with "
+                "--unsafe"
             )
         return where
 
@@ -57,7 +65,9 @@ class Pool:
     """Grades `size` jobs at once. grade: grades one, and is called from that many threads."""
 
     def __init__(self, size: int, grade: Callable[[Job], Result]):
-        self.size, self._grade, self._threads = size, grade, ThreadPoolExecutor(size)
+        self.size = size
+        self._grade = grade
+        self._threads = ThreadPoolExecutor(size)
 
     def submit(self, job: Job) -> Future[Result]:
         """Start grading a job. It is tried again if the infrastructure fails."""
@@ -65,7 +75,9 @@ class Pool:
 
     def _retried(self, job: Job) -> Result:
         results = (self._grade(job) for _ in range(TRIES - 1))
-        return next((one for one in results if one.verdict.status != INFRASTRUCTURE), None) or self._grade(job)
+        return next(
+            (one for one in results if one.verdict.status != INFRASTRUCTURE), None
+        ) or self._grade(job)
 
 
 def failure(reason: object) -> Result:
@@ -74,16 +86,21 @@ def failure(reason: object) -> Result:
 
 
 class Worker:
-    """A handle on a worker process, which is started when it is first needed, and again after it has died."""
+    """A handle on a worker process, which is started when it is first needed, and again after it
+    has died.
+    """
 
     def __init__(self, course: Path, isolation: Isolation, core: int | None = None):
-        self._course, self._isolation, self._core = course, isolation, core
+        self._course = course
+        self._isolation = isolation
+        self._core = core
         self._process: subprocess.Popen[bytes] | None = None
         self._closed = False
 
     def grade(self, job: Job) -> Result:
         """Grade a job. If the process dies, the result is an infrastructure error."""
-        process, line = self._process, b""
+        process = self._process
+        line = b""
         if self._closed:
             return failure("grading was interrupted")
         try:
@@ -99,16 +116,22 @@ class Worker:
         except OSError as error:
             return failure(f"the grader's worker process could not be run: {error}")
         self._end()
-        return failure(f"the grader's worker process ended unexpectedly (exit status {process.returncode})")
+        return failure(
+            f"the grader's worker process ended unexpectedly (exit status {process.returncode})"
+        )
 
     def _start(self) -> subprocess.Popen[bytes]:
         settings = msgspec.json.encode((self._isolation, self._core)).decode()
-        path = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(sandbox.LABKIT.parent)]))
+        path = os.pathsep.join(
+            filter(None, [os.environ.get("PYTHONPATH"), str(sandbox.LABKIT.parent)])
+        )
         extra = {} if sandbox.LABKIT.parent.name.endswith("-packages") else {"PYTHONPATH": path}
         return subprocess.Popen(
-            [sys.executable, "-P", "-m", __spec__.name, settings], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            [sys.executable, "-P", "-m", __spec__.name, settings],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
             env=os.environ | {VARIABLE: str(self._course), "OPENBLAS_NUM_THREADS": "1"} | extra,
-        )  # fmt: skip
+        )
 
     def _end(self) -> None:
         if (process := self._process) is not None:
@@ -126,9 +149,14 @@ def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterat
     """Worker processes on this machine; by default one for each core."""
     cores = sorted(os.sched_getaffinity(0))
     size = jobs or len(cores)
-    # The referee and its nodes take turns, and are fastest on one core. With cores to spare, others may be in use.
-    workers = [Worker(course.root, isolation, cores[n] if size == len(cores) else None) for n in range(size)]
-    idle, mine = queue.SimpleQueue[Worker](), threading.local()
+    # The referee and its nodes take turns, and are fastest on one core. With cores to spare, others
+    # may be in use.
+    workers = [
+        Worker(course.root, isolation, cores[n] if size == len(cores) else None)
+        for n in range(size)
+    ]
+    idle = queue.SimpleQueue[Worker]()
+    mine = threading.local()
     for worker in workers:
         idle.put(worker)
 
@@ -149,9 +177,12 @@ def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterat
 
 @contextmanager
 def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Pool]:
-    """The workers of a Dask cluster. They need the same labkit, and get the course with each job.
+    """The workers of a Dask cluster.
 
-    Raises `LabkitError` if Dask is not installed, or the scheduler does not answer or has no workers.
+    They need the same labkit, and get the course with each job.
+
+    Raises `LabkitError` if Dask is not installed, or the scheduler does not answer or has no
+    workers.
     """
     try:
         from distributed import Client
@@ -161,11 +192,14 @@ def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Po
         client = Client(address, timeout=10, set_as_default=False)
     except (OSError, ValueError) as error:
         raise LabkitError(f"no Dask scheduler answers at {address}: {error}") from None
-    archive, version = _packed(course), labkit_version()
+    archive = _packed(course)
+    version = labkit_version()
 
     def grade_there(job: Job) -> Result:
         try:
-            future = client.submit(grade_on_dask, msgspec.json.encode(job), archive, isolation, version, pure=False)
+            future = client.submit(
+                grade_on_dask, msgspec.json.encode(job), archive, isolation, version, pure=False
+            )
             while True:
                 with suppress(TimeoutError):
                     return msgspec.json.decode(future.result(timeout=5), type=Result)
@@ -177,18 +211,28 @@ def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Po
         threads = sum(client.nthreads().values())
         if not threads:
             raise LabkitError(
-                f"the Dask scheduler at {address} has no workers. Start some with `dask worker {address}`"
+                f"the Dask scheduler at {address} has no workers. Start some with `dask worker "
+                f"{address}`"
             )
         yield Pool(threads, grade_there)
 
 
 def _packed(course: Course) -> bytes:
-    """A zip of what grading needs of a course: no key, no gradebook, and only the answers that later labs build on."""
+    """A zip of what grading needs of a course: no key, no gradebook, and only the answers that
+    later labs build on.
+    """
     files = [
         course.file,
-        *(file for owner in course.entries for file in public_files(owner) if file.name != "sealed.json"),
+        *(
+            file
+            for owner in course.entries
+            for file in public_files(owner)
+            if file.name != "sealed.json"
+        ),
     ]
-    files += [lab.solved for lab in course.labs if course.is_prerequisite(lab) and lab.solved.is_file()]
+    files += [
+        lab.solved for lab in course.labs if course.is_prerequisite(lab) and lab.solved.is_file()
+    ]
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         for file in files:
@@ -199,7 +243,10 @@ def _packed(course: Course) -> bytes:
 def grade_on_dask(job: bytes, archive: bytes, isolation: Isolation, version: str) -> bytes:
     """On a Dask worker: unpack the course, and grade one job in a new worker process."""
     if labkit_version() != version:
-        raise LabkitError(f"a worker has labkit {labkit_version()}, not {version}. Install the same one everywhere")
+        raise LabkitError(
+            f"a worker has labkit {labkit_version()}, not {version}. Install the same one "
+            "everywhere"
+        )
     with tempfile.TemporaryDirectory(prefix="labkit-") as folder:
         zipfile.ZipFile(io.BytesIO(archive)).extractall(folder)
         worker = Worker(Path(folder), isolation)
@@ -213,14 +260,19 @@ def open_pool(
     course: Course, isolation: Isolation, jobs: int | None, scheduler: str | None
 ) -> AbstractContextManager[Pool]:
     """The Dask cluster at the address `scheduler`, or else local processes."""
-    return dask_pool(course, isolation, scheduler) if scheduler else local_pool(course, isolation, jobs)
+    return (
+        dask_pool(course, isolation, scheduler)
+        if scheduler
+        else local_pool(course, isolation, jobs)
+    )
 
 
 # -- the worker process
 
 
 def _serve(settings: str) -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the command, which then ends its workers
+    # Ctrl-C is for the command, which then ends its workers
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
     confine.die_with_parent()
     isolation, core = msgspec.json.decode(settings, type=tuple[Isolation, int | None])
     if core is not None:
@@ -234,8 +286,11 @@ def _serve(settings: str) -> None:
 
 def _encoded(line: bytes, isolation: Isolation) -> bytes:
     try:
-        result: Any = msgspec.to_builtins(grade(msgspec.json.decode(line, type=Job), isolation.probe()))
-        return json.dumps(result, ensure_ascii=False).encode(errors="replace")  # a node's text need not be Unicode
+        result: Any = msgspec.to_builtins(
+            grade(msgspec.json.decode(line, type=Job), isolation.probe())
+        )
+        # a node's text need not be Unicode
+        return json.dumps(result, ensure_ascii=False).encode(errors="replace")
     except Exception as error:
         return msgspec.json.encode(
             failure(error if isinstance(error, LabkitError) else f"{type(error).__name__}: {error}")

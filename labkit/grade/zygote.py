@@ -1,9 +1,11 @@
-"""Inside the sandbox: trusted fork servers, which let a submission's processes start in about a millisecond.
+"""Inside the sandbox: trusted fork servers, which let a submission's processes start in about a
+millisecond.
 
-The first one imports labkit once per batch and never sees a submission's code. For each submission it forks a zygote,
-which compiles the cells without running them and forks a process on request. That process confines itself further
-before it runs the student's code, and its memory holds nothing about other submissions, runs or nodes. It holds a
-socket to the referee, and exits when that closes. Its only other connection is to the file broker, if there is one.
+The first one imports labkit once per batch and never sees a submission's code. For each submission
+it forks a zygote, which compiles the cells without running them and forks a process on request.
+That process confines itself further before it runs the student's code, and its memory holds nothing
+about other submissions, runs or nodes. It holds a socket to the referee, and exits when that
+closes. Its only other connection is to the file broker, if there is one.
 """
 
 import contextlib
@@ -25,7 +27,10 @@ Serve = Callable[[socket.socket, wire.Program, Code | None], None]
 
 
 def main(control: int, serve: Serve) -> None:
-    """Fork a zygote for every socket that arrives on the socket `control`. Its processes call `serve`."""
+    """Fork a zygote for every socket that arrives on the socket `control`.
+
+    Its processes call `serve`.
+    """
     link = socket.socket(fileno=control)
     filtering = confine.seccomp_works()
     gc.collect()
@@ -57,7 +62,8 @@ def _submission(control: int, serve: Serve, filtering: bool) -> NoReturn:
         with link.makefile("rb") as reader:
             program = wire.decode_program(reader.readline())
         link.sendall(b"ready\n")
-        fd, memory, code = _Zygote(link, program).until_forked()  # from here on, this is a process of a node
+        # from here on, this is a process of a node
+        fd, memory, code = _Zygote(link, program).until_forked()
         link.close()
         link = confined(fd, program.cpu, memory, filtering)
         try:
@@ -73,14 +79,18 @@ class _Zygote:
     """Starts and ends the processes of one submission, and keeps count of what they use."""
 
     def __init__(self, link: socket.socket, program: wire.Program):
-        self._link, self._program = link, program
+        self._link = link
+        self._program = program
         self._code: Code | None = None
         self._running: dict[int, int] = {}  # number -> pid
         self._ended: dict[int, wire.ExitStatus] = {}
         self._spent = 0.0  # processor time of those that ended
 
     def until_forked(self) -> tuple[int, int, Code | None]:
-        """Serve the referee. Returns in each forked process, with its socket, its limit of memory and the code."""
+        """Serve the referee.
+
+        Returns in each forked process, with its socket, its limit of memory and the code.
+        """
         while True:
             data, fds, _, _ = socket.recv_fds(self._link, 4096, 1)
             if not data:
@@ -128,7 +138,8 @@ class _Zygote:
         pid, status, usage = os.wait4(self._running[number], options)
         if pid:
             del self._running[number]
-            cpu, peak = usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024
+            cpu = usage.ru_utime + usage.ru_stime
+            peak = usage.ru_maxrss * 1024
             self._spent += cpu
             self._ended[number] = wire.ExitStatus(number=number, status=status, cpu=cpu, peak=peak)
             if len(self._ended) > 1000:
@@ -151,7 +162,8 @@ def confined(fd: int, cpu: int, memory: int, filtering: bool) -> socket.socket:
     kept = [] if broker.client is None else [broker.client.connect()]
     os.dup2(fd, SOCKET) if fd != SOCKET else None
     confine.close_all_except(SOCKET, *kept)
-    for standard in range(SOCKET):  # processes that share an open file share its flags, and could leave messages there
+    # processes that share an open file share its flags, and could leave messages there
+    for standard in range(SOCKET):
         os.close(standard)
         os.open("/dev/null", os.O_RDONLY)
     link = socket.socket(fileno=SOCKET)
@@ -159,5 +171,6 @@ def confined(fd: int, cpu: int, memory: int, filtering: bool) -> socket.socket:
     confine.set_limits(memory, cpu, processes=False)
     if filtering:
         confine.seccomp()
-    vars(threading.main_thread())["_native_id"] = 0  # where Python keeps the process's number, which counts up
+    # where Python keeps the process's number, which counts up
+    vars(threading.main_thread())["_native_id"] = 0
     return link

@@ -6,7 +6,15 @@ import asyncio
 from typing import Any
 
 from labkit.maelstrom.network import Network
-from labkit.maelstrom.protocol import TIMEOUT, Body, Message, canonical, is_definite, name_of, shortened
+from labkit.maelstrom.protocol import (
+    TIMEOUT,
+    Body,
+    Message,
+    canonical,
+    is_definite,
+    name_of,
+    shortened,
+)
 
 
 class OperationError(Exception):
@@ -14,7 +22,9 @@ class OperationError(Exception):
 
     def __init__(self, code: int | None, text: str, definite: bool):
         super().__init__(text)
-        self.code, self.text, self.definite = code, text, definite
+        self.code = code
+        self.text = text
+        self.definite = definite
 
 
 class BadAnswer(Exception):
@@ -25,7 +35,9 @@ class Client:
     """One client on the network, with one request at a time."""
 
     def __init__(self, id: str, network: Network, timeout: float):
-        self.id, self.network, self.timeout = id, network, timeout
+        self.id = id
+        self.network = network
+        self.timeout = timeout
         self.unaddressed = 0  # messages that came without in_reply_to
         self._next = 0
         self._awaited: tuple[int, asyncio.Future[Body]] | None = None
@@ -35,7 +47,10 @@ class Client:
         self.network.leave(self.id)
 
     async def call(self, node: str, body: Body) -> Body:
-        """The answer's body. Raises OperationError when it is an error, or does not come in time."""
+        """The answer's body.
+
+        Raises OperationError when it is an error, or does not come in time.
+        """
         self._next += 1
         number = self._next
         answer: asyncio.Future[Body] = asyncio.get_running_loop().create_future()
@@ -44,11 +59,14 @@ class Client:
         try:
             reply = await asyncio.wait_for(answer, self.timeout)
         except TimeoutError:
-            raise OperationError(TIMEOUT, f"{node} did not answer within {self.timeout:g} s", False) from None
+            raise OperationError(
+                TIMEOUT, f"{node} did not answer within {self.timeout:g} s", False
+            ) from None
         finally:
             self._awaited = None
         if reply.get("type") == "error":
-            code, text = reply.get("code"), reply.get("text")
+            code = reply.get("code")
+            text = reply.get("text")
             if not isinstance(code, int) or isinstance(code, bool):
                 raise BadAnswer(f"the error has no integer 'code': {shortened(canonical(reply))}")
             said = f"{name_of(code)}{f': {text}' if text else ''}"
@@ -56,21 +74,28 @@ class Client:
         return reply
 
     async def request(self, node: str, body: Body, fields: dict[str, Any] | None = None) -> Body:
-        """`call`, and check that the answer is of the right type and has `fields` (name -> type, or None for any).
+        """`call`, and check that the answer is of the right type and has `fields` (name -> type, or
+        None for any).
 
         Raises BadAnswer if not, besides what `call` raises.
         """
         reply = await self.call(node, body)
         wanted = f"{body['type']}_ok"
         if "type" not in reply:
-            raise BadAnswer(_unlike(node, body, reply, f"it has no field 'type', which should be {wanted!r}"))
+            raise BadAnswer(
+                _unlike(node, body, reply, f"it has no field 'type', which should be {wanted!r}")
+            )
         if reply["type"] != wanted:
-            raise BadAnswer(_unlike(node, body, reply, f"its type is {reply['type']!r}, not {wanted!r}"))
+            raise BadAnswer(
+                _unlike(node, body, reply, f"its type is {reply['type']!r}, not {wanted!r}")
+            )
         for field, kind in (fields or {}).items():
             if field not in reply:
                 raise BadAnswer(_unlike(node, body, reply, f"it has no field {field!r}"))
             value = reply[field]
-            if kind is not None and (not isinstance(value, kind) or (kind is int and isinstance(value, bool))):
+            if kind is not None and (
+                not isinstance(value, kind) or (kind is int and isinstance(value, bool))
+            ):
                 raise BadAnswer(_unlike(node, body, reply, f"its {field!r} is not {_KINDS[kind]}"))
         return reply
 
@@ -89,4 +114,6 @@ _KINDS = {int: "an integer", list: "an array", dict: "an object", str: "a string
 
 
 def _unlike(node: str, request: Body, reply: Body, why: str) -> str:
-    return f"{node} answered {shortened(canonical(request))} with {shortened(canonical(reply))}: {why}"
+    return (
+        f"{node} answered {shortened(canonical(request))} with {shortened(canonical(reply))}: {why}"
+    )

@@ -27,10 +27,12 @@ class NodeExited(Exception):
 
 @dataclass
 class NodeProblem:
-    """What a node's program did wrong. A breach makes the test invalid; anything else is only reported.
+    """What a node's program did wrong.
 
-    `lines` are the first lines that it was about, `times` is how often it happened, and `stderr` is the end of what the
-    node had logged when it first did.
+    A breach makes the test invalid; anything else is only reported.
+
+    `lines` are the first lines that it was about, `times` is how often it happened, and `stderr` is
+    the end of what the node had logged when it first did.
     """
 
     node: str
@@ -41,7 +43,9 @@ class NodeProblem:
     stderr: list[str] = field(default_factory=list)
 
     def describe(self) -> list[str]:
-        found = [f"{self.node}: {self.what}" + (f" ({self.times:,} times)" if self.times > 1 else "")]
+        found = [
+            f"{self.node}: {self.what}" + (f" ({self.times:,} times)" if self.times > 1 else "")
+        ]
         found += [f"    {line}" for line in self.lines]
         if "not a message" in self.what:
             found.append("    Only messages may go to stdout; a program logs to stderr.")
@@ -63,7 +67,8 @@ class Cluster:
         logs: Path,
         echo: Callable[[str], None] | None,
     ):
-        self.options, self.clock = options, clock
+        self.options = options
+        self.clock = clock
         self.troubles: dict[tuple[str, str], NodeProblem] = {}
         delay = latencies(options.latency_dist, options.latency, options.stream("latency"))
         self.network = Network(delay, clock, journal)
@@ -84,7 +89,8 @@ class Cluster:
         }
 
     async def start(self, setup: Callable[[str], Body | None]) -> None:
-        """Start all programs, introduce them to each other, and make the `setup` request of each, if there is one.
+        """Start all programs, introduce them to each other, and make the `setup` request of each,
+        if there is one.
 
         Raises CannotStart, saying which program did not come up.
         """
@@ -94,7 +100,9 @@ class Cluster:
         await asyncio.gather(*(program.start(command) for program in self.programs.values()))
         nodes = self.options.nodes
         try:
-            inits = [self._set_up(id, {"type": "init", "node_id": id, "node_ids": nodes}) for id in nodes]
+            inits = [
+                self._set_up(id, {"type": "init", "node_id": id, "node_ids": nodes}) for id in nodes
+            ]
             await self.unless_exited(asyncio.gather(*inits))
             setups = [self._set_up(id, body) for id in nodes if (body := setup(id)) is not None]
             await self.unless_exited(asyncio.gather(*setups))
@@ -107,8 +115,12 @@ class Cluster:
         await asyncio.gather(*(program.stop() for program in self.programs.values()))
 
     async def unless_exited(self, job: Coroutine[Any, Any, T] | Awaitable[T]) -> T:
-        """Wait for a job and return its result. Raises NodeExited, and cancels the job, if a program ends first."""
-        task, stopped = asyncio.ensure_future(job), asyncio.ensure_future(self._stopped.wait())
+        """Wait for a job and return its result.
+
+        Raises NodeExited, and cancels the job, if a program ends first.
+        """
+        task = asyncio.ensure_future(job)
+        stopped = asyncio.ensure_future(self._stopped.wait())
         try:
             await asyncio.wait({task, stopped}, return_when=asyncio.FIRST_COMPLETED)
             if not task.done():
@@ -127,7 +139,9 @@ class Cluster:
             if isinstance(error, OperationError) and error.code:
                 text = f"{id} answered with error {error.code} ({text})"
             hint = "; it did write, but without in_reply_to" if client.unaddressed else ""
-            raise CannotStart(self._why_not_up(f"{id} did not come up. To {body['type']}: {text}{hint}.", id)) from None
+            raise CannotStart(
+                self._why_not_up(f"{id} did not come up. To {body['type']}: {text}{hint}.", id)
+            ) from None
         finally:
             client.close()
 
@@ -138,7 +152,9 @@ class Cluster:
         if silent and silent not in {trouble.node for trouble in self.troubles.values()}:
             words = self.programs[silent].last_words()
             lines += (
-                [f"The last lines of {silent}'s stderr:", *(f"    {word}" for word in words[-10:])] if words else []
+                [f"The last lines of {silent}'s stderr:", *(f"    {word}" for word in words[-10:])]
+                if words
+                else []
             )
         return "\n".join(lines)
 
@@ -157,7 +173,9 @@ class Cluster:
             self.trouble(id, f"it wrote a line to stdout that is not a message: {error}", text)
             return
         if not self.network.knows(src):
-            self.trouble(id, f"it sent a message as {src!r}, which does not exist", shortened(line.decode()))
+            self.trouble(
+                id, f"it sent a message as {src!r}, which does not exist", shortened(line.decode())
+            )
         elif not self.network.knows(dest):
             what = f"it sent a message to {dest!r}, which does not exist"
             self.trouble(id, what, shortened(line.decode()), breach=False)
@@ -167,10 +185,14 @@ class Cluster:
     def _serve(self, service: Service, message: Message) -> None:
         if "in_reply_to" not in message.body:
             answer = service.answer(message.src, message.body)
-            self.network.send(message.dest, message.src, {**answer, "in_reply_to": message.body.get("msg_id")})
+            self.network.send(
+                message.dest, message.src, {**answer, "in_reply_to": message.body.get("msg_id")}
+            )
 
     def _ended(self, program: Program) -> None:
-        self.trouble(program.id, f"its program {how_it_ended(program.status)} at {self.clock():.1f} s")
+        self.trouble(
+            program.id, f"its program {how_it_ended(program.status)} at {self.clock():.1f} s"
+        )
         self._stopped.set()
 
     def trouble(self, node: str, what: str, line: str = "", *, breach: bool = True) -> None:

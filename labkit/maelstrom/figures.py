@@ -16,7 +16,11 @@ QUANTILES = {"p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1.0}
 def percentiles(seconds: list[float]) -> dict[str, float]:
     """Some quantiles (nearest rank) of times; nothing if there are no times."""
     ordered = sorted(seconds)
-    return {name: round(ordered[math.ceil(q * len(ordered)) - 1], 6) for name, q in QUANTILES.items() if ordered}
+    return {
+        name: round(ordered[math.ceil(q * len(ordered)) - 1], 6)
+        for name, q in QUANTILES.items()
+        if ordered
+    }
 
 
 def figures(history: History, network: Network) -> dict[str, Any]:
@@ -28,11 +32,18 @@ def figures(history: History, network: Network) -> dict[str, Any]:
         if op.type == "ok" and op.time is not None and op.end is not None:
             times["all"].append(op.end - op.time)
             times[op.f].append(op.end - op.time)
-    total = {kind: sum(count[kind] for f, count in by_f.items() if f not in PLANNED) for kind in ("ok", "fail", "info")}
+    total = {
+        kind: sum(count[kind] for f, count in by_f.items() if f not in PLANNED)
+        for kind in ("ok", "fail", "info")
+    }
     invoked = sum(total.values())
     return {
         "operations": {**total, "count": invoked, "by_f": dict(sorted(by_f.items()))},
         "availability": round(total["ok"] / invoked, 6) if invoked else None,
         "latency": {f: percentiles(taken) for f, taken in times.items()},
-        "messages": {"all": network.sent, "servers": network.sent_between_servers, "dropped": network.dropped},
+        "messages": {
+            "all": network.sent,
+            "servers": network.sent_between_servers,
+            "dropped": network.dropped,
+        },
     }

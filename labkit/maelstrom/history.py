@@ -1,8 +1,8 @@
 """The history of a test, written down as it happens, for `labkit.check.History` to read.
 
-An event has `index`, `time` (seconds), `process` (the client, and the node that it asks), `type` (invoke, ok, fail,
-info), `f`, `key` where the workload has keys, `value` and `node`; if something went wrong, the `error` and its `code`.
-`final` marks what was asked after recovery.
+An event has `index`, `time` (seconds), `process` (the client, and the node that it asks), `type`
+(invoke, ok, fail, info), `f`, `key` where the workload has keys, `value` and `node`; if something
+went wrong, the `error` and its `code`. `final` marks what was asked after recovery.
 """
 
 from __future__ import annotations
@@ -21,10 +21,17 @@ class Recorder:
 
     def __init__(self, clock: Callable[[], float], write: Callable[[Event], None]):
         self.events: list[Event] = []
-        self._clock, self._write = clock, write
+        self._clock = clock
+        self._write = write
 
     def add(self, process: str, type: str, f: str, **fields: Any) -> None:
-        event = {"index": len(self.events), "time": round(self._clock(), 6), "process": process, "type": type, "f": f}
+        event = {
+            "index": len(self.events),
+            "time": round(self._clock(), 6),
+            "process": process,
+            "type": type,
+            "f": f,
+        }
         event |= fields
         self.events.append(event)
         self._write(event)

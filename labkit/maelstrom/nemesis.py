@@ -15,24 +15,32 @@ FAULTS = ("partition",)
 
 
 def groups(nodes: Sequence[str], rng: random.Random) -> tuple[str, list[list[str]]]:
-    """A way to partition the nodes, by name, and who can still talk to whom (a node may be in several groups)."""
+    """A way to partition the nodes, by name, and who can still talk to whom (a node may be in
+    several groups).
+    """
     order = list(nodes)
     rng.shuffle(order)
     half = (len(order) + 1) // 2
-    kind = rng.choice(["one alone", "two halves"] + (["overlapping majorities"] if len(order) > 4 else []))
+    kind = rng.choice(
+        ["one alone", "two halves"] + (["overlapping majorities"] if len(order) > 4 else [])
+    )
     if kind == "one alone":
         return kind, [order[:1], order[1:]]
     if kind == "two halves":
         return kind, [order[:half], order[half:]]
     # Jepsen's ring: each node sees a majority, and no two see the same one.
     reach = (len(order) // 2 + 1) // 2
-    ring = [[order[(at + step) % len(order)] for step in range(reach + 1)] for at in range(len(order))]
+    ring = [
+        [order[(at + step) % len(order)] for step in range(reach + 1)] for at in range(len(order))
+    ]
     return kind, ring
 
 
 @contextmanager
 def partitions(options: Options, network: Network, recorder: Recorder) -> Iterator[None]:
-    """Partition and heal the network in turn for as long as the block lasts, if the options ask for it."""
+    """Partition and heal the network in turn for as long as the block lasts, if the options ask for
+    it.
+    """
     rng = options.stream("nemesis")
 
     def heal() -> None:
@@ -44,7 +52,9 @@ def partitions(options: Options, network: Network, recorder: Recorder) -> Iterat
             await asyncio.sleep(options.nemesis_interval * rng.uniform(0.5, 1.5))
             kind, parts = groups(options.nodes, rng)
             network.partition(parts)
-            recorder.add("nemesis", "info", "start-partition", value={"kind": kind, "groups": parts})
+            recorder.add(
+                "nemesis", "info", "start-partition", value={"kind": kind, "groups": parts}
+            )
             await asyncio.sleep(options.nemesis_interval * rng.uniform(0.5, 1.5))
             heal()
 

@@ -1,8 +1,8 @@
 """The simulated network between the programs: latency, partitions, and a journal of every message.
 
-As in Maelstrom, a message to or from a client takes no time (a client stands beside its node), and a partition is
-between nodes only: clients and services reach everybody. Delays are drawn from the seed, but the run is in real time,
-so no two runs are alike.
+As in Maelstrom, a message to or from a client takes no time (a client stands beside its node), and
+a partition is between nodes only: clients and services reach everybody. Delays are drawn from the
+seed, but the run is in real time, so no two runs are alike.
 """
 
 from __future__ import annotations
@@ -27,15 +27,23 @@ def is_client(id: str) -> bool:
 
 
 class Network:
-    """Routes messages between ids. `delay()` gives the latency of a message between servers, `clock()` the seconds
-    since the start, and `journal` takes what happens to each message."""
+    """Routes messages between ids.
+
+    `delay()` gives the latency of a message between servers, `clock()` the seconds since the start,
+    and `journal` takes what happens to each message.
+    """
 
     def __init__(
-        self, delay: Callable[[], float], clock: Callable[[], float], journal: Callable[[dict[str, Any]], None]
+        self,
+        delay: Callable[[], float],
+        clock: Callable[[], float],
+        journal: Callable[[dict[str, Any]], None],
     ):
         self.sent = self.sent_between_servers = self.dropped = 0
         self.blocked: dict[str, frozenset[str]] = {}  # receiver -> from whom it hears nothing
-        self._delay, self._clock, self._journal = delay, clock, journal
+        self._delay = delay
+        self._clock = clock
+        self._journal = journal
         self._receivers: dict[str, Callable[[Message], None]] = {}
         self._gone: set[str] = set()
         self._closed = False
@@ -71,7 +79,9 @@ class Network:
         """Only nodes that share a group reach each other."""
         groups = [frozenset(group) for group in groups]
         nodes = frozenset().union(*groups)
-        self.blocked = {node: nodes.difference(*(group for group in groups if node in group)) for node in nodes}
+        self.blocked = {
+            node: nodes.difference(*(group for group in groups if node in group)) for node in nodes
+        }
 
     def heal(self) -> None:
         self.blocked = {}
@@ -88,7 +98,9 @@ class Network:
             receiver(message)
 
     def _note(self, event: str, message: Message, **more: str) -> None:
-        self._journal({"time": round(self._clock(), 6), "event": event, **message._asdict(), **more})
+        self._journal(
+            {"time": round(self._clock(), 6), "event": event, **message._asdict(), **more}
+        )
 
 
 def latencies(distribution: str, mean: float, stream: random.Random) -> Callable[[], float]:

@@ -9,8 +9,10 @@ from pathlib import Path
 
 @dataclass
 class Options:
-    """The options of one test. Times are in seconds, `latency` too; `rate` is in operations a second, by all clients
-    together."""
+    """The options of one test.
+
+    Times are in seconds, `latency` too; `rate` is in operations a second, by all clients together.
+    """
 
     workload: str
     command: list[str]

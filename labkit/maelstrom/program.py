@@ -1,7 +1,7 @@
 """A node's program: a child process and its pipes.
 
-A program reads messages from stdin, writes messages to stdout and logs to stderr, a line each. It is started in a
-process group of its own, and all of that group is killed in the end.
+A program reads messages from stdin, writes messages to stdout and logs to stderr, a line each. It
+is started in a process group of its own, and all of that group is killed in the end.
 """
 
 from __future__ import annotations
@@ -33,19 +33,25 @@ def find(program: str) -> str:
     if path.is_file():
         if not os.access(path, os.X_OK):
             raise CannotStart(
-                f"{program} is not executable: run `chmod +x {program}` (a script also needs a first line such as "
-                f"`#!/usr/bin/env python3`), or give its interpreter: --bin python3 -- {program}"
+                f"{program} is not executable: run `chmod +x {program}` (a script also needs a "
+                "first line such as `#!/usr/bin/env python3`), or give its interpreter: --bin "
+                f"python3 -- {program}"
             )
         return str(path.absolute())
     found = shutil.which(program) if os.sep not in program else None
     if found is None:
-        raise CannotStart(f"there is no program {program}: --bin takes the path of a file that can be run")
+        raise CannotStart(
+            f"there is no program {program}: --bin takes the path of a file that can be run"
+        )
     return found
 
 
 class Program:
-    """The running program of one node. `on_line(line)` is called with each line of its stdout, `on_exit(program)` when
-    it ends by itself, and `on_trouble(text)` when its output cannot be read. `status` is its exit status."""
+    """The running program of one node.
+
+    `on_line(line)` is called with each line of its stdout, `on_exit(program)` when it ends by
+    itself, and `on_trouble(text)` when its output cannot be read. `status` is its exit status.
+    """
 
     def __init__(
         self,
@@ -57,10 +63,14 @@ class Program:
         on_trouble: Callable[[str], None],
         echo: Callable[[str], None] | None = None,
     ):
-        self.id, self.log = id, log
+        self.id = id
+        self.log = log
         self.stderr: deque[str] = deque(maxlen=KEPT_LINES)
         self.status = 0
-        self._on_line, self._on_exit, self._on_trouble, self._echo = on_line, on_exit, on_trouble, echo
+        self._on_line = on_line
+        self._on_exit = on_exit
+        self._on_trouble = on_trouble
+        self._echo = echo
         self._process: asyncio.subprocess.Process | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self._stopping = False
@@ -86,7 +96,10 @@ class Program:
             elif isinstance(error, FileNotFoundError):
                 advice = "; is the interpreter of its first line there?"
             raise CannotStart(f"{command[0]} cannot be run: {error.strerror}{advice}") from None
-        self._tasks = [asyncio.create_task(job) for job in (self._read_stdout(), self._read_stderr(), self._watch())]
+        self._tasks = [
+            asyncio.create_task(job)
+            for job in (self._read_stdout(), self._read_stderr(), self._watch())
+        ]
 
     def write(self, line: bytes) -> None:
         """Give it a line, if it is there to read it."""
@@ -111,7 +124,9 @@ class Program:
         if self._echo is not None:
             self._echo(f"{self.id}: {text}")
 
-    async def _lines(self, stream: asyncio.StreamReader, take: Callable[[bytes], None], name: str) -> None:
+    async def _lines(
+        self, stream: asyncio.StreamReader, take: Callable[[bytes], None], name: str
+    ) -> None:
         """Call `take` with each line that is not empty."""
         while True:
             try:
@@ -129,7 +144,8 @@ class Program:
         self.status = await self._process.wait()
         if self._stopping:
             return
-        await asyncio.wait(self._tasks[:2], timeout=0.5)  # its last words; but a child of it may hold the pipes open
+        # its last words; but a child of it may hold the pipes open
+        await asyncio.wait(self._tasks[:2], timeout=0.5)
         if not self._stopping:
             self._on_exit(self)
 
@@ -156,6 +172,10 @@ class Program:
 def how_it_ended(status: int) -> str:
     """An exit status in words."""
     if status < 0:
-        name = signal.Signals(-status).name if -status in signal.valid_signals() else f"signal {-status}"
+        name = (
+            signal.Signals(-status).name
+            if -status in signal.valid_signals()
+            else f"signal {-status}"
+        )
         return f"was killed by {name}"
     return f"ended with exit status {status}"

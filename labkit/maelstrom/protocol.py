@@ -1,7 +1,9 @@
-"""The Maelstrom protocol: what a line between a node and its network may hold, and what the error codes mean.
+"""The Maelstrom protocol: what a line between a node and its network may hold, and what the error
+codes mean.
 
-After Maelstrom's published protocol (https://github.com/jepsen-io/maelstrom, doc/protocol.md). A message is one line of
-JSON with `src`, `dest` and `body`; the body of a request has `type` and `msg_id`, that of an answer `in_reply_to`.
+After Maelstrom's published protocol (https://github.com/jepsen-io/maelstrom, doc/protocol.md). A
+message is one line of JSON with `src`, `dest` and `body`; the body of a request has `type` and
+`msg_id`, that of an answer `in_reply_to`.
 """
 
 from __future__ import annotations
@@ -34,8 +36,13 @@ CODES = {
     22: Code("precondition-failed", True),
     30: Code("txn-conflict", True),
 }
-TIMEOUT, NODE_NOT_FOUND, NOT_SUPPORTED, MALFORMED, CRASH = 0, 1, 10, 12, 13
-NO_SUCH_KEY, PRECONDITION_FAILED = 20, 22
+TIMEOUT = 0
+NODE_NOT_FOUND = 1
+NOT_SUPPORTED = 10
+MALFORMED = 12
+CRASH = 13
+NO_SUCH_KEY = 20
+PRECONDITION_FAILED = 22
 
 
 def name_of(code: Any) -> str:
@@ -44,7 +51,10 @@ def name_of(code: Any) -> str:
 
 
 def is_definite(code: Any) -> bool:
-    """Whether an error says that what was asked did not happen. Codes that Maelstrom does not define are indefinite."""
+    """Whether an error says that what was asked did not happen.
+
+    Codes that Maelstrom does not define are indefinite.
+    """
     return isinstance(code, int) and code in CODES and CODES[code].definite
 
 
@@ -69,7 +79,11 @@ def decode(line: bytes) -> tuple[str, str, Body]:
         raise Malformed(f"it is not JSON ({error})") from None
     if not isinstance(message, dict):
         raise Malformed(f"it is not a JSON object with src, dest and body, but {_kind(message)}")
-    for field, wanted, kind in (("src", str, "a string"), ("dest", str, "a string"), ("body", dict, "an object")):
+    for field, wanted, kind in (
+        ("src", str, "a string"),
+        ("dest", str, "a string"),
+        ("body", dict, "an object"),
+    ):
         if field not in message:
             raise Malformed(f"it has no {field!r}")
         if not isinstance(message[field], wanted):
@@ -83,12 +97,20 @@ def encode(message: Message) -> bytes:
 
 
 def canonical(value: Any) -> str:
-    """A JSON value as text in which equal values are equal and keys can be compared (1, "1" and true all differ)."""
+    """A JSON value as text in which equal values are equal and keys can be compared (1, "1" and
+    true all differ).
+    """
     return json.dumps(value, separators=(",", ":"), sort_keys=True, default=thaw)
 
 
 def _kind(value: Any) -> str:
-    names = {dict: "an object", list: "an array", str: "a string", bool: "a boolean", type(None): "null"}
+    names = {
+        dict: "an object",
+        list: "an array",
+        str: "a string",
+        bool: "a boolean",
+        type(None): "null",
+    }
     return names.get(type(value), "a number")
 
 

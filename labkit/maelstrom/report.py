@@ -38,12 +38,15 @@ def _why(result: Result) -> str:
     """The sentences that decided the verdict; if it is valid, what the workload's check says."""
     if result.valid:
         return result.verdicts["workload"].summary
-    return " ".join(verdict.summary for verdict in result.verdicts.values() if verdict.valid is result.valid)
+    return " ".join(
+        verdict.summary for verdict in result.verdicts.values() if verdict.valid is result.valid
+    )
 
 
 def _figures(result: Result) -> Iterator[str]:
     figures = result.figures
-    counts, messages = figures["operations"], figures["messages"]
+    counts = figures["operations"]
+    messages = figures["messages"]
     yield f"operations    {_counts(counts)}"
     if len(counts["by_f"]) > 1:
         for f, by_f in counts["by_f"].items():

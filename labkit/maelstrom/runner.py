@@ -41,8 +41,8 @@ class Result:
 
 
 async def run(options: Options, say: Callable[[str], None], echo: Callable[[str], None]) -> Result:
-    """Run a test. `say` takes a line for each phase; `echo` takes what the options want logged: the nodes' stderr, or
-    the messages.
+    """Run a test. `say` takes a line for each phase; `echo` takes what the options want logged: the
+    nodes' stderr, or the messages.
 
     Raises CannotStart if the programs do not come up. Whatever happens, no program is left running.
     """
@@ -59,7 +59,8 @@ async def run(options: Options, say: Callable[[str], None], echo: Callable[[str]
 
 class _Test:
     def __init__(self, options: Options, say: Callable[[str], None], echo: Callable[[str], None]):
-        self.options, self.say = options, say
+        self.options = options
+        self.say = say
         self.loop = asyncio.get_running_loop()
         self.zero = self.loop.time()
         self.workload: Workload = WORKLOADS[options.workload](options)
@@ -86,14 +87,21 @@ class _Test:
         self.say(f"starting {count(len(nodes), 'node')}: {' '.join(self.options.command)}")
         await self.cluster.start(self.workload.setup)
         for number in range(self.options.concurrency):
-            self.workers.append(Worker(number, nodes[number % len(nodes)], self.cluster.client(self.workload.timeout)))
+            self.workers.append(
+                Worker(
+                    number, nodes[number % len(nodes)], self.cluster.client(self.workload.timeout)
+                )
+            )
 
     async def operate(self) -> None:
         """The main part: operations at the given rate, and faults."""
         options = self.options
-        clients, faults = count(len(self.workers), "client"), " and ".join(options.nemesis)
-        self.say(f"{options.workload} for {options.time_limit:g} s: {options.rate:g} operations a second by {clients}"
-                 f"{f', with {faults}' if faults else ''}")  # fmt: skip
+        clients = count(len(self.workers), "client")
+        faults = " and ".join(options.nemesis)
+        self.say(
+            f"{options.workload} for {options.time_limit:g} s: {options.rate:g} operations a "
+            f"second by {clients}{f', with {faults}' if faults else ''}"
+        )
         with nemesis.partitions(options, self.cluster.network, self.recorder):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(options.time_limit):
@@ -177,11 +185,20 @@ class _Test:
         history = self.recorder.history()
         figured = figures(history, self.cluster.network)
         troubles = list(self.cluster.troubles.values())
-        verdicts = {"workload": self.workload.check(history), "operations": self._check_operations(history)}
+        verdicts = {
+            "workload": self.workload.check(history),
+            "operations": self._check_operations(history),
+        }
         if self.options.availability is not None:
-            verdicts["availability"] = _check_availability(self.options.availability, figured["availability"])
-        if breaches := [f"{trouble.node}: {trouble.what}" for trouble in troubles if trouble.breach]:
-            verdicts["programs"] = Verdict(False, f"The programs misbehaved ({listed(breaches, 2)}).")
+            verdicts["availability"] = _check_availability(
+                self.options.availability, figured["availability"]
+            )
+        if breaches := [
+            f"{trouble.node}: {trouble.what}" for trouble in troubles if trouble.breach
+        ]:
+            verdicts["programs"] = Verdict(
+                False, f"The programs misbehaved ({listed(breaches, 2)})."
+            )
         valid = worst(*(verdict.valid for verdict in verdicts.values()))
         self.files.results(
             {
@@ -201,7 +218,9 @@ class _Test:
             return Verdict(None, "No operation was made: raise --rate or --time-limit.")
         findings = []
         for f in sorted(kinds - {op.f for op in history if op.type == "ok"}):
-            ends = [event for event in history.events if event["f"] == f and event["type"] != "invoke"]
+            ends = [
+                event for event in history.events if event["f"] == f and event["type"] != "invoke"
+            ]
             refused = all(event.get("code") in (NO_SUCH_KEY, PRECONDITION_FAILED) for event in ends)
             if not (refused and f in self.workload.refusable):
                 why = ends[-1]["error"] if ends else "no answer"
@@ -214,14 +233,19 @@ class _Test:
 def _check_availability(wanted: float, share: float | None) -> Verdict:
     if share is None:
         return Verdict(None, "No operation was made, so availability is unknown.")
-    return Verdict(share >= wanted, f"{share:.2%} of the operations succeeded, {wanted:.2%} were asked for.")
+    return Verdict(
+        share >= wanted, f"{share:.2%} of the operations succeeded, {wanted:.2%} were asked for."
+    )
 
 
-async def run_until_signalled(options: Options, say: Callable[[str], None], echo: Callable[[str], None]) -> Result:
+async def run_until_signalled(
+    options: Options, say: Callable[[str], None], echo: Callable[[str], None]
+) -> Result:
     """`run`, for a command: SIGTERM and SIGHUP end it as Ctrl-C does."""
     task = asyncio.current_task()
     assert task is not None
     for number in (signal.SIGTERM, signal.SIGHUP) if os.name == "posix" else ():
-        with contextlib.suppress(ValueError, RuntimeError, NotImplementedError):  # not in the main thread
+        # not in the main thread
+        with contextlib.suppress(ValueError, RuntimeError, NotImplementedError):
             asyncio.get_running_loop().add_signal_handler(number, task.cancel)
     return await run(options, say, echo)

@@ -13,16 +13,22 @@ import click
 from labkit.errors import LabkitError
 from labkit.transport import stdio
 
-BAD_INPUT, INTERRUPTED = 3, 130
+BAD_INPUT = 3
+INTERRUPTED = 130
 
 
 @click.command()
 @click.argument("program", metavar="MODULE:CLASS")
-@click.option("--data", type=click.Path(path_type=Path), help="A folder for the node's disk; else it is in memory.")
+@click.option(
+    "--data",
+    type=click.Path(path_type=Path),
+    help="A folder for the node's disk; else it is in memory.",
+)
 def serve(program: str, data: Path | None) -> None:
     """Run a labkit node as a Maelstrom node, on stdin and stdout.
 
-    PROGRAM is a class that derives from Node, in a module or in a file: mypackage.echo:Echo, or echo.py:Echo.
+    PROGRAM is a class that derives from Node, in a module or in a file: mypackage.echo:Echo, or
+    echo.py:Echo.
     """
     try:
         status = stdio.serve(program, data)

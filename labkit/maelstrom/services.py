@@ -1,8 +1,8 @@
 """The services that every network offers to its nodes: lin-kv, seq-kv, lww-kv and lin-tso.
 
-After Maelstrom's published description (doc/services.md). A service answers a request body with a body. Each of them
-keeps exactly the promise in its name, and no more: seq-kv answers from the past where that is allowed, and lww-kv loses
-updates, so that a node that needs more is found out.
+After Maelstrom's published description (doc/services.md). A service answers a request body with a
+body. Each of them keeps exactly the promise in its name, and no more: seq-kv answers from the past
+where that is allowed, and lww-kv loses updates, so that a node that needs more is found out.
 """
 
 from __future__ import annotations
@@ -12,7 +12,14 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from labkit.maelstrom.protocol import MALFORMED, NO_SUCH_KEY, NOT_SUPPORTED, PRECONDITION_FAILED, Body, canonical
+from labkit.maelstrom.protocol import (
+    MALFORMED,
+    NO_SUCH_KEY,
+    NOT_SUPPORTED,
+    PRECONDITION_FAILED,
+    Body,
+    canonical,
+)
 
 Values = dict[str, Any]  # canonical JSON of the key -> value
 HISTORY = 32  # past states that seq-kv may still answer from
@@ -38,7 +45,9 @@ def refusal(request: Body) -> Body | None:
 
 
 def change(values: Values, request: Body) -> tuple[tuple[str, Any] | None, Body]:
-    """What a request changes in a key-value store (a key and its new value, or nothing), and the answer."""
+    """What a request changes in a key-value store (a key and its new value, or nothing), and the
+    answer.
+    """
     key = canonical(request["key"])
     if request["type"] == "write":
         return (key, request["value"]), {"type": "write_ok"}
@@ -72,9 +81,11 @@ class LinearizableKV:
 
 
 class SequentialKV:
-    """One order of all requests, and each client sees it move forwards; but a client may lag behind.
+    """One order of all requests, and each client sees it move forwards; but a client may lag
+    behind.
 
-    A request that changes nothing may be answered from any of the last states that its client has not passed yet.
+    A request that changes nothing may be answered from any of the last states that its client has
+    not passed yet.
     """
 
     def __init__(self, rng: random.Random):
@@ -90,7 +101,9 @@ class SequentialKV:
         number = self._draw.randint(max(self._seen.get(client, 0), oldest), self._last)
         state = self._states[number - oldest]
         update, answer = change(state, request)
-        if update and not (update[0] in state and canonical(state[update[0]]) == canonical(update[1])):
+        if update and not (
+            update[0] in state and canonical(state[update[0]]) == canonical(update[1])
+        ):
             state = self._states[-1]
             update, answer = change(state, request)
             self._last += 1
@@ -101,7 +114,9 @@ class SequentialKV:
 
 
 class LastWriteWinsKV:
-    """Replicas that answer each on its own and merge now and then, keeping the value with the higher timestamp."""
+    """Replicas that answer each on its own and merge now and then, keeping the value with the
+    higher timestamp.
+    """
 
     def __init__(self, rng: random.Random):
         self._draw = rng
@@ -124,7 +139,10 @@ class LastWriteWinsKV:
         self._clocks[target] = max(self._clocks[source], self._clocks[target])
         into = self._replicas[target]
         for key, (time, value) in self._replicas[source].items():
-            if key not in into or (into[key][0], canonical(into[key][1])) < (time, canonical(value)):
+            if key not in into or (into[key][0], canonical(into[key][1])) < (
+                time,
+                canonical(value),
+            ):
                 into[key] = (time, value)
 
 
@@ -141,7 +159,8 @@ class LinearizableTSO:
         return {"type": "ts_ok", "ts": self.next - 1}
 
 
-SERVICES: dict[str, Callable[[random.Random], Service]] = {  # by their ids, each made with its random numbers
+# by their ids, each made with its random numbers
+SERVICES: dict[str, Callable[[random.Random], Service]] = {
     "lin-kv": lambda rng: LinearizableKV(),
     "seq-kv": SequentialKV,
     "lww-kv": LastWriteWinsKV,

@@ -1,4 +1,6 @@
-"""The output files of a test, in `store/<workload>/<time>/`. `store/latest` is the folder of the last test.
+"""The output files of a test, in `store/<workload>/<time>/`.
+
+`store/latest` is the folder of the last test.
 
 | file | what |
 |---|---|
@@ -30,7 +32,11 @@ class Files:
     def __init__(self, options: Options, echo: Callable[[str], None]):
         self.folder = _new_folder(options.store / options.workload)
         self._echo = echo
-        self._echoed = {"send": options.log_net_send, "receive": options.log_net_recv, "drop": False}
+        self._echoed = {
+            "send": options.log_net_send,
+            "receive": options.log_net_recv,
+            "drop": False,
+        }
         self._history = (self.folder / "history.jsonl").open("w", encoding="utf-8")
         self._messages = (self.folder / "messages.jsonl").open("w", encoding="utf-8")
         latest = options.store / "latest"
@@ -45,10 +51,15 @@ class Files:
         self._messages.write(json.dumps(event) + "\n")
         if self._echoed[event["event"]]:
             body = json.dumps(event["body"])
-            self._echo(f"{event['time']:.3f} s  {event['event']:<7}  {event['src']} -> {event['dest']}  {body}")
+            self._echo(
+                f"{event['time']:.3f} s  {event['event']:<7}  {event['src']} -> {event['dest']}  "
+                f"{body}"
+            )
 
     def results(self, data: dict[str, Any]) -> None:
-        (self.folder / "results.json").write_text(json.dumps(data, indent=2, default=str) + "\n", encoding="utf-8")
+        (self.folder / "results.json").write_text(
+            json.dumps(data, indent=2, default=str) + "\n", encoding="utf-8"
+        )
 
     def close(self) -> None:
         self._history.close()
@@ -66,6 +77,9 @@ def _new_folder(parent: Path) -> Path:
             return folder
         except OSError as error:
             if not folder.exists():
-                why = f"the results cannot be kept in {folder}: {error.strerror}; choose another --store"
+                why = (
+                    f"the results cannot be kept in {folder}: {error.strerror}; choose another "
+                    "--store"
+                )
                 raise LabkitError(why) from None
             number += 1

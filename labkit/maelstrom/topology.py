@@ -1,4 +1,7 @@
-"""The topologies that Maelstrom offers to nodes: who is whose neighbour. A node is free to ignore it."""
+"""The topologies that Maelstrom offers to nodes: who is whose neighbour.
+
+A node is free to ignore it.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,8 @@ def grid(count: int) -> Any:
     side = math.ceil(math.sqrt(count))
     cells = [(number // side, number % side) for number in range(count)]
     return nx.relabel_nodes(
-        nx.grid_2d_graph(side, side).subgraph(cells), {cell: number for number, cell in enumerate(cells)}
+        nx.grid_2d_graph(side, side).subgraph(cells),
+        {cell: number for number, cell in enumerate(cells)},
     )
 
 
@@ -33,4 +37,6 @@ GRAPHS: dict[str, Callable[[int], Any]] = {
 def neighbours(topology: str, nodes: Sequence[str]) -> dict[str, list[str]]:
     """Each node's neighbours, in order."""
     graph = GRAPHS[topology](len(nodes))
-    return {node: [nodes[other] for other in sorted(graph[number])] for number, node in enumerate(nodes)}
+    return {
+        node: [nodes[other] for other in sorted(graph[number])] for number, node in enumerate(nodes)
+    }

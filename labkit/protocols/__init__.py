@@ -1,4 +1,6 @@
-"""Reference protocols, written to be read beside their papers. Each is a package with the same file names:
+"""Reference protocols, written to be read beside their papers.
+
+Each is a package with the same file names:
 
 - `nodes`: the nodes and their messages. A protocol with several algorithms or layers has a module for each in `nodes/`.
 - `invariants.py`: the properties of its traces, where it has any of its own, and `diagnose.py` for their hints. They

@@ -1,7 +1,8 @@
 """Runs a shared-memory program as a cluster, with the processes and the memory as nodes.
 
-Each step is a request to the memory node and its reply, so network latencies decide the interleaving, and the usual
-views, traces and faults apply. When an `Execution` is replayed, the memory answers in the order of its schedule.
+Each step is a request to the memory node and its reply, so network latencies decide the
+interleaving, and the usual views, traces and faults apply. When an `Execution` is replayed, the
+memory answers in the order of its schedule.
 """
 
 from __future__ import annotations
@@ -14,15 +15,28 @@ from labkit.shared_memory.execution import Execution, actions, check_program
 from labkit.shared_memory.graph import CRASH, FLUSH, Action
 from labkit.shared_memory.memory import MemoryModel, typed
 from labkit.shared_memory.objects import Array, MemoryStep, StepAwaitable, declared
-from labkit.shared_memory.process import CRITICAL, MEMORY, REMAINDER, Access, Done, Process, Value, listed, tupled
+from labkit.shared_memory.process import (
+    CRITICAL,
+    MEMORY,
+    REMAINDER,
+    Access,
+    Done,
+    Process,
+    Value,
+    listed,
+    tupled,
+)
 
 TICK = 0.03  # virtual seconds from one step of a schedule to the next
 PACE = 0.05  # virtual seconds: how long what takes time takes, on average
 
 
 class Memory(Node):
-    """The node that holds the shared objects, one public attribute each. A step takes effect when its request arrives.
-    Critical sections and operations on non-atomic registers take time."""
+    """The node that holds the shared objects, one public attribute each.
+
+    A step takes effect when its request arrives. Critical sections and operations on non-atomic
+    registers take time.
+    """
 
     _program: ClassVar[type[Process]]
     _n: ClassVar[int]
@@ -42,7 +56,9 @@ class Memory(Node):
     def access(self, msg: Access, sender: str) -> None:
         """Handle a process's next step: carry it out, or hold it until the schedule reaches it."""
         index = tupled(msg.index)
-        self._waiting[sender] = MemoryStep(msg.op, (msg.name, index) if msg.name else None, tupled(msg.args))
+        self._waiting[sender] = MemoryStep(
+            msg.op, (msg.name, index) if msg.name else None, tupled(msg.args)
+        )
         if self._schedule is not None:
             return
         if msg.op in (CRITICAL, REMAINDER):
@@ -51,16 +67,21 @@ class Memory(Node):
             self._take(sender)
 
     def _take(self, sender: str, action: Action | None = None) -> None:
-        """Carry out the step that a process waits for. Where there are several outcomes, one is drawn, or it is the one
-        that the schedule says."""
-        me, step = number(sender), self._waiting[sender]
+        """Carry out the step that a process waits for.
+
+        Where there are several outcomes, one is drawn, or it is the one that the schedule says.
+        """
+        me = number(sender)
+        step = self._waiting[sender]
         moves = self._space.moves(self._memory, me, step)
         if not moves:
             return  # until its store buffer is empty
         if action is None:
             move = self.random.choice(moves)
         else:
-            move = next(m for m in moves if not action.chosen or typed(m.choice) == typed(action.choice))
+            move = next(
+                m for m in moves if not action.chosen or typed(m.choice) == typed(action.choice)
+            )
         buffers = self._memory.buffers[me]
         self._memory = move.memory
         self._show()
@@ -76,7 +97,9 @@ class Memory(Node):
         """The oldest write in a store buffer reaches the memory."""
         self._memory = self._space.flush(self._memory, me) or self._memory
         self._show()
-        for sender in [sender for sender in self._waiting if number(sender) == me and self._schedule is None]:
+        for sender in [
+            sender for sender in self._waiting if number(sender) == me and self._schedule is None
+        ]:
             self._take(sender)
 
     def next_step(self) -> None:
@@ -96,7 +119,9 @@ class Memory(Node):
 
     def _show(self) -> None:
         shown = self._space.shown(self._memory)
-        arrays = {name for name, thing in _things(self._program).items() if isinstance(thing, Array)}
+        arrays = {
+            name for name, thing in _things(self._program).items() if isinstance(thing, Array)
+        }
         values: dict[str, Any] = {}
         for (name, index), value in zip(self._space.places, shown.values(), strict=True):
             if name not in arrays:
@@ -108,7 +133,9 @@ class Memory(Node):
         if self._buffered:
             places = list(shown)
             for me, buffer in enumerate(self._memory.buffers):
-                values[f"buffer of p{me}"] = [f"{places[place]} ← {value!r}" for place, value in buffer]
+                values[f"buffer of p{me}"] = [
+                    f"{places[place]} ← {value!r}" for place, value in buffer
+                ]
         for name, value in values.items():
             self.__dict__[name] = value
 
@@ -124,10 +151,19 @@ def _things(program: type) -> dict[str, Any]:
 
 
 def run_together(
-    program: type[Process], n: int = 2, *, seed: int = 0, buffered: bool = False, rounds: Any = ..., **options: Any
+    program: type[Process],
+    n: int = 2,
+    *,
+    seed: int = 0,
+    buffered: bool = False,
+    rounds: Any = ...,
+    **options: Any,
 ) -> Cluster:
-    """Return a cluster of `n` processes p0, p1, ... of `program` and their memory, to view, run and crash. buffered,
-    rounds: as for `search`. seed, options: as for `Cluster`. Raises LabkitError for an invalid program."""
+    """Return a cluster of `n` processes p0, p1, ... of `program` and their memory, to view, run and
+    crash. buffered, rounds: as for `search`. seed, options: as for `Cluster`.
+
+    Raises LabkitError for an invalid program.
+    """
     check_program(program, n)
     members: dict[str, type[Node]] = {}
     process = program if rounds is ... else type(program.__name__, (program,), {"rounds": rounds})
@@ -157,9 +193,20 @@ def _as_it_was(run: Execution, me: int) -> type[Process]:
             await StepAwaitable(step)
         return run.locals[me].result
 
-    changed = {"begins": run.program.begins, "rounds": run.options["rounds"], "inputs": run.inputs, "run": again}
+    changed = {
+        "begins": run.program.begins,
+        "rounds": run.options["rounds"],
+        "inputs": run.inputs,
+        "run": again,
+    }
     return type(run.program.__name__, (Process,), changed)
 
 
-def _memory(program: type[Process], n: int, buffered: bool, schedule: list[Any] | None) -> type[Node]:
-    return type("Memory", (Memory,), {"_program": program, "_n": n, "_buffered": buffered, "_schedule": schedule})
+def _memory(
+    program: type[Process], n: int, buffered: bool, schedule: list[Any] | None
+) -> type[Node]:
+    return type(
+        "Memory",
+        (Memory,),
+        {"_program": program, "_n": n, "_buffered": buffered, "_schedule": schedule},
+    )

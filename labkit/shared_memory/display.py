@@ -38,7 +38,10 @@ def groups(memory: dict[str, Any]) -> dict[str, str]:
         if "[" in name:
             arrays.add(base)
         found.setdefault(base, []).append(brief(value))
-    return {name: f"[{', '.join(values)}]" if name in arrays else values[0] for name, values in found.items()}
+    return {
+        name: f"[{', '.join(values)}]" if name in arrays else values[0]
+        for name, values in found.items()
+    }
 
 
 def brief(value: Any) -> str:
@@ -74,13 +77,18 @@ def run_text(run: Execution) -> str:
     if run.violation is not None:
         out.append(f"{run.violation[0]} is violated: {run.violation[1]}.")
     elif any(value is not None for value in run.results.values()):
-        out.append("They return " + ", ".join(f"{value!r} (p{me})" for me, value in run.results.items()) + ".")
+        out.append(
+            "They return "
+            + ", ".join(f"{value!r} (p{me})" for me, value in run.results.items())
+            + "."
+        )
     return "\n".join(out)
 
 
 def _circle(run: Execution) -> str:
     assert run.loop is not None
-    first, last = run.loop + 1, len(run.rows)
+    first = run.loop + 1
+    last = len(run.rows)
     return f"Step {first} repeats" if first == last else f"Steps {first} to {last} repeat"
 
 
@@ -133,7 +141,9 @@ def _finding(finding: Counterexample) -> str:
     if any(value is not None for value in finding.run.inputs):
         given = (
             "<div>"
-            + ", ".join(f"p{me} starts with {escape(repr(v))}" for me, v in enumerate(finding.run.inputs))
+            + ", ".join(
+                f"p{me} starts with {escape(repr(v))}" for me, v in enumerate(finding.run.inputs)
+            )
             + ".</div>"
         )
     return (
@@ -145,16 +155,17 @@ def _finding(finding: Counterexample) -> str:
 
 def as_test(finding: Counterexample) -> str:
     """A finding as a test. A safety property is asked of the schedule, progress of a new search."""
-    run, name = finding.run, finding.property.lower().replace(" ", "_").replace("-", "_")
+    run = finding.run
+    name = finding.property.lower().replace(" ", "_").replace("-", "_")
     program = run.program.__name__
     options = "".join(f", {key}={value!r}" for key, value in run.options.items() if value)
     if any(value is not None for value in run.inputs):
         options += f", inputs={run.inputs!r}"
     if run.loop is not None:
         return (
-            f"from labkit.shared_memory import search\n\n\ndef test_{name}():\n    # {finding.message}\n    # by "
-            f"{run.schedule}, repeating from step {run.loop + 1}\n    assert search({program}, "
-            f"{run.n}{options}).holds[{finding.property!r}]\n"
+            f"from labkit.shared_memory import search\n\n\ndef test_{name}():\n    # "
+            f"{finding.message}\n    # by {run.schedule}, repeating from step {run.loop + 1}\n    "
+            f"assert search({program}, {run.n}{options}).holds[{finding.property!r}]\n"
         )
     return (
         f"from labkit.shared_memory import play\n\n\ndef test_{name}():\n"
@@ -182,10 +193,16 @@ def searched_text(found: SearchResult) -> str:
     for name, holds in found.holds.items():
         finding = found.findings.get(name)
         told = f": {finding.message}" if finding is not None else ""
-        lines.append(f"  {'✓' if holds else '✗' if holds is False else '?'} {name} {_SIGNS[holds]}{told}")
+        lines.append(
+            f"  {'✓' if holds else '✗' if holds is False else '?'} {name} {_SIGNS[holds]}{told}"
+        )
     lines += [f"  {remark}." for remark in found.remarks]
     for finding in found.findings.values():
-        lines += ["", f"The shortest schedule that violates {finding.property.lower()}:", finding.text()]
+        lines += [
+            "",
+            f"The shortest schedule that violates {finding.property.lower()}:",
+            finding.text(),
+        ]
     return "\n".join(lines)
 
 
@@ -197,6 +214,8 @@ def searched_html(found: SearchResult) -> str:
             out.append(_finding(finding))
         else:
             sign, kind = {True: ("✓", "good"), False: ("✗", "bad"), None: ("?", "")}[holds]
-            out.append(f'<div><span class="{kind}">{sign}</span> <b>{escape(name)}</b> {_SIGNS[holds]}.</div>')
+            out.append(
+                f'<div><span class="{kind}">{sign}</span> <b>{escape(name)}</b> {_SIGNS[holds]}.</div>'
+            )
     out += [f"<div>{escape(remark)}.</div>" for remark in found.remarks]
     return f'<div class="labkit-shared"><style>{_STYLE}</style>{"".join(out)}</div>'

@@ -1,7 +1,8 @@
 """The reachable state graph of a shared-memory program, explored breadth-first.
 
-A state is a tuple of small ids: the memory, and each process's local state. Transitions are memoized per component.
-A spin loop returns to a known state, so it does not make the graph infinite.
+A state is a tuple of small ids: the memory, and each process's local state. Transitions are
+memoized per component. A spin loop returns to a known state, so it does not make the graph
+infinite.
 """
 
 from __future__ import annotations
@@ -17,13 +18,16 @@ from labkit.shared_memory.objects import MemoryStep
 from labkit.shared_memory.process import FAILED, REMAINDER
 from labkit.shared_memory.properties import GlobalState, Property
 
-STEP, FLUSH, CRASH = "step", "flush", "crash"
+STEP = "step"
+FLUSH = "flush"
+CRASH = "crash"
 State = tuple[int, ...]
 
 
 class Action(NamedTuple):
-    """What happens between two states: a step of a process (with the outcome chosen, where there are several), the
-    oldest write of its buffer reaching the memory, or its crash."""
+    """What happens between two states: a step of a process (with the outcome chosen, where there
+    are several), the oldest write of its buffer reaching the memory, or its crash.
+    """
 
     kind: str
     process: int
@@ -40,8 +44,9 @@ class PropertyViolation(NamedTuple):
 
 
 class Graph:
-    """Searches from all roots (one for each assignment of inputs) until everything is seen, a property is broken or
-    `limit` states are known."""
+    """Searches from all roots (one for each assignment of inputs) until everything is seen, a
+    property is broken or `limit` states are known.
+    """
 
     def __init__(
         self,
@@ -51,12 +56,17 @@ class Graph:
         properties: Sequence[Property],
         crashes: int = 0,
     ):
-        self.space, self.table, self.n, self.crashes = space, table, space.n, crashes
+        self.space = space
+        self.table = table
+        self.n = space.n
+        self.crashes = crashes
         self.checks = [one for one in properties if one.check is not None]
         self.memories: list[MemoryState] = []
         self.states: list[State] = []
-        self.parents: list[tuple[int, int]] = []  # the state it was first reached from, and the number of the action
-        self.edges: list[tuple[int, ...]] = []  # of each state: action, next state, action, next state, ...
+        # the state it was first reached from, and the number of the action
+        self.parents: list[tuple[int, int]] = []
+        # of each state: action, next state, action, next state, ...
+        self.edges: list[tuple[int, ...]] = []
         self.depths: list[int] = []
         self.broken: PropertyViolation | None = None
         self.complete = False
@@ -77,7 +87,10 @@ class Graph:
     # --- searching
 
     def search(self, limit: int) -> None:
-        """See all states, level by level. What there is to learn of the programs is asked for a level at once."""
+        """See all states, level by level.
+
+        What there is to learn of the programs is asked for a level at once.
+        """
         frontier = list(range(len(self.states)))
         while frontier and self.broken is None:
             found: list[int] = []
@@ -91,7 +104,9 @@ class Graph:
                         again.append(number)
                         missing.update(lacking)
                     if len(self.states) > limit:
-                        self.stopped = f"it stopped at {limit:,} states, {max(self.depths)} steps deep"
+                        self.stopped = (
+                            f"it stopped at {limit:,} states, {max(self.depths)} steps deep"
+                        )
                         return
                     if self.broken is not None:
                         break
@@ -101,7 +116,9 @@ class Graph:
         self.complete = self.broken is None
 
     def random_walk(self, rng: Random, longest: int) -> None:
-        """Take a random walk from an initial state, beyond the searched states, until a property is violated."""
+        """Take a random walk from an initial state, beyond the searched states, until a property is
+        violated.
+        """
         number = rng.randrange(self.roots)
         for _ in range(longest):
             self.expand(number)
@@ -116,9 +133,13 @@ class Graph:
                 self.table.learn(list(missing.values()))
 
     def _expand(self, number: int, found: list[int]) -> dict[Any, tuple[int, Any]]:
-        """Add what comes after a state. Returns what must be learnt of programs first; then nothing is added."""
+        """Add what comes after a state.
+
+        Returns what must be learnt of programs first; then nothing is added.
+        """
         state = self.states[number]
-        table, after = self.table, []
+        table = self.table
+        after = []
         missing: dict[Any, tuple[int, Any]] = {}
         for me in range(self.n):
             local = state[1 + me]
@@ -156,11 +177,16 @@ class Graph:
                 if (state[0], me) not in self._flushes:
                     memory = self.space.flush(self.memories[state[0]], me)
                     self._flushes[state[0], me] = (
-                        None if memory is None else (self._action(Action(FLUSH, me)), self._memory(memory))
+                        None
+                        if memory is None
+                        else (self._action(Action(FLUSH, me)), self._memory(memory))
                     )
                 flushed = self._flushes[state[0], me]
                 if flushed is not None:
-                    edges += (flushed[0], self._reach((flushed[1], *state[1:]), number, flushed[0], found))
+                    edges += (
+                        flushed[0],
+                        self._reach((flushed[1], *state[1:]), number, flushed[0], found),
+                    )
             runs = self.table.step[state[1 + me]] >= 0
             if runs and sum(not local for local in state[1:]) < self.crashes:
                 action = self._action(Action(CRASH, me))
@@ -173,7 +199,10 @@ class Graph:
             action = self._action(Action(STEP, me, move.chosen, move.choice))
             return action, self._memory(move.memory), move.done, move.result
 
-        return [numbered(move) for move in self.space.moves(self.memories[memory], me, self.table.steps[step])]
+        return [
+            numbered(move)
+            for move in self.space.moves(self.memories[memory], me, self.table.steps[step])
+        ]
 
     def _reach(self, state: State, parent: int, action: int, found: list[int]) -> int:
         number = self._numbers.get(state)
@@ -198,10 +227,13 @@ class Graph:
 
     def wrong(self, number: int) -> PropertyViolation | None:
         """What is wrong in a state, by the properties of states."""
-        state, records = self.states[number], self.table.records
+        state = self.states[number]
+        records = self.table.records
         for me, local in enumerate(state[1:]):
             if records[local].phase == FAILED:
-                return PropertyViolation("No errors", f"p{me} raised {records[local].error}", number)
+                return PropertyViolation(
+                    "No errors", f"p{me} raised {records[local].error}", number
+                )
         moment = self.moment(number)
         for check in self.checks:
             assert check.check is not None
@@ -234,7 +266,9 @@ class Graph:
         records = self.table.records
         memory = self.memories[state[0]]
         return GlobalState(
-            lambda: self.space.shown(memory), tuple(records[local] for local in state[1:]), self.given(number)
+            lambda: self.space.shown(memory),
+            tuple(records[local] for local in state[1:]),
+            self.given(number),
         )
 
     def given(self, number: int) -> tuple[Any, ...]:
@@ -267,8 +301,11 @@ class Graph:
             yield self.actions[edges[place]], edges[place + 1]
 
     def outcome(self, number: int, action: Action) -> tuple[Move, int] | None:
-        """What comes of a step that a process takes in a state, and where that leads; None if it cannot come out so. Of
-        a step that is not chosen, the first outcome."""
+        """What comes of a step that a process takes in a state, and where that leads; None if it
+        cannot come out so.
+
+        Of a step that is not chosen, the first outcome.
+        """
         self.expand(number)
         step = self.step_of(number, action.process)
         if step is None:
@@ -276,13 +313,16 @@ class Graph:
         for move in self.space.moves(self.memories[self.states[number][0]], action.process, step):
             if not action.chosen or (move.chosen and typed(move.choice) == typed(action.choice)):
                 taken = (STEP, action.process, move.chosen, typed(move.choice))
-                targets = [to for one, to in self.after(number) if (*one[:3], typed(one.choice)) == taken]
+                targets = [
+                    to for one, to in self.after(number) if (*one[:3], typed(one.choice)) == taken
+                ]
                 return move, targets[0]
         return None
 
     def obliged(self, number: int, me: int) -> bool:
-        """Whether a process takes a step sooner or later, if others do not keep it from it: not if it is done, or has
-        crashed, or stays in its remainder."""
+        """Whether a process takes a step sooner or later, if others do not keep it from it: not if
+        it is done, or has crashed, or stays in its remainder.
+        """
         record = self.table.records[self.states[number][1 + me]]
         return record.step is not None and record.phase != REMAINDER
 
@@ -293,13 +333,22 @@ class Graph:
     def finals(self) -> list[int]:
         """The states in which every process is done (or has crashed)."""
         step = self.table.step
-        return [number for number, state in enumerate(self.states) if all(step[local] < 0 for local in state[1:])]
+        return [
+            number
+            for number, state in enumerate(self.states)
+            if all(step[local] < 0 for local in state[1:])
+        ]
 
     def schedules(self) -> int:
-        """How many schedules there are: ways from the beginning to an end. Raises LabkitError if there are infinitely
-        many, because the program can go round in circles."""
+        """How many schedules there are: ways from the beginning to an end.
+
+        Raises LabkitError if there are infinitely many, because the program can go round in
+        circles.
+        """
         if not self.complete:
-            raise LabkitError(f"not all schedules are known: {self.stopped or 'a property is violated'}")
+            raise LabkitError(
+                f"not all schedules are known: {self.stopped or 'a property is violated'}"
+            )
         missing = [0] * len(self.states)
         for edges in self.edges:
             for target in edges[1::2]:
@@ -316,5 +365,7 @@ class Graph:
                 if not missing[target]:
                     ready.append(target)
         if seen < len(self.states):
-            raise LabkitError("this program has infinitely many schedules, because its state graph has a cycle")
+            raise LabkitError(
+                "this program has infinitely many schedules, because its state graph has a cycle"
+            )
         return sum(ways[number] for number in range(len(self.states)) if not self.edges[number])

@@ -1,4 +1,6 @@
-"""The model checker: `search(MyLock, 2)` checks a program's properties in every interleaving of two processes."""
+"""The model checker: `search(MyLock, 2)` checks a program's properties in every interleaving of two
+processes.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +11,15 @@ from typing import Any
 
 from labkit.errors import LabkitError
 from labkit.shared_memory import liveness
-from labkit.shared_memory.execution import Execution, check_program, execute, inputs_of, item, properties_of, rounds_of
+from labkit.shared_memory.execution import (
+    Execution,
+    check_program,
+    execute,
+    inputs_of,
+    item,
+    properties_of,
+    rounds_of,
+)
 from labkit.shared_memory.graph import STEP, Action, Graph
 from labkit.shared_memory.local_states import Ask, LocalStates, here
 from labkit.shared_memory.memory import MemoryModel, typed
@@ -23,7 +33,9 @@ NO_ERRORS = "No errors"
 
 @dataclass
 class Counterexample:
-    """A violated `property`, with an explanation (`message`) and the execution that violates it (`run`)."""
+    """A violated `property`, with an explanation (`message`) and the execution that violates it
+    (`run`).
+    """
 
     property: str
     message: str
@@ -52,9 +64,9 @@ class Counterexample:
 class SearchResult:
     """The result of searching `program` with `n` processes and these `options`.
 
-    holds: maps each property to True, False, or None if the search stopped before deciding it. findings: the
-    counterexamples, by property. graph: the state graph. complete, stopped: whether all reachable states were visited,
-    and if not, why. remarks: sentences that qualify the result.
+    holds: maps each property to True, False, or None if the search stopped before deciding it.
+    findings: the counterexamples, by property. graph: the state graph. complete, stopped: whether
+    all reachable states were visited, and if not, why. remarks: sentences that qualify the result.
     """
 
     program: type[Process]
@@ -84,23 +96,36 @@ class SearchResult:
 
     @property
     def schedules(self) -> int:
-        """The number of distinct complete schedules. Raises LabkitError if there are infinitely many."""
+        """The number of distinct complete schedules.
+
+        Raises LabkitError if there are infinitely many.
+        """
         return self.graph.schedules()
 
     def outcomes(self, what: str | None = None) -> list[Any]:
-        """The possible final values of the object named `what`; without a name, the tuples of process results. Raises
-        LabkitError for an unknown object."""
+        """The possible final values of the object named `what`; without a name, the tuples of
+        process results.
+
+        Raises LabkitError for an unknown object.
+        """
         found: dict[Any, Any] = {}
         for number in self.graph.finals():
             moment = self.graph.moment(number)
             if what is not None and what not in moment.memory:
-                raise LabkitError(f"unknown object {what!r}; the objects are {', '.join(moment.memory)}")
+                raise LabkitError(
+                    f"unknown object {what!r}; the objects are {', '.join(moment.memory)}"
+                )
             value = moment.memory[what] if what else tuple(local.result for local in moment.locals)
             found[typed(value)] = value
-        return sorted(found.values(), key=lambda value: (str(type(value)), value) if what else repr(value))
+        return sorted(
+            found.values(), key=lambda value: (str(type(value)), value) if what else repr(value)
+        )
 
     def schedule_to(self, wanted: Callable[[Any], Any]) -> Execution:
-        """A shortest schedule to a state for which `wanted(state)` is true. Raises LabkitError if there is none."""
+        """A shortest schedule to a state for which `wanted(state)` is true.
+
+        Raises LabkitError if there is none.
+        """
         for number in range(len(self.graph.states)):
             if wanted(self.graph.moment(number)):
                 return _run_to(self.graph, number, self.program, self.options)
@@ -139,13 +164,13 @@ def search(
 ) -> SearchResult:
     """Check every interleaving of `n` processes that run this program.
 
-    inputs: the input of each process; by default all assignments of the program's `inputs`.
-    rounds: how often each process repeats its work (None: forever); by default the program's `rounds`.
-    crashes: how many processes may crash, at any point.
-    buffered: whether writes pass through store buffers (total store order).
-    properties: the properties to check, instead of the program's own.
-    limit: the maximum number of states. random_walks: how many random walks to take if the limit is reached.
-    ask: a function that computes local states, for a program that runs outside this interpreter.
+    inputs: the input of each process; by default all assignments of the program's `inputs`. rounds:
+    how often each process repeats its work (None: forever); by default the program's `rounds`.
+    crashes: how many processes may crash, at any point. buffered: whether writes pass through store
+    buffers (total store order). properties: the properties to check, instead of the program's own.
+    limit: the maximum number of states. random_walks: how many random walks to take if the limit is
+    reached. ask: a function that computes local states, for a program that runs outside this
+    interpreter.
 
     Raises LabkitError if the program is invalid or not deterministic.
     """
@@ -153,7 +178,13 @@ def search(
     rounds = rounds_of(program, rounds)
     asked = properties_of(program, properties)
     table = LocalStates(program.__name__, ask or here(program, n, rounds))
-    graph = Graph(MemoryModel(program, n, buffered=buffered), table, inputs_of(program, n, inputs), asked, crashes)
+    graph = Graph(
+        MemoryModel(program, n, buffered=buffered),
+        table,
+        inputs_of(program, n, inputs),
+        asked,
+        crashes,
+    )
     graph.search(limit)
     if graph.stopped:
         for number in range(random_walks):
@@ -165,16 +196,24 @@ def search(
 
 
 def _run_to(
-    graph: Graph, number: int, program: type[Process], options: dict[str, Any], loop: Sequence[Action] = ()
+    graph: Graph,
+    number: int,
+    program: type[Process],
+    options: dict[str, Any],
+    loop: Sequence[Action] = (),
 ) -> Execution:
     """The shortest run to a state, and then once round a loop, if there is one."""
     way = graph.path(number)
-    run = execute(graph, graph.root_of(number), [item(action) for action in (*way, *loop)], program, options)
+    run = execute(
+        graph, graph.root_of(number), [item(action) for action in (*way, *loop)], program, options
+    )
     run.loop = len(way) if loop else None
     return run
 
 
-def _judged(program: type[Process], options: dict[str, Any], asked: tuple[Property, ...], graph: Graph) -> SearchResult:
+def _judged(
+    program: type[Process], options: dict[str, Any], asked: tuple[Property, ...], graph: Graph
+) -> SearchResult:
     holds: dict[str, bool | None] = {}
     findings: dict[str, Counterexample] = {}
 
@@ -188,13 +227,20 @@ def _judged(program: type[Process], options: dict[str, Any], asked: tuple[Proper
         found(broken.property, broken.message, broken.state)
     for one in asked:
         if not one.progress:
-            holds[one.name] = False if broken and broken.property == one.name else True if graph.complete else None
+            holds[one.name] = (
+                False
+                if broken and broken.property == one.name
+                else True
+                if graph.complete
+                else None
+            )
             continue
         holds[one.name] = None
         if graph.complete:
             lasso = liveness.KINDS[one.progress](graph)
             holds[one.name] = lasso is None
-            implied = one.progress == "starvation" and holds.get(NO_DEADLOCK.name) is False  # all wait: shown already
+            # all wait: shown already
+            implied = one.progress == "starvation" and holds.get(NO_DEADLOCK.name) is False
             if lasso is not None and not implied:
                 found(one.name, liveness.say(one.progress, lasso), lasso.state, lasso.loop)
     if broken is not None and broken.property == NO_ERRORS:
@@ -202,13 +248,18 @@ def _judged(program: type[Process], options: dict[str, Any], asked: tuple[Proper
     remarks = []
     if graph.table.unplain:
         remarks.append(
-            f"States were distinguished by their whole history, because a process keeps {graph.table.unplain}, which "
-            "cannot be compared: keep numbers, strings, lists and the like in variables"
+            "States were distinguished by their whole history, because a process keeps "
+            f"{graph.table.unplain}, which cannot be compared: keep numbers, strings, lists and "
+            "the like in variables"
         )
-    return SearchResult(program, graph.n, options, graph, holds, findings, graph.complete, graph.stopped, remarks)
+    return SearchResult(
+        program, graph.n, options, graph, holds, findings, graph.complete, graph.stopped, remarks
+    )
 
 
-def walks(graph: Graph, number: int = 12, longest: int = 80) -> Iterable[tuple[int, Any, tuple[Any, ...], int]]:
+def walks(
+    graph: Graph, number: int = 12, longest: int = 80
+) -> Iterable[tuple[int, Any, tuple[Any, ...], int]]:
     """Some runs through the graph at random: what each process went through, and where that leads."""
     rng = random.Random("walks")
     for turn in range(number):

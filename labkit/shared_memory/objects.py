@@ -1,15 +1,17 @@
-"""The objects that processes share: registers, and stronger ones. A program declares them as attributes of its class::
+"""The objects that processes share: registers, and stronger ones.
+
+A program declares them as attributes of its class::
 
     class Peterson(Lock):
         flag = Array(Register(False))       # one for each process
         turn = Register(0)
 
-and each operation on one is awaited: `await self.turn.write(1)`. That is one step; between two steps of a process
-any other process may take any number of its own.
+and each operation on one is awaited: `await self.turn.write(1)`. That is one step; between two
+steps of a process any other process may take any number of its own.
 
-The objects and what they are worth are those of Maurice Herlihy, "Wait-Free Synchronization", ACM TOPLAS 13(1), 1991;
-safe, regular and atomic registers those of Leslie Lamport, "On Interprocess Communication", Distributed Computing 1(2),
-1986.
+The objects and what they are worth are those of Maurice Herlihy, "Wait-Free Synchronization", ACM
+TOPLAS 13(1), 1991; safe, regular and atomic registers those of Leslie Lamport, "On Interprocess
+Communication", Distributed Computing 1(2), 1986.
 """
 
 from __future__ import annotations
@@ -19,7 +21,9 @@ from typing import Any, NamedTuple
 
 from labkit.errors import LabkitError
 
-ATOMIC, REGULAR, SAFE = "atomic", "regular", "safe"
+ATOMIC = "atomic"
+REGULAR = "regular"
+SAFE = "safe"
 Place = tuple[str, Any]  # an object's name, and its index in an array (None: it stands alone)
 
 
@@ -28,7 +32,9 @@ class ProgramError(LabkitError):
 
 
 class MemoryStep(NamedTuple):
-    """The next step of a process: an operation on an object, or a local step, whose `place` is None."""
+    """The next step of a process: an operation on an object, or a local step, whose `place` is
+    None.
+    """
 
     op: str
     place: Place | None = None
@@ -51,7 +57,9 @@ class StepAwaitable:
         return (yield self)
 
     def __bool__(self) -> bool:
-        raise LabkitError(f"{self.step} was not awaited, so it did nothing: write `await self.{self.step}`")
+        raise LabkitError(
+            f"{self.step} was not awaited, so it did nothing: write `await self.{self.step}`"
+        )
 
 
 def name_of(place: Place | None) -> str:
@@ -61,7 +69,9 @@ def name_of(place: Place | None) -> str:
     name, index = place
     if index is None:
         return name
-    return f"{name}[{', '.join(map(str, index))}]" if isinstance(index, tuple) else f"{name}[{index}]"
+    return (
+        f"{name}[{', '.join(map(str, index))}]" if isinstance(index, tuple) else f"{name}[{index}]"
+    )
 
 
 def check_plain(value: Any, where: str) -> Any:
@@ -71,8 +81,8 @@ def check_plain(value: Any, where: str) -> Any:
     if isinstance(value, tuple):
         return tuple(check_plain(item, where) for item in value)
     raise LabkitError(
-        f"{where}: {value!r} is a {type(value).__name__}; a register holds numbers, strings, booleans, None, and "
-        "tuples of them"
+        f"{where}: {value!r} is a {type(value).__name__}; a register holds numbers, strings, "
+        "booleans, None, and tuples of them"
     )
 
 
@@ -97,7 +107,9 @@ class Shared:
         return self if process is None else ObjectHandle(self, (self.name, None))
 
     def __set__(self, process: Any, value: Any) -> None:
-        raise LabkitError(f"self.{self.name} is shared: write `await self.{self.name}.write({value!r})`")
+        raise LabkitError(
+            f"self.{self.name} is shared: write `await self.{self.name}.write({value!r})`"
+        )
 
     def places(self, n: int) -> Iterator[tuple[Place, Shared]]:
         """Yield the location of this object and the object itself, for any number `n` of processes."""
@@ -114,8 +126,11 @@ class Register(Shared):
 
 
 class Regular(Register):
-    """A regular register that starts at `initial`: a read that overlaps writes may return the previous value or any
-    value being written. domain: its possible values, which only `Safe` needs."""
+    """A regular register that starts at `initial`: a read that overlaps writes may return the
+    previous value or any value being written.
+
+    domain: its possible values, which only `Safe` needs.
+    """
 
     kind = REGULAR
 
@@ -125,8 +140,11 @@ class Regular(Register):
 
 
 class Safe(Regular):
-    """A safe register: a read that overlaps a write may return any value of its `domain` (both booleans if the initial
-    value is one). Values outside the domain can still be written. Raises LabkitError if a domain is needed."""
+    """A safe register: a read that overlaps a write may return any value of its `domain` (both
+    booleans if the initial value is one).
+
+    Values outside the domain can still be written. Raises LabkitError if a domain is needed.
+    """
 
     kind = SAFE
 
@@ -134,14 +152,17 @@ class Safe(Regular):
         domain = tuple(domain) or ((False, True) if isinstance(initial, bool) else ())
         if not domain:
             raise LabkitError(
-                f"Safe({initial!r}): specify what a read may return during a write, as in Safe({initial!r}, "
-                "domain=range(4))"
+                f"Safe({initial!r}): specify what a read may return during a write, as in "
+                f"Safe({initial!r}, domain=range(4))"
             )
         super().__init__(initial, domain)
 
 
 class TestAndSet(Shared):
-    """A bit that starts at `initial`. `test_and_set()` sets it and returns its old value; `reset()` clears it."""
+    """A bit that starts at `initial`.
+
+    `test_and_set()` sets it and returns its old value; `reset()` clears it.
+    """
 
     operations = ("test_and_set", "reset", "read")
     __test__ = False  # pytest: this is no test
@@ -160,19 +181,28 @@ class FetchAndAdd(Shared):
 
 
 class CompareAndSwap(Shared):
-    """`compare_and_swap(expected, new)` writes `new` if the value is `expected`, and returns whether it did."""
+    """`compare_and_swap(expected, new)` writes `new` if the value is `expected`, and returns
+    whether it did.
+    """
 
     operations = ("compare_and_swap", "read", "write")
 
 
 class Array:
-    """An array of objects like `of`. size: None for one per process, a number, or a shape such as (2, 3) for two rows
-    of three. Raises LabkitError if `of` is not a shared object, such as `Register(0)`."""
+    """An array of objects like `of`.
+
+    size: None for one per process, a number, or a shape such as (2, 3) for two rows of three.
+    Raises LabkitError if `of` is not a shared object, such as `Register(0)`.
+    """
 
     def __init__(self, of: Shared, size: int | tuple[int, ...] | None = None):
         if not isinstance(of, Shared):
-            raise LabkitError(f"Array({of!r}): specify the element type, as in Array(Register(False))")
-        self.of, self.size, self.name = of, size, ""
+            raise LabkitError(
+                f"Array({of!r}): specify the element type, as in Array(Register(False))"
+            )
+        self.of = of
+        self.size = size
+        self.name = ""
 
     def __set_name__(self, owner: type, name: str) -> None:
         self.name = self.of.name = name
@@ -181,7 +211,9 @@ class Array:
         return self if process is None else ArrayHandle(self, process.n)
 
     def __set__(self, process: Any, value: Any) -> None:
-        raise LabkitError(f"self.{self.name} is shared: write `await self.{self.name}[index].write(...)`")
+        raise LabkitError(
+            f"self.{self.name} is shared: write `await self.{self.name}[index].write(...)`"
+        )
 
     def indices(self, n: int) -> list[Any]:
         """All indices of the array, in a program with `n` processes."""
@@ -211,19 +243,28 @@ class ObjectHandle:
     __slots__ = ("_of", "place")
 
     def __init__(self, of: Shared, place: Place):
-        self._of, self.place = of, place
+        self._of = of
+        self.place = place
 
     def __getattr__(self, op: str) -> ObjectOperation:
         if op.startswith("_") or op not in self._of.operations:
             has = ", ".join(self._of.operations)
-            raise AttributeError(f"{name_of(self.place)} is a {type(self._of).__name__}: it has {has}, and no {op!r}")
+            raise AttributeError(
+                f"{name_of(self.place)} is a {type(self._of).__name__}: it has {has}, and no {op!r}"
+            )
         return ObjectOperation(op, self.place)
 
     def __eq__(self, other: object) -> bool:
-        raise LabkitError(f"{name_of(self.place)} is a shared object, not a value: read it, as in {self._reading()}")
+        raise LabkitError(
+            f"{name_of(self.place)} is a shared object, not a value: read it, as in "
+            f"{self._reading()}"
+        )
 
     def __bool__(self) -> bool:
-        raise LabkitError(f"{name_of(self.place)} is a shared object, not a value: read it, as in {self._reading()}")
+        raise LabkitError(
+            f"{name_of(self.place)} is a shared object, not a value: read it, as in "
+            f"{self._reading()}"
+        )
 
     __hash__ = None  # type: ignore[assignment]
 
@@ -242,7 +283,9 @@ class ObjectOperation(NamedTuple):
         needed = ARGUMENTS[self.op]
         if len(args) not in needed:
             wanted = " or ".join(map(str, needed))
-            raise LabkitError(f"{step}: {self.op} takes {wanted} argument{'s' if needed != (1,) else ''}")
+            raise LabkitError(
+                f"{step}: {self.op} takes {wanted} argument{'s' if needed != (1,) else ''}"
+            )
         if self.op == "fetch_and_add" and not args:
             step = step._replace(args=(1,))
         return StepAwaitable(step._replace(args=check_plain(step.args, str(step))))
@@ -254,12 +297,15 @@ class ArrayHandle:
     __slots__ = ("_n", "_of")
 
     def __init__(self, of: Array, n: int):
-        self._of, self._n = of, n
+        self._of = of
+        self._n = n
 
     def __getitem__(self, index: Any) -> ObjectHandle:
         indices = self._of.indices(self._n)
         if index not in indices:
-            raise IndexError(f"{self._of.name}[{index!r}]: its indices are {indices[0]} to {indices[-1]}")
+            raise IndexError(
+                f"{self._of.name}[{index!r}]: its indices are {indices[0]} to {indices[-1]}"
+            )
         return ObjectHandle(self._of.of, (self._of.name, index))
 
     def __len__(self) -> int:
@@ -272,13 +318,19 @@ class ArrayHandle:
 # --- what an operation does, at the point where it happens: (value, arguments) -> new value, result
 
 ARGUMENTS = {
-    "read": (0,), "write": (1,), "test_and_set": (0,), "reset": (0,), "fetch_and_add": (0, 1),
+    "read": (0,),
+    "write": (1,),
+    "test_and_set": (0,),
+    "reset": (0,),
+    "fetch_and_add": (0, 1),
     "compare_and_swap": (2,),
-}  # fmt: skip
+}
 
 
 def apply(op: str, value: Any, args: tuple[Any, ...]) -> tuple[Any, Any]:
-    """Carry out an operation on an object that holds `value`: its new value, and what the operation returns."""
+    """Carry out an operation on an object that holds `value`: its new value, and what the operation
+    returns.
+    """
     match op:
         case "read":
             return value, value

@@ -1,7 +1,9 @@
-"""Shared-memory processes. A process is a `Node`, so the same class runs in a cluster and in the model checker.
+"""Shared-memory processes.
 
-A process may await only operations on the objects that it declares. Its behaviour is therefore a function of their
-results, which is all that the model checker relies on.
+A process is a `Node`, so the same class runs in a cluster and in the model checker.
+
+A process may await only operations on the objects that it declares. Its behaviour is therefore a
+function of their results, which is all that the model checker relies on.
 """
 
 from __future__ import annotations
@@ -20,10 +22,17 @@ from labkit.shared_memory.memory import typed
 from labkit.shared_memory.objects import Array, MemoryStep, Shared, StepAwaitable, check_plain
 
 MEMORY = "memory"  # the id of the node that holds the objects
-REMAINDER, TRYING, CRITICAL, EXITING = "remainder", "trying", "critical", "exiting"
-RUNNING, DONE, FAILED, CRASHED = "running", "done", "failed", "crashed"
+REMAINDER = "remainder"
+TRYING = "trying"
+CRITICAL = "critical"
+EXITING = "exiting"
+RUNNING = "running"
+DONE = "done"
+FAILED = "failed"
+CRASHED = "crashed"
 REPLAYED = 10_000  # steps of a process, at most
-Guard = Callable[[], AbstractContextManager[None]]  # surrounds a program's code from one step to the next
+# surrounds a program's code from one step to the next
+Guard = Callable[[], AbstractContextManager[None]]
 
 
 class Access(Message):
@@ -62,8 +71,9 @@ ACCESSES: dict[str, type[Access]] = {"read": Read, "write": Write}
 
 
 class Probe(Message):
-    """Asks a program what it does as process `me` of `n`, if its steps so far returned these `results`, for each of
-    some lists of results."""
+    """Asks a program what it does as process `me` of `n`, if its steps so far returned these
+    `results`, for each of some lists of results.
+    """
 
     me: int
     n: int
@@ -83,16 +93,21 @@ class Describe(Message):
 
 
 class Described(Message):
-    """The answer: for each object its name, kind, initial value, domain, and the size of the array that it
-    stands for (None: it is no array; 0: one for each process)."""
+    """The answer: for each object its name, kind, initial value, domain, and the size of the array
+    that it stands for (None: it is no array; 0: one for each process).
+    """
 
     objects: Any
 
 
 class LocalState(NamedTuple):
-    """What there is to know of a process at a moment: its next step (None: it takes no more), its phase, what it
-    returned (`result`) if it is done, the error that ended it, and a key of all that it is in the middle of. `plain` is
-    False if the key is its whole history, because its variables cannot be compared (then `why` says which)."""
+    """What there is to know of a process at a moment: its next step (None: it takes no more), its
+    phase, what it returned (`result`) if it is done, the error that ended it, and a key of all that
+    it is in the middle of.
+
+    `plain` is False if the key is its whole history, because its variables cannot be compared (then
+    `why` says which).
+    """
 
     step: MemoryStep | None
     phase: str
@@ -105,7 +120,9 @@ class LocalState(NamedTuple):
 
 def number_of(id: str, peers: Sequence[str]) -> tuple[int, int]:
     """Which process a node is, from 0, and how many there are."""
-    all_ = sorted((other for other in (id, *peers) if other != MEMORY), key=lambda other: (len(other), other))
+    all_ = sorted(
+        (other for other in (id, *peers) if other != MEMORY), key=lambda other: (len(other), other)
+    )
     return all_.index(id), len(all_)
 
 
@@ -119,8 +136,9 @@ class Process(Node):
                 value = await self.x.read()
                 await self.x.write(value + 1)
 
-    `self.me` is its number, from 0; `self.n` how many processes there are; `self.input` what it was given to begin
-    with; `self.rounds` how often it is to do its work (None: for ever). What `run` returns is its result.
+    `self.me` is its number, from 0; `self.n` how many processes there are; `self.input` what it was
+    given to begin with; `self.rounds` how often it is to do its work (None: for ever). What `run`
+    returns is its result.
     """
 
     drawn: ClassVar[dict[str, str]] = {"label": "next", "role": "phase"}
@@ -154,7 +172,10 @@ class Process(Node):
         return StepAwaitable(MemoryStep("step"))
 
     def fence(self) -> StepAwaitable:
-        """Wait until this process's store buffer has drained. Without store buffers, it does not wait."""
+        """Wait until this process's store buffer has drained.
+
+        Without store buffers, it does not wait.
+        """
         return StepAwaitable(MemoryStep("fence"))
 
     # --- seen: as a node of a cluster, beside the memory
@@ -174,7 +195,8 @@ class Process(Node):
 
     def _seen(self, local: LocalState) -> None:
         """Show where the process is, and ask the memory for its next step."""
-        self.phase, self.next = local.phase, str(local.step or "")
+        self.phase = local.phase
+        self.next = str(local.step or "")
         if local.phase == FAILED:
             raise self._labkit_run.error or LabkitError(local.error)
         if local.step is None:
@@ -183,7 +205,10 @@ class Process(Node):
             return
         name, index = local.step.place or ("", None)
         asks = ACCESSES.get(local.step.op, Access)
-        self.send(MEMORY, asks(str(local.step), local.step.op, name, listed(index), listed(local.step.args)))
+        self.send(
+            MEMORY,
+            asks(str(local.step), local.step.op, name, listed(index), listed(local.step.args)),
+        )
 
     # --- asked
 
@@ -194,7 +219,9 @@ class Process(Node):
         for results in tupled(msg.results):
             local = state_after(type(self), msg.me, msg.n, tupled(msg.input), msg.rounds, results)
             key = digest(local.key)
-            found.append((local.step, local.phase, local.result, local.error, key, local.plain, local.why))
+            found.append(
+                (local.step, local.phase, local.result, local.error, key, local.plain, local.why)
+            )
         return Probed(listed(found))
 
     @on(Describe)
@@ -213,10 +240,13 @@ def phase_after(phase: str, taken: MemoryStep | None, step: MemoryStep | None) -
 
 
 class Coroutine:
-    """One run of a program, driven by hand: it stops at each step, and goes on with what the step returned."""
+    """One run of a program, driven by hand: it stops at each step, and goes on with what the step
+    returned.
+    """
 
     def __init__(self, process: Process, guard: Guard = nullcontext):
-        self._process, self._guard = process, guard
+        self._process = process
+        self._guard = guard
         self._phase = RUNNING
         self._step: MemoryStep | None = None
         self._results: list[Any] = []
@@ -232,7 +262,10 @@ class Coroutine:
         return self._resume(None, look)
 
     def go_on(self, result: Any, look: bool = True) -> LocalState:
-        """Its step returned this: go up to the next one. Without a look, its state is not made a key."""
+        """Its step returned this: go up to the next one.
+
+        Without a look, its state is not made a key.
+        """
         self._results.append(typed(result))
         return self._resume(result, look)
 
@@ -244,23 +277,33 @@ class Coroutine:
         except StopIteration as end:
             self._step = None
             returned = check_plain(end.value, f"what {type(process).__name__} returned")
-            return LocalState(None, DONE, returned, "", ("done", typed(process.input), typed(returned)))
+            return LocalState(
+                None, DONE, returned, "", ("done", typed(process.input), typed(returned))
+            )
         except Exception as error:
-            self._step, self.error = None, error
+            self._step = None
+            self.error = error
             return LocalState(None, FAILED, None, _told(error), ("failed", _told(error)))
         if not isinstance(awaited, StepAwaitable):
             self._coroutine.close()
             self._step = None
             what = f"{type(process).__name__} awaits something other than a shared-memory operation"
-            self.error = LabkitError(f"{what}: await operations such as self.turn.read(), not sleeps or calls")
+            self.error = LabkitError(
+                f"{what}: await operations such as self.turn.read(), not sleeps or calls"
+            )
             return LocalState(None, FAILED, None, str(self.error), ("failed", what))
-        before, self._step = self._step, awaited.step
+        before = self._step
+        self._step = awaited.step
         step = self._step
         self._phase = phase_after(self._phase, before, step)
         if not look:
             return LocalState(step, self._phase, None, "", None)
         try:
-            own = {name: value for name, value in vars(process).items() if not name.startswith("_labkit")}
+            own = {
+                name: value
+                for name, value in vars(process).items()
+                if not name.startswith("_labkit")
+            }
             key = (self._phase, freeze([own, self._coroutine], {id(process): "self"}))
             return LocalState(step, self._phase, None, "", key)
         except NotComparable as why:
@@ -272,16 +315,19 @@ class _NoCluster:
 
     def __getattr__(self, name: str) -> Any:
         raise LabkitError(
-            f"self has no {name} in a program with shared memory: there is no network, no clock and no randomness; "
-            "it reads and writes the objects that it declares"
+            f"self has no {name} in a program with shared memory: there is no network, no clock "
+            "and no randomness; it reads and writes the objects that it declares"
         )
 
 
-def coroutine_of(program: type[Process], me: int, n: int, input: Any, rounds: int | None, guard: Guard) -> Coroutine:
+def coroutine_of(
+    program: type[Process], me: int, n: int, input: Any, rounds: int | None, guard: Guard
+) -> Coroutine:
     """A program that begins, outside of any cluster."""
     process = program.__new__(program)
     process._process = _NoCluster()  # type: ignore[assignment]
-    process._labkit_who, process.rounds = (me, n, input), rounds
+    process._labkit_who = (me, n, input)
+    process.rounds = rounds
     process.__init__()  # type: ignore[misc]
     return Coroutine(process, guard)
 
@@ -336,7 +382,9 @@ def describe(program: type) -> list[tuple[Any, ...]]:
         thing = getattr(program, name)
         of = thing.of if isinstance(thing, Array) else thing
         if isinstance(of, Shared):
-            kind = next(base.__name__ for base in type(of).__mro__ if base.__module__ == Shared.__module__)
+            kind = next(
+                base.__name__ for base in type(of).__mro__ if base.__module__ == Shared.__module__
+            )
             size = (thing.size or 0) if isinstance(thing, Array) else None
             found.append((name, kind, of.initial, of.domain, size))
     return found

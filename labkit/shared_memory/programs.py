@@ -17,8 +17,10 @@ from labkit.shared_memory.properties import (
 
 
 class Lock(Process):
-    """A lock: implement `acquire` and `release`. Each process cycles through remainder, acquire, critical section and
-    release, `self.rounds` times (None: forever).
+    """A lock: implement `acquire` and `release`.
+
+    Each process cycles through remainder, acquire, critical section and release, `self.rounds`
+    times (None: forever).
 
     A process may stay in its remainder for ever, but not in its critical section (Dijkstra 1965).
     """
@@ -46,8 +48,10 @@ class Lock(Process):
 
 
 class Consensus(Process):
-    """A consensus protocol: implement `propose(value)` to return the decision. It must satisfy agreement, validity and
-    wait-freedom."""
+    """A consensus protocol: implement `propose(value)` to return the decision.
+
+    It must satisfy agreement, validity and wait-freedom.
+    """
 
     begins: ClassVar[str] = RUNNING
     inputs = (0, 1)

@@ -1,7 +1,7 @@
 """Properties of shared-memory programs.
 
-Safety properties check every reachable state (`always`). Liveness properties check infinite executions; see
-`labkit.shared_memory.liveness`.
+Safety properties check every reachable state (`always`). Liveness properties check infinite
+executions; see `labkit.shared_memory.liveness`.
 """
 
 from __future__ import annotations
@@ -19,8 +19,15 @@ class GlobalState:
 
     __slots__ = ("_shown", "inputs", "locals")
 
-    def __init__(self, shown: Callable[[], dict[str, Any]], locals: tuple[LocalState, ...], inputs: tuple[Any, ...]):
-        self._shown, self.locals, self.inputs = shown, locals, inputs
+    def __init__(
+        self,
+        shown: Callable[[], dict[str, Any]],
+        locals: tuple[LocalState, ...],
+        inputs: tuple[Any, ...],
+    ):
+        self._shown = shown
+        self.locals = locals
+        self.inputs = inputs
 
     @property
     def memory(self) -> dict[str, Any]:
@@ -45,8 +52,11 @@ class GlobalState:
 
 @dataclass(frozen=True)
 class Property:
-    """Something that must hold. It has either `check`, which gets a `GlobalState` and says what is wrong in it (or
-    None), or `progress`, the name of a kind of progress."""
+    """Something that must hold.
+
+    It has either `check`, which gets a `GlobalState` and says what is wrong in it (or None), or
+    `progress`, the name of a kind of progress.
+    """
 
     name: str
     check: Callable[[GlobalState], str | None] | None = None
@@ -54,21 +64,29 @@ class Property:
 
 
 def always(name: str, check: Callable[[GlobalState], str | None]) -> Property:
-    """Return the invariant `name`. `check(state)` gets each `GlobalState`, and returns None or what is wrong, as
-    text."""
+    """Return the invariant `name`.
+
+    `check(state)` gets each `GlobalState`, and returns None or what is wrong, as text.
+    """
     return Property(name, check=check)
 
 
 def _one_at_a_time(moment: GlobalState) -> str | None:
     inside = [f"p{me}" for me, phase in enumerate(moment.phases) if phase == CRITICAL]
-    return f"{' and '.join(inside)} are in the critical section at the same time" if len(inside) > 1 else None
+    return (
+        f"{' and '.join(inside)} are in the critical section at the same time"
+        if len(inside) > 1
+        else None
+    )
 
 
 def _agree(moment: GlobalState) -> str | None:
     results = moment.results
     if len({typed(value) for value in results.values()}) < 2:
         return None
-    return "they disagree: " + ", ".join(f"p{me} decides {value!r}" for me, value in results.items())
+    return "they disagree: " + ", ".join(
+        f"p{me} decides {value!r}" for me, value in results.items()
+    )
 
 
 def _valid(moment: GlobalState) -> str | None:
@@ -85,4 +103,5 @@ NO_DEADLOCK = Property("Deadlock freedom", progress="deadlock")
 NO_STARVATION = Property("Starvation freedom", progress="starvation")
 AGREEMENT = always("Agreement", _agree)
 VALIDITY = always("Validity", _valid)
-WAIT_FREEDOM = Property("Wait-freedom", progress="wait-free")  # Herlihy 1991: bounded by the own steps, not the others'
+# Herlihy 1991: bounded by the own steps, not the others'
+WAIT_FREEDOM = Property("Wait-freedom", progress="wait-free")

@@ -14,20 +14,36 @@ import labkit.protocols
 
 INDEX = "api/index.rst"
 _MODULES = (
-    "labkit", "labkit.course", "labkit.check", "labkit.explore", "labkit.shared_memory", "labkit.transport",
-    "labkit.view", "labkit.view.director", "labkit.view.figures", "labkit.view.figures.style", "labkit.display",
-    "labkit.authoring", "labkit.authoring.key_value", "labkit.testbed",
-)  # fmt: skip
+    "labkit",
+    "labkit.course",
+    "labkit.check",
+    "labkit.explore",
+    "labkit.shared_memory",
+    "labkit.transport",
+    "labkit.view",
+    "labkit.view.director",
+    "labkit.view.figures",
+    "labkit.view.figures.style",
+    "labkit.display",
+    "labkit.authoring",
+    "labkit.authoring.key_value",
+    "labkit.testbed",
+)
 
 
 def public_modules() -> list[str]:
     """The names of the public modules: those above, and every protocol with its invariants."""
     protocols = pkgutil.walk_packages(labkit.protocols.__path__, "labkit.protocols.")
-    return [*_MODULES, *(one.name for one in protocols if re.fullmatch(r"(\w+\.){2}\w+(\.invariants)?", one.name))]
+    return [
+        *_MODULES,
+        *(one.name for one in protocols if re.fullmatch(r"(\w+\.){2}\w+(\.invariants)?", one.name)),
+    ]
 
 
 def public_names(module: str) -> dict[str, Any]:
-    """A public module's `__all__`, or else the classes and functions that it or its submodules define, by name."""
+    """A public module's `__all__`, or else the classes and functions that it or its submodules
+    define, by name.
+    """
     loaded = importlib.import_module(module)
     if hasattr(loaded, "__all__"):
         return {name: getattr(loaded, name) for name in loaded.__all__}
@@ -61,16 +77,33 @@ def _directive(name: str, value: Any, public: Collection[int]) -> list[str]:
     if inspect.ismodule(value):
         return [f".. automodule:: {value.__name__}", ":members:"]
     if not inspect.isclass(value):
-        return [f".. autofunction:: {name}" if inspect.isfunction(value) else f".. autodata:: {name}"]
-    # A class shows what it inherits from private classes of labkit, which have no page of their own.
-    others = [base.__name__ for base in value.__mro__[1:] if id(base) in public or "labkit" not in base.__module__]
-    return [f".. autoclass:: {name}", ":members:", ":show-inheritance:", f":inherited-members: {', '.join(others)}"]
+        return [
+            f".. autofunction:: {name}" if inspect.isfunction(value) else f".. autodata:: {name}"
+        ]
+    # A class shows what it inherits from private classes of labkit, which have no page of their
+    # own.
+    others = [
+        base.__name__
+        for base in value.__mro__[1:]
+        if id(base) in public or "labkit" not in base.__module__
+    ]
+    return [
+        f".. autoclass:: {name}",
+        ":members:",
+        ":show-inheritance:",
+        f":inherited-members: {', '.join(others)}",
+    ]
 
 
 def as_rst(docstring: str, parameters: Collection[str]) -> str:
-    """A docstring as reStructuredText. It is prose with `code`, in which "name: ..." describes a parameter."""
+    """A docstring as reStructuredText.
+
+    It is prose with `code`, in which "name: ..." describes a parameter.
+    """
     paragraphs = re.split(r"\n\s*\n", docstring.strip("\n"))
-    return "\n\n".join(block for paragraph in paragraphs for block in _blocks(paragraph, parameters))
+    return "\n\n".join(
+        block for paragraph in paragraphs for block in _blocks(paragraph, parameters)
+    )
 
 
 def _blocks(paragraph: str, parameters: Collection[str]) -> Iterator[str]:
@@ -88,4 +121,6 @@ def _blocks(paragraph: str, parameters: Collection[str]) -> Iterator[str]:
 
 
 def _escaped(text: str) -> str:
-    return re.sub(r"`+([^`]+)`+|[*|_`\\]", lambda m: rf"\ ``{m[1].strip()}``\ " if m[1] else f"\\{m[0]}", text)
+    return re.sub(
+        r"`+([^`]+)`+|[*|_`\\]", lambda m: rf"\ ``{m[1].strip()}``\ " if m[1] else f"\\{m[0]}", text
+    )

@@ -1,4 +1,7 @@
-"""Writes the sources of the book, and has Sphinx render them. A page has the same path as its file in the course."""
+"""Writes the sources of the book, and has Sphinx render them.
+
+A page has the same path as its file in the course.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,8 @@ from labkit.site.pages import MEDIA, Figures, Page, workbench_url, write_replay
 from labkit.view import Replay
 
 HERE = Path(__file__).parent
-GUIDES, SYLLABUS = "docs/index.md", "notebooks/index.md"
+GUIDES = "docs/index.md"
+SYLLABUS = "notebooks/index.md"
 FILM_START = 0.18  # virtual seconds
 
 
@@ -55,22 +59,36 @@ def write_sources(
     media = sources / "_extra" / MEDIA
     media.mkdir(parents=True)
     pages = [
-        Page(entry, executed.get(entry.notebook) or nbformat.read(entry.notebook, as_version=4), media)
-        for entry in sorted(entries, key=lambda one: (one.number, 0) if isinstance(one, Unit) else (one.unit, 1))
+        Page(
+            entry,
+            executed.get(entry.notebook) or nbformat.read(entry.notebook, as_version=4),
+            media,
+        )
+        for entry in sorted(
+            entries, key=lambda one: (one.number, 0) if isinstance(one, Unit) else (one.unit, 1)
+        )
     ]
     _write_film(media)
-    generated = {page.path.removesuffix("ipynb") + "md": page.markdown for page in pages} | api.pages()
-    generated |= _front_pages(handout, pages, sections((sources / GUIDES).read_text("utf-8"), texts))
+    generated = {
+        page.path.removesuffix("ipynb") + "md": page.markdown for page in pages
+    } | api.pages()
+    generated |= _front_pages(
+        handout, pages, sections((sources / GUIDES).read_text("utf-8"), texts)
+    )
     for name, text in generated.items():
         if (sources / name).exists():
-            raise CourseError(f"the course has a file {name}, but the book generates that page. Rename the file.")
+            raise CourseError(
+                f"the course has a file {name}, but the book generates that page. Rename the file."
+            )
         (sources / name).parent.mkdir(parents=True, exist_ok=True)
         (sources / name).write_text(text, "utf-8")
     return {page.entry.notebook: page.figures for page in pages if page.figures}
 
 
 def sections(index: str, pages: Sequence[str]) -> dict[str, list[str]]:
-    """The paths of Markdown pages by the heading under which the text `index` lists them; the rest under "More"."""
+    """The paths of Markdown pages by the heading under which the text `index` lists them; the rest
+    under "More".
+    """
     left = [page for page in pages if page != GUIDES]
     found: dict[str, list[str]] = {}
     for section in re.split(r"^## +", index, flags=re.MULTILINE)[1:]:
@@ -87,24 +105,54 @@ def _write_film(media: Path) -> None:
     write_replay(media, page.replace("</head>", autoplay), "film.html")
 
 
-def _front_pages(course: Course, pages: Sequence[Page], guides: dict[str, list[str]]) -> dict[str, str]:
+def _front_pages(
+    course: Course, pages: Sequence[Page], guides: dict[str, list[str]]
+) -> dict[str, str]:
     templates = jinja2.Environment(
-        loader=jinja2.FileSystemLoader(HERE / "templates"), trim_blocks=True, undefined=jinja2.StrictUndefined
+        loader=jinja2.FileSystemLoader(HERE / "templates"),
+        trim_blocks=True,
+        undefined=jinja2.StrictUndefined,
     )
     labs = [page.entry for page in pages if isinstance(page.entry, Lab)]
     guides.setdefault("Reference", []).append(api.INDEX)
     context = {
-        "course": course, "pages": pages, "guides": guides, "url": workbench_url, "start": START,
+        "course": course,
+        "pages": pages,
+        "guides": guides,
+        "url": workbench_url,
+        "start": START,
         "points": {lab: lab.points or load(lab.name).max for lab in labs},
         "units": {page.entry.number: page for page in pages if isinstance(page.entry, Unit)},
-    }  # fmt: skip
+    }
     names = {"index.md": "landing.md.jinja", SYLLABUS: "syllabus.md.jinja"}
-    return {name: templates.get_template(template).render(context) for name, template in names.items()}
+    return {
+        name: templates.get_template(template).render(context) for name, template in names.items()
+    }
 
 
 def render(sources: Path, target: Path, title: str) -> None:
     """Render the book to HTML. Raises `CourseError` with Sphinx's warnings, if there are any."""
-    options = ("-q", "-W", "--keep-going", "--no-color", "-c", HERE / "theme", "-d", sources.with_name("doctrees"))
+    options = (
+        "-q",
+        "-W",
+        "--keep-going",
+        "--no-color",
+        "-c",
+        HERE / "theme",
+        "-d",
+        sources.with_name("doctrees"),
+    )
     titles = ("-D", f"project={title}", "-D", f"html_title={escape(title)}")
     extra = ("-D", f"html_extra_path={sources / '_extra'}")
-    tools.run("build the book", sys.executable, "-m", "sphinx", *options, *titles, *extra, ".", target, folder=sources)
+    tools.run(
+        "build the book",
+        sys.executable,
+        "-m",
+        "sphinx",
+        *options,
+        *titles,
+        *extra,
+        ".",
+        target,
+        folder=sources,
+    )

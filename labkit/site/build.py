@@ -1,4 +1,7 @@
-"""Builds the site. Everything is made from a handout, so the site cannot reveal what a handout would not."""
+"""Builds the site.
+
+Everything is made from a handout, so the site cannot reveal what a handout would not.
+"""
 
 from __future__ import annotations
 
@@ -27,17 +30,18 @@ def build(
 ) -> None:
     """Build the site of the current course in the folder `target`, replacing an earlier site there.
 
-    cache: the folder for downloads and executed notebooks. only: the numbers of the units and the names of the labs to
-    include; by default all. week, self_study: as for a handout. distribution: the folder of Pyodide's full
-    distribution, which has matplotlib. report: is called with a line of progress.
-    Raises `CourseError`, and leaves `target` as it was, if that holds other files, a download or a notebook fails, or
-    the book has a warning or a dead link.
+    cache: the folder for downloads and executed notebooks. only: the numbers of the units and the
+    names of the labs to include; by default all. week, self_study: as for a handout. distribution:
+    the folder of Pyodide's full distribution, which has matplotlib. report: is called with a line
+    of progress. Raises `CourseError`, and leaves `target` as it was, if that holds other files, a
+    download or a notebook fails, or the book has a warning or a dead link.
     """
     _check_target(course, target)
     chosen = _selection(course, only, week)
     with tempfile.TemporaryDirectory(prefix="labkit-site-") as folder:
         work = Path(folder).resolve()
-        site, sources = work / "site", work / "book"
+        site = work / "site"
+        sources = work / "book"
         report("Collecting Python and its packages for the browser")
         pyodide.assemble(work / "pyodide", cache, distribution)
         handout.write(course, work / "handout", week=week, self_study=self_study, hide_answers=True)
@@ -66,16 +70,27 @@ def _selection(course: Course, only: Collection[str], week: int | None) -> set[s
     names = [str(int(name)) if name.isdecimal() else name for name in only]
     if unknown := [name for name in names if name not in due]:
         until = f" up to week {week}" if week else ""
-        raise CourseError(f"there is no unit or lab {unknown[0]!r}{until}. Choose among: {', '.join(due)}.")
+        raise CourseError(
+            f"there is no unit or lab {unknown[0]!r}{until}. Choose among: {', '.join(due)}."
+        )
     return {due[name].package for name in names or due}
 
 
 def _check_target(course: Course, target: Path) -> None:
     published = [course.root / name for name in (*handout.FOLDERS, *course.include)]
-    if course.root.is_relative_to(target.resolve()) or any(map(target.resolve().is_relative_to, published)):
-        raise CourseError(f"{target} overlaps with the course's own files. Choose a separate folder for the site.")
-    if target.exists() and not (target.is_dir() and ((target / MARKER).exists() or not _replaceable(target))):
-        raise CourseError(f"{target} exists and is not a site that labkit has built. Choose a new or empty folder.")
+    if course.root.is_relative_to(target.resolve()) or any(
+        map(target.resolve().is_relative_to, published)
+    ):
+        raise CourseError(
+            f"{target} overlaps with the course's own files. Choose a separate folder for the site."
+        )
+    if target.exists() and not (
+        target.is_dir() and ((target / MARKER).exists() or not _replaceable(target))
+    ):
+        raise CourseError(
+            f"{target} exists and is not a site that labkit has built. Choose a new or empty "
+            "folder."
+        )
 
 
 def _replaceable(target: Path) -> list[Path]:

@@ -17,7 +17,8 @@ from labkit.course.handout import MANIFEST
 from labkit.site import pyodide, tools
 from labkit.site.pages import Figures
 
-# Downloaded, not installed: an ordinary JupyterLab in the same environment would try to load it, and report errors.
+# Downloaded, not installed: an ordinary JupyterLab in the same environment would try to load it,
+# and report errors.
 KERNEL = ("jupyterlite-pyodide-kernel", "0.8.8")
 WIDGETS = ("anywidget", "@jupyter-widgets/jupyterlab-manager")
 STARTUP = f"/lib/python{pyodide.PYTHON}/site-packages/labkit/site/browser/startup.py"
@@ -38,10 +39,15 @@ WORKBENCH = (
 )
 
 
-def build(handout: Course, figures: Mapping[Path, Figures], target: Path, work: Path, cache: Path) -> None:
-    """Build JupyterLite in `target`. The handout's folder is changed, and Pyodide is moved from `work / "pyodide"`.
+def build(
+    handout: Course, figures: Mapping[Path, Figures], target: Path, work: Path, cache: Path
+) -> None:
+    """Build JupyterLite in `target`.
 
-    figures: the figures in the book, by notebook. Raises `CourseError` if a download or the build fails.
+    The handout's folder is changed, and Pyodide is moved from `work / "pyodide"`.
+
+    figures: the figures in the book, by notebook. Raises `CourseError` if a download or the build
+    fails.
     """
     (handout.root / MANIFEST).unlink()
     for file, by_cell in figures.items():
@@ -50,14 +56,24 @@ def build(handout: Course, figures: Mapping[Path, Figures], target: Path, work: 
     project.mkdir()
     extensions = [_kernel_extension(cache, work / "kernel"), *map(_installed_extension, WIDGETS)]
     options = {
-        "apps": ["lab"], "contents": [str(handout.root)], "output_dir": str(target), "ignore_sys_prefix": True,
-        "federated_extensions": list(map(str, extensions)), "no_sourcemaps": True, "ignore_contents": [r"\.pyc$"],
-    }  # fmt: skip
+        "apps": ["lab"],
+        "contents": [str(handout.root)],
+        "output_dir": str(target),
+        "ignore_sys_prefix": True,
+        "federated_extensions": list(map(str, extensions)),
+        "no_sourcemaps": True,
+        "ignore_contents": [r"\.pyc$"],
+    }
     configuration = {"LiteBuildConfig": options, "ContentsManager": {"allow_hidden": True}}
     (project / "jupyter_lite_config.json").write_text(json.dumps(configuration), "utf-8")
-    settings = {"jupyter-lite-schema-version": 0, "jupyter-config-data": SETTINGS | {"appName": handout.title}}
+    settings = {
+        "jupyter-lite-schema-version": 0,
+        "jupyter-config-data": SETTINGS | {"appName": handout.title},
+    }
     (project / "jupyter-lite.json").write_text(json.dumps(settings), "utf-8")
-    tools.run("build JupyterLite", sys.executable, "-m", "jupyterlite_core", "build", folder=project)
+    tools.run(
+        "build JupyterLite", sys.executable, "-m", "jupyterlite_core", "build", folder=project
+    )
     shutil.move(work / "pyodide", target / "pyodide")
     shutil.copytree(Path(__file__).with_name("workbench"), target / "workbench")
     page = target / "lab" / "index.html"
@@ -65,7 +81,9 @@ def build(handout: Course, figures: Mapping[Path, Figures], target: Path, work: 
 
 
 def _note_figures(file: Path, figures: Figures) -> None:
-    """Put the addresses of a cell's figures in its metadata, which JupyterLab sends to the kernel with its code."""
+    """Put the addresses of a cell's figures in its metadata, which JupyterLab sends to the kernel
+    with its code.
+    """
     notebook = nbformat.read(file, as_version=4)
     for cell in notebook.cells:
         if cell.id in figures:
@@ -83,4 +101,7 @@ def _installed_extension(name: str) -> Path:
     for folder in jupyter_path("labextensions"):
         if Path(folder, name).is_dir():
             return Path(folder, name)
-    raise CourseError(f"the JupyterLab extension {name} is not installed. `labkit doctor` says how to repair that.")
+    raise CourseError(
+        f"the JupyterLab extension {name} is not installed. `labkit doctor` says how to repair "
+        "that."
+    )

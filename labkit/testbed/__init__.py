@@ -1,7 +1,9 @@
-"""Real clusters of etcd, Valkey and PostgreSQL on this computer, with `Cluster`'s faults and a recorded `History`.
+"""Real clusters of etcd, Valkey and PostgreSQL on this computer, with `Cluster`'s faults and a
+recorded `History`.
 
-`RealCluster` runs an `Engine`, which is the adapter for one system. `docs/real-systems.md` explains how to install
-the engines and how to write an adapter. Importing this package needs neither the engines nor their client libraries.
+`RealCluster` runs an `Engine`, which is the adapter for one system. `docs/real-systems.md` explains
+how to install the engines and how to write an adapter. Importing this package needs neither the
+engines nor their client libraries.
 """
 
 from labkit.testbed.cluster import RealCluster
@@ -13,6 +15,14 @@ from labkit.testbed.machine import Machine
 from labkit.testbed.recorder import Operation, RealClient
 
 __all__ = [
-    "Engine", "EngineError", "Etcd", "Machine", "Operation", "Postgres", "RealClient", "RealCluster",
-    "Valkey", "install_command",
-]  # fmt: skip
+    "Engine",
+    "EngineError",
+    "Etcd",
+    "Machine",
+    "Operation",
+    "Postgres",
+    "RealClient",
+    "RealCluster",
+    "Valkey",
+    "install_command",
+]

@@ -17,7 +17,9 @@ POLL = 0.1  # seconds between two looks at the servers, and at the condition of 
 
 
 class RealCluster:
-    """A cluster of a real system on this computer. It is ready for clients when it has been created::
+    """A cluster of a real system on this computer.
+
+    It is ready for clients when it has been created::
 
         with RealCluster(Etcd()) as cluster:
             ann = cluster.client("Ann", at="n1")
@@ -26,16 +28,20 @@ class RealCluster:
             ann.call("read", "x")
         cluster.history()
 
-    Its processes and files are removed by `close`, at the end of the block, or when this process dies. Times are real
-    seconds, and no two runs are the same. Raises EngineError, with the fix, if the engine is missing or does not start.
+    Its processes and files are removed by `close`, at the end of the block, or when this process
+    dies. Times are real seconds, and no two runs are the same. Raises EngineError, with the fix, if
+    the engine is missing or does not start.
     """
 
     def __init__(self, engine: Engine):
         if (missing := engine.missing()) or (folder := engine.folder()) is None:
             raise EngineError(missing)
-        self.engine, self.ids = engine, engine.ids
+        self.engine = engine
+        self.ids = engine.ids
         self._clients: dict[str, RealClient] = {}
-        self._down, self._paused, self._partitioned = set[str](), set[str](), False
+        self._down: set[str] = set()
+        self._paused: set[str] = set()
+        self._partitioned = False
         self._machine = Machine([folder / program for program in engine.programs])
         try:
             engine.start(self._machine)
@@ -55,8 +61,12 @@ class RealCluster:
         name: its process in the history. Raises LabkitError if the name is taken.
         """
         if name in (*self._clients, "nemesis"):
-            raise LabkitError(f"the name {name!r} is taken: keep the client that you have, or choose another name")
-        self._clients[name] = RealClient(name, self._check_id(at), timeout, self.engine, self._recorder)
+            raise LabkitError(
+                f"the name {name!r} is taken: keep the client that you have, or choose another name"
+            )
+        self._clients[name] = RealClient(
+            name, self._check_id(at), timeout, self.engine, self._recorder
+        )
         return self._clients[name]
 
     def leader(self) -> str | None:
@@ -64,14 +74,24 @@ class RealCluster:
         return self.engine.leader()
 
     def run(
-        self, seconds: float | None = None, *, until: Callable[[RealCluster], Any] | None = None, limit: float = 60.0
+        self,
+        seconds: float | None = None,
+        *,
+        until: Callable[[RealCluster], Any] | None = None,
+        limit: float = 60.0,
     ) -> bool | None:
-        """Wait for `seconds`, or until `until(cluster)` is true, for at most `limit` seconds. Clients keep working.
+        """Wait for `seconds`, or until `until(cluster)` is true, for at most `limit` seconds.
 
-        Returns whether `until` became true (None without it). Raises EngineError if a server ends by itself.
+        Clients keep working.
+
+        Returns whether `until` became true (None without it). Raises EngineError if a server ends
+        by itself.
         """
         if (seconds is None) == (until is None):
-            raise LabkitError("specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, limit=60)")
+            raise LabkitError(
+                "specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, "
+                "limit=60)"
+            )
         end = self.now + (limit if seconds is None else seconds)
         while not (until and until(self)):
             self._machine.request("check")
@@ -81,12 +101,18 @@ class RealCluster:
         return True
 
     def partition(self, *groups: str | Iterable[str], label: str = "") -> None:
-        """Split the network into `groups`: `partition({"n1"}, {"n2", "n3"})`. Nodes not named form one more group.
+        """Split the network into `groups`: `partition({"n1"}, {"n2", "n3"})`.
 
-        Clients reach every group, and a new partition replaces the old one. label: its name in a picture of the
-        history. Raises EngineError if a connection bypasses the proxies; `heal` and `close` check that again.
+        Nodes not named form one more group.
+
+        Clients reach every group, and a new partition replaces the old one. label: its name in a
+        picture of the history. Raises EngineError if a connection bypasses the proxies; `heal` and
+        `close` check that again.
         """
-        sides = [sorted(map(self._check_id, [group] if isinstance(group, str) else group)) for group in groups]
+        sides = [
+            sorted(map(self._check_id, [group] if isinstance(group, str) else group))
+            for group in groups
+        ]
         rest = [id for id in self.ids if not any(id in side for side in sides)]
         sides = [side for side in (*sides, rest) if side]
         self._machine.request("partition", sides)
@@ -103,7 +129,9 @@ class RealCluster:
             self._partitioned = False
 
     def crash(self, id: str) -> None:
-        """Kill the processes of the node `id` with SIGKILL. Its files stay, including unsynced writes."""
+        """Kill the processes of the node `id` with SIGKILL. Its files stay, including unsynced
+        writes.
+        """
         if self._check_id(id) not in self._down:
             self._machine.request("crash", id)
             self._record("crash", id)
@@ -111,7 +139,10 @@ class RealCluster:
             self._paused.discard(id)
 
     def restart(self, id: str) -> None:
-        """Start the node `id`, without waiting until it is ready. If it is running, it is crashed first."""
+        """Start the node `id`, without waiting until it is ready.
+
+        If it is running, it is crashed first.
+        """
         self.crash(id)
         self._machine.request("restart", id)
         self._record("restart", id)
@@ -132,7 +163,10 @@ class RealCluster:
             self._paused.remove(id)
 
     def mark(self, label: str) -> None:
-        """Record a moment, such as a failover. A picture of the history shows it as a line with this label."""
+        """Record a moment, such as a failover.
+
+        A picture of the history shows it as a line with this label.
+        """
         self._record("mark", None, label=label)
 
     def history(self) -> History:
@@ -140,7 +174,9 @@ class RealCluster:
         return History(list(self._recorder.events), independent=False)
 
     def stop_clients(self) -> None:
-        """End the background operations of all clients, and raise the exceptions of those that had a bug."""
+        """End the background operations of all clients, and raise the exceptions of those that had
+        a bug.
+        """
         with ExitStack() as stack:
             for client in self._clients.values():
                 stack.callback(client.stop)
@@ -167,5 +203,7 @@ class RealCluster:
 
     def _check_id(self, id: str) -> str:
         if id not in self.ids:
-            raise UnknownNode(f"this cluster has no node {id!r}; its nodes are {', '.join(self.ids)}")
+            raise UnknownNode(
+                f"this cluster has no node {id!r}; its nodes are {', '.join(self.ids)}"
+            )
         return id

@@ -1,4 +1,7 @@
-"""`Machine`: what an adapter starts its servers on. Each method is a request to the supervisor process."""
+"""`Machine`: what an adapter starts its servers on.
+
+Each method is a request to the supervisor process.
+"""
 
 from __future__ import annotations
 
@@ -24,20 +27,23 @@ START_LIMIT = 60.0  # seconds for each step of an engine's start; an idle comput
 class Machine:
     """A private folder, loopback ports and processes, all owned by a supervisor process.
 
-    The supervisor removes them on `close`, and also if this process dies. `folder` is the working directory of all
-    programs, and `password` is random. programs: the paths of the programs that may be started.
+    The supervisor removes them on `close`, and also if this process dies. `folder` is the working
+    directory of all programs, and `password` is random. programs: the paths of the programs that
+    may be started.
     """
 
     def __init__(self, programs: list[Path]):
         self.password = secrets.token_hex(16)
-        self._numbers, self._lock = count(), threading.Lock()
+        self._numbers = count()
+        self._lock = threading.Lock()
         self._process = subprocess.Popen(
             [sys.executable, "-m", "labkit.testbed.supervisor", *programs],
             cwd=Path(__file__).parents[2],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             encoding="utf-8",
-            start_new_session=True,  # interrupting or killing a kernel's process group must not reach it
+            # interrupting or killing a kernel's process group must not reach it
+            start_new_session=True,
         )
         try:
             self.folder = Path(self.request("folder"))
@@ -57,29 +63,41 @@ class Machine:
     def proxy(self, id: str, port: int) -> int:
         """Put a proxy in front of a port of the node `id`, and return the proxy's port.
 
-        A partition takes effect in the proxies. So other nodes must use the proxy's port, and clients the real one.
+        A partition takes effect in the proxies. So other nodes must use the proxy's port, and
+        clients the real one.
         """
         return int(self.request("proxy", id, port))
 
     def write(self, name: str, text: str) -> None:
-        """Write `text` to the file `name`. Put passwords in files, because every user can read a command line."""
+        """Write `text` to the file `name`.
+
+        Put passwords in files, because every user can read a command line.
+        """
         self.request("write", name, text)
 
     def run(self, id: str, program: str, *arguments: object) -> None:
-        """Run `program` with `arguments` on the node `id` to its end. Raises EngineError, with its output, on
-        failure."""
+        """Run `program` with `arguments` on the node `id` to its end.
+
+        Raises EngineError, with its output, on failure.
+        """
         self.request("run", id, [program, *map(str, arguments)])
 
     def start(self, id: str, program: str, *arguments: object) -> None:
-        """Start `program` with `arguments` as a foreground server of the node `id`. A restart runs it again."""
+        """Start `program` with `arguments` as a foreground server of the node `id`.
+
+        A restart runs it again.
+        """
         self.request("start", id, [program, *map(str, arguments)])
 
     def wait(self, id: str, what: str, condition: Callable[..., Any], *arguments: Any) -> Any:
-        """Call `condition(*arguments)` until it returns something true without raising, and return that.
+        """Call `condition(*arguments)` until it returns something true without raising, and return
+        that.
 
-        what: completes "n1 did not …". Raises EngineError, with the log of the node `id`, after a minute.
+        what: completes "n1 did not …". Raises EngineError, with the log of the node `id`, after a
+        minute.
         """
-        deadline, last = time.monotonic() + START_LIMIT, ""
+        deadline = time.monotonic() + START_LIMIT
+        last = ""
         while time.monotonic() < deadline:
             self.request("check")
             try:
@@ -89,23 +107,29 @@ class Machine:
                 last = f" (last error: {error!r})"
             time.sleep(0.05)
         raise EngineError(
-            f"{id} did not {what} within {START_LIMIT:g} s{last}. If this computer is busy, try again when it is idle. "
-            f"{self.request('log', id)}"
+            f"{id} did not {what} within {START_LIMIT:g} s{last}. If this computer is busy, try "
+            f"again when it is idle. {self.request('log', id)}"
         )
 
     def request(self, method: str, *arguments: Any) -> Any:
-        """Call the supervisor's `method` with `arguments`, and return its result. Raises EngineError if it fails."""
+        """Call the supervisor's `method` with `arguments`, and return its result.
+
+        Raises EngineError if it fails.
+        """
         assert self._process.stdin is not None and self._process.stdout is not None
         number = next(self._numbers)
         with self._lock, suppress(OSError, ValueError):  # the pipes are broken or closed
             print(json.dumps([number, method, arguments]), file=self._process.stdin, flush=True)
             for line in self._process.stdout:
                 answered, error, result = json.loads(line)
-                if answered == number and error:  # any other reply belongs to a request that was interrupted
+                # any other reply belongs to a request that was interrupted
+                if answered == number and error:
                     raise EngineError(error)
                 if answered == number:
                     return result
-        raise EngineError("This cluster's servers and their supervisor have stopped. Create a new RealCluster.")
+        raise EngineError(
+            "This cluster's servers and their supervisor have stopped. Create a new RealCluster."
+        )
 
 
 def _stop(process: subprocess.Popen[str], folder: Path) -> None:

@@ -12,13 +12,14 @@ T = TypeVar("T")
 
 
 def wait(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Run `coroutine` to completion and return its result, where `await` is not allowed, as in a callback or
-    `%timeit`::
+    """Run `coroutine` to completion and return its result, where `await` is not allowed, as in a
+    callback or `%timeit`::
 
         %timeit wait(ask("tea"))
 
-    The notebook's other tasks, such as a server started in another cell, keep running. Prefer `await` where possible:
-    in a notebook this patches asyncio, which slows down simulated coroutines until the kernel restarts.
+    The notebook's other tasks, such as a server started in another cell, keep running. Prefer
+    `await` where possible: in a notebook this patches asyncio, which slows down simulated
+    coroutines until the kernel restarts.
 
     Raises LabkitError in a simulated node, which has nothing real to wait for.
     """
@@ -28,7 +29,9 @@ def wait(coroutine: Coroutine[Any, Any, T]) -> T:
         return asyncio.run(coroutine)
     if not isinstance(loop, asyncio.BaseEventLoop):
         coroutine.close()
-        raise LabkitError("a simulated node cannot wait for real sockets; write `await`, and call other nodes")
+        raise LabkitError(
+            "a simulated node cannot wait for real sockets; write `await`, and call other nodes"
+        )
     import nest_asyncio2
 
     nest_asyncio2.apply(loop)

@@ -16,15 +16,25 @@ from labkit.errors import LabkitError
 
 
 def make_certificates(directory: Path, ids: Sequence[str], days: int) -> list[Path]:
-    """Write `<id>.pem` and `<id>.key` for each id, signed by the authority in `ca.pem` and `ca.key`, which is made if
-    it is not there. Certificates that are there are replaced. Returns the files written.
+    """Write `<id>.pem` and `<id>.key` for each id, signed by the authority in `ca.pem` and
+    `ca.key`, which is made if it is not there.
 
-    Whoever has `ca.key` can speak in any node's name: nodes do not need it, so leave it where you made it.
+    Certificates that are there are replaced. Returns the files written.
+
+    Whoever has `ca.key` can speak in any node's name: nodes do not need it, so leave it where you
+    made it.
     """
     for id in ids:
-        if not id.isascii() or not id or len(id) > 60 or id == "ca" or any(part in id for part in "/\\ \0"):
+        if (
+            not id.isascii()
+            or not id
+            or len(id) > 60
+            or id == "ca"
+            or any(part in id for part in "/\\ \0")
+        ):
             raise LabkitError(
-                f"{id!r} cannot be used in a certificate: an id may contain only ASCII letters, digits, - and _"
+                f"{id!r} cannot be used in a certificate: an id may contain only ASCII letters, "
+                "digits, - and _"
             )
     directory.mkdir(parents=True, exist_ok=True)
     written = []
@@ -33,7 +43,9 @@ def make_certificates(directory: Path, ids: Sequence[str], days: int) -> list[Pa
         try:
             key = serialization.load_pem_private_key((directory / "ca.key").read_bytes(), None)
         except OSError:
-            raise LabkitError(f"{directory} has a ca.pem but no ca.key: new certificates cannot be signed") from None
+            raise LabkitError(
+                f"{directory} has a ca.pem but no ca.key: new certificates cannot be signed"
+            ) from None
         assert isinstance(key, ec.EllipticCurvePrivateKey)
     else:
         key = ec.generate_private_key(ec.SECP256R1())
@@ -44,7 +56,10 @@ def make_certificates(directory: Path, ids: Sequence[str], days: int) -> list[Pa
             .add_extension(_usage(signs_certificates=True), critical=True)
             .sign(key, hashes.SHA256())
         )
-        written += [_write_key(directory / "ca.key", key), _write_certificate(directory / "ca.pem", authority)]
+        written += [
+            _write_key(directory / "ca.key", key),
+            _write_certificate(directory / "ca.pem", authority),
+        ]
     for id in ids:
         own = ec.generate_private_key(ec.SECP256R1())
         certificate = (
@@ -53,10 +68,14 @@ def make_certificates(directory: Path, ids: Sequence[str], days: int) -> list[Pa
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(_usage(signs_certificates=False), critical=True)
             .add_extension(
-                x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]),
+                x509.ExtendedKeyUsage(
+                    [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+                ),
                 critical=False,
             )
-            .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key()), critical=False)
+            .add_extension(
+                x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key()), critical=False
+            )
             .sign(key, hashes.SHA256())
         )
         written += [

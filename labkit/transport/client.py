@@ -17,17 +17,21 @@ from labkit.transport.tcp import Address, Endpoint, describe_error
 from labkit.transport.tls import Tls
 
 
-def connect(address: str | Address, *, id: str | None = None, tls: str | Path | None = None) -> Remote:
+def connect(
+    address: str | Address, *, id: str | None = None, tls: str | Path | None = None
+) -> Remote:
     """Connect to the node at `address`, given as "host:port" or (host, port).
 
-    id: the client's id; random by default. tls: the directory with its certificates, if the node requires TLS. Raises
-    LabkitError if the node is unreachable or refuses the connection.
+    id: the client's id; random by default. tls: the directory with its certificates, if the node
+    requires TLS. Raises LabkitError if the node is unreachable or refuses the connection.
     """
     return Remote(parse_address(address) if isinstance(address, str) else address, id, tls)
 
 
 class Remote:
-    """A blocking client of the node at `address`. `id`, `tls` and the errors it raises are as for `connect`::
+    """A blocking client of the node at `address`.
+
+    `id`, `tls` and the errors it raises are as for `connect`::
 
     with connect("127.0.0.1:7001") as node:
         node.call(Get(key="x"))
@@ -48,8 +52,14 @@ class Remote:
             self._connection = self._run(self._endpoint.connect(""))
         except (OSError, LabkitError) as error:
             self._give_up()
-            hint = "; if the node uses TLS, the client must too" if isinstance(error, Refused) and tls is None else ""
-            raise LabkitError(f"cannot connect to {address[0]}:{address[1]}: {describe_error(error)}{hint}") from None
+            hint = (
+                "; if the node uses TLS, the client must too"
+                if isinstance(error, Refused) and tls is None
+                else ""
+            )
+            raise LabkitError(
+                f"cannot connect to {address[0]}:{address[1]}: {describe_error(error)}{hint}"
+            ) from None
         except BaseException:
             self._give_up()
             raise
@@ -58,8 +68,8 @@ class Remote:
     def call(self, msg: Message, *, timeout: float = 5.0) -> Any:
         """Send the request `msg` and return the node's reply, even if that is an `Error`.
 
-        Raises TimeoutError after `timeout` seconds, and NodeDown if the connection breaks. In both cases the request
-        may or may not have taken effect.
+        Raises TimeoutError after `timeout` seconds, and NodeDown if the connection breaks. In both
+        cases the request may or may not have taken effect.
         """
         return self._run(self._call(msg, timeout))
 
@@ -84,19 +94,27 @@ class Remote:
         self._waiting[number] = answer = self._loop.create_future()
         self._write(number, number, msg)
         try:
-            await asyncio.wait([answer, self._connection.lost], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(
+                [answer, self._connection.lost],
+                timeout=timeout,
+                return_when=asyncio.FIRST_COMPLETED,
+            )
         finally:
             del self._waiting[number]
         if answer.done():
             return answer.result()
         if self._connection.lost.done():
-            raise NodeDown(f"{self.node} disconnected before it replied; the request may or may not have taken effect")
+            raise NodeDown(
+                f"{self.node} disconnected before it replied; the request may or may not have "
+                "taken effect"
+            )
         raise TimeoutError(f"{self.node} did not answer {type(msg).__name__} within {timeout:g} s")
 
     def _write(self, number: int, call: int | None, msg: Message) -> None:
         if self._loop.is_closed() or self._connection.lost.done():
             raise NodeDown(f"the connection to {self.node} is closed; connect again")
-        self._codec.module = type(msg).__module__  # where two types have one name, those beside the request count
+        # where two types have one name, those beside the request count
+        self._codec.module = type(msg).__module__
         self._connection.write(self._codec.encode(number, call, None, by_value(msg)))
 
     def _received(self, sender: str, bodies: list[bytes]) -> None:
@@ -105,7 +123,9 @@ class Remote:
                 _, _, reply, message = self._codec.decode(body)
             except Unreadable as error:
                 for waiting in self._waiting.values():  # a client asks one thing at a time
-                    waiting.set_exception(LabkitError(f"the reply from {self.node} cannot be read: {error}"))
+                    waiting.set_exception(
+                        LabkitError(f"the reply from {self.node} cannot be read: {error}")
+                    )
                 continue
             answer = self._waiting.get(reply or 0)
             if answer is not None and not answer.done():

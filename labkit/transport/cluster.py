@@ -1,4 +1,6 @@
-"""A cluster of real nodes in one kernel: each with its own sockets, on this computer's loopback, in real time."""
+"""A cluster of real nodes in one kernel: each with its own sockets, on this computer's loopback, in
+real time.
+"""
 
 from __future__ import annotations
 
@@ -28,24 +30,27 @@ log = logging.getLogger("labkit.transport")
 
 
 class TcpCluster(Cluster):
-    """A `Cluster` whose messages travel over TCP, in real time. It has the same methods, `args` and `options`::
+    """A `Cluster` whose messages travel over TCP, in real time.
+
+    It has the same methods, `args` and `options`::
 
         with TcpCluster(Player, size=3) as cluster:
             cluster.run(5.0)                     # five real seconds
 
     Unlike simulated runs, its runs are not reproducible.
 
-    Time passes only during `run`, a client's `call`, `await cluster.run_async(...)`, or while a live view plays. In
-    between, all clocks stop and bytes wait in the sockets, so a slow cell causes no timeouts and an idle notebook uses
-    no CPU.
+    Time passes only during `run`, a client's `call`, `await cluster.run_async(...)`, or while a
+    live view plays. In between, all clocks stop and bytes wait in the sockets, so a slow cell
+    causes no timeouts and an idle notebook uses no CPU.
 
-    It runs its own asyncio loop in the calling thread, and suspends the kernel's loop during each call, so no handler
-    runs concurrently with your code. `close()` shuts it down.
+    It runs its own asyncio loop in the calling thread, and suspends the kernel's loop during each
+    call, so no handler runs concurrently with your code. `close()` shuts it down.
 
-    latency: seconds that each message waits before it is sent. All settings of `link` are applied on top of TCP in this
-    way. A partition drops messages but keeps the connections open.
+    latency: seconds that each message waits before it is sent. All settings of `link` are applied
+    on top of TCP in this way. A partition drops messages but keeps the connections open.
 
-    Raises LabkitError if the arguments are invalid, or there are too few file descriptors for the connections.
+    Raises LabkitError if the arguments are invalid, or there are too few file descriptors for the
+    connections.
     """
 
     def __init__(self, *args: Any, latency: Latency = 0.0, **options: Any):
@@ -68,47 +73,75 @@ class TcpCluster(Cluster):
         self._close_at_exit = weakref.finalize(self, _close_quietly, self._real, network.endpoints)
 
     def check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
-        """Raises LabkitError for every `id` and `expected`: nodes cannot be added to a cluster over TCP."""
+        """Raises LabkitError for every `id` and `expected`: nodes cannot be added to a cluster over
+        TCP.
+        """
         raise LabkitError(
-            f"{id} cannot join: over TCP, nodes cannot be added while a cluster runs; use a simulated Cluster"
+            f"{id} cannot join: over TCP, nodes cannot be added while a cluster runs; use a "
+            "simulated Cluster"
         )
 
     def _make_network(self, seed: int, latency: Latency, trace: Trace | None) -> Network:
         return TcpNetwork(seed, latency, self.loop, trace)
 
-    def fork(self, at: int | float | None = None, faults: Iterable[Fault] = (), *, title: str | None = None) -> Cluster:
-        """Raises LabkitError for every `at`, `faults` and `title`: a run in real time cannot be replayed."""
-        raise LabkitError("runs over TCP are not deterministic, so they cannot be forked: use a simulated Cluster")
+    def fork(
+        self,
+        at: int | float | None = None,
+        faults: Iterable[Fault] = (),
+        *,
+        title: str | None = None,
+    ) -> Cluster:
+        """Raises LabkitError for every `at`, `faults` and `title`: a run in real time cannot be
+        replayed.
+        """
+        raise LabkitError(
+            "runs over TCP are not deterministic, so they cannot be forked: use a simulated Cluster"
+        )
 
     # --- running
 
     def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
-        """Run until `to` seconds after the start, or until `stop()` is true. Raises LabkitError after `close`."""
+        """Run until `to` seconds after the start, or until `stop()` is true.
+
+        Raises LabkitError after `close`.
+        """
         if self._closed:
-            raise LabkitError("this cluster is closed: its trace can be read, but it cannot run; create a new one")
+            raise LabkitError(
+                "this cluster is closed: its trace can be read, but it cannot run; create a new one"
+            )
         self.start()
         try:
             if to > self.now and not (stop is not None and stop()):
                 self._drive(self._time.run(to, stop))
                 self.loop.now = max(self.loop.now, self._time.now)
             if self._error is not None:
-                error, self._error = self._error, None
+                error = self._error
+                self._error = None
                 raise error
         finally:
             self.trace.now = self.now
             self.tell()
 
     async def run_async(
-        self, seconds: float | None = None, *, until: Callable[[Cluster], bool] | None = None, limit: float = 60.0
+        self,
+        seconds: float | None = None,
+        *,
+        until: Callable[[Cluster], bool] | None = None,
+        limit: float = 60.0,
     ) -> bool | None:
-        """Like `run(seconds, until=until, limit=limit)`, but lets the kernel's other tasks run every 10 ms."""
+        """Like `run(seconds, until=until, limit=limit)`, but lets the kernel's other tasks run
+        every 10 ms.
+        """
         end = self.now + (limit if seconds is None else seconds)
         if until is None:
             while self.now < end:
                 self.run(min(SLICE, end - self.now))
                 await asyncio.sleep(0)
             return None
-        while not (true := self.run(until=until, limit=min(SLICE, max(end - self.now, 0.0)))) and self.now < end:
+        while (
+            not (true := self.run(until=until, limit=min(SLICE, max(end - self.now, 0.0))))
+            and self.now < end
+        ):
             await asyncio.sleep(0)
         return true
 
@@ -168,15 +201,22 @@ class TcpCluster(Cluster):
 
 
 class TcpNetwork(Network):
-    """The network of a `TcpCluster`: what is due to arrive in a simulation is due to leave here, through a socket."""
+    """The network of a `TcpCluster`: what is due to arrive in a simulation is due to leave here,
+    through a socket.
+    """
 
     def begin(self, time: RealTime, programs: dict[str, Any]) -> None:
-        self._time, self.programs = time, programs
+        self._time = time
+        self.programs = programs
         self.endpoints: dict[str, Endpoint] = {}
         self._codecs: dict[str, Codec] = {}
 
     def add(
-        self, id: str, peers: tuple[str, ...], reach: frozenset[str] | None = None, is_client: bool = False
+        self,
+        id: str,
+        peers: tuple[str, ...],
+        reach: frozenset[str] | None = None,
+        is_client: bool = False,
     ) -> Machine:
         machine = super().add(id, peers, reach, is_client)
         if is_client:
@@ -186,7 +226,10 @@ class TcpNetwork(Network):
     # --- sockets
 
     def open(self, machine: Machine) -> None:
-        """Give a machine its socket, and connections to its peers. A client is on nobody's list: it only dials."""
+        """Give a machine its socket, and connections to its peers.
+
+        A client is on nobody's list: it only dials.
+        """
         id = machine.id
         if id in self.endpoints:
             return
@@ -194,7 +237,9 @@ class TcpNetwork(Network):
         self._codecs[id] = Codec(handled(program), program.__module__)
         whom = self.programs if machine.is_client else machine.peers
         known = {
-            peer: where for peer, endpoint in self.endpoints.items() if peer in whom and (where := endpoint.address)
+            peer: where
+            for peer, endpoint in self.endpoints.items()
+            if peer in whom and (where := endpoint.address)
         }
         endpoint = Endpoint(
             id,
@@ -222,7 +267,11 @@ class TcpNetwork(Network):
         """Wait until all have found all, for so many seconds at most."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(patience):
-                while any(queue.waits for endpoint in self.endpoints.values() for queue in endpoint.queues.values()):
+                while any(
+                    queue.waits
+                    for endpoint in self.endpoints.values()
+                    for queue in endpoint.queues.values()
+                ):
                     await asyncio.sleep(0.001)
 
     def flush(self) -> None:
@@ -236,7 +285,9 @@ class TcpNetwork(Network):
     # --- messages
 
     def arrive(self, envelope: Any, at_last: bool = False) -> None:
-        """What would arrive now in a simulation leaves now, through a socket; `_received` is the other end."""
+        """What would arrive now in a simulation leaves now, through a socket; `_received` is the
+        other end.
+        """
         id, src, to, message, call, reply = envelope
         if at_last:
             super().arrive(envelope, at_last)
@@ -257,7 +308,9 @@ class TcpNetwork(Network):
                     log.warning("%s dropped a message from %s: %s", machine.id, sender, error)
                     self._dropped(sender, machine.id, error.id, str(error))
                 else:
-                    self._time.soon(super().arrive, Envelope(id, sender, machine.id, message, call, reply))
+                    self._time.soon(
+                        super().arrive, Envelope(id, sender, machine.id, message, call, reply)
+                    )
         finally:
             self._time.turn()
 
@@ -274,13 +327,15 @@ def _check_descriptors(links: int) -> None:
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     if limit != resource.RLIM_INFINITY and 2 * links + 100 > limit:
         raise LabkitError(
-            f"this cluster needs {2 * links + 100:,} open files, but the system allows {limit:,}: use fewer nodes, or "
-            "a topology with fewer links"
+            f"this cluster needs {2 * links + 100:,} open files, but the system allows {limit:,}: "
+            "use fewer nodes, or a topology with fewer links"
         )
 
 
 def _close_quietly(real: asyncio.AbstractEventLoop, endpoints: dict[str, Endpoint]) -> None:
-    """At the end of the interpreter, or of `close`: let go of whatever is still open, and wait for nothing."""
+    """At the end of the interpreter, or of `close`: let go of whatever is still open, and wait for
+    nothing.
+    """
     if real.is_closed():
         return
     for endpoint in tuple(endpoints.values()):

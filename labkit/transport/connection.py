@@ -95,7 +95,8 @@ class PeerConnection(asyncio.Protocol):
             self.lost.set_result(None)
         if not self.greeted.done():
             self.greeted.set_exception(Refused(why))
-            self.greeted.exception()  # whoever waits for it sees it; if nobody does, asyncio shall not complain
+            # whoever waits for it sees it; if nobody does, asyncio shall not complain
+            self.greeted.exception()
         self.endpoint.connection_ended(self, why)
 
 
@@ -103,8 +104,10 @@ class Outgoing:
     """The send queue for one peer or client, and its current connection."""
 
     def __init__(self, endpoint: Endpoint, peer: str):
-        self._endpoint, self.peer = endpoint, peer
-        self._frames: deque[tuple[bytes, int]] = deque()  # the frame, and the message's id for the trace
+        self._endpoint = endpoint
+        self.peer = peer
+        # the frame, and the message's id for the trace
+        self._frames: deque[tuple[bytes, int]] = deque()
         self.size = 0  # bytes that wait here
         self.paused = False
         self.connection: PeerConnection | None = None
@@ -124,7 +127,8 @@ class Outgoing:
         """Write what waits, in large pieces, until the connection has enough."""
         frames = self._frames
         while frames and not self.paused and self.connection is not None:
-            piece, size = [], 0
+            piece = []
+            size = 0
             while frames and size < CHUNK:
                 frame, _ = frames.popleft()
                 piece.append(frame)
@@ -133,7 +137,8 @@ class Outgoing:
             self.connection.write(b"".join(piece))
 
     def connect(self, connection: PeerConnection) -> None:
-        self.connection, connection.queue = connection, self
+        self.connection = connection
+        connection.queue = self
         self.waits = self.paused = False
         self.met = True
         self.flush()

@@ -1,17 +1,21 @@
-"""A node's disk in a directory. Synced data survives `kill -9`, and a power failure if the hardware honours fsync.
+"""A node's disk in a directory.
 
-The directory holds one log. Each `sync()` appends one record with all writes since the last one, and returns when the
-operating system says that it is on the disk; so the writes of one sync become durable together or not at all. A record
-is a mark, its length, a CRC-32, and the body. When a node boots, the log is read from the start:
+Synced data survives `kill -9`, and a power failure if the hardware honours fsync.
+
+The directory holds one log. Each `sync()` appends one record with all writes since the last one,
+and returns when the operating system says that it is on the disk; so the writes of one sync become
+durable together or not at all. A record is a mark, its length, a CRC-32, and the body. When a node
+boots, the log is read from the start:
 
 - An incomplete record at the end of the log comes from a crash during a sync. It was never acknowledged, and is
   truncated.
 - An invalid record that is followed by valid ones is corruption. The log is refused, since it has lost durable data.
 
-When the log has grown to several times what it describes, a new one with the present state alone is written beside it,
-synced, and renamed over it; then the directory is synced, because else the rename itself may be lost (Pillai et al.,
-"All File Systems Are Not Created Equal", OSDI 2014). A failed sync is never tried again: the system may have dropped
-the pages it could not write (Rebello et al., "Can Applications Recover from fsync Failures?", USENIX ATC 2020).
+When the log has grown to several times what it describes, a new one with the present state alone is
+written beside it, synced, and renamed over it; then the directory is synced, because else the
+rename itself may be lost (Pillai et al., "All File Systems Are Not Created Equal", OSDI 2014). A
+failed sync is never tried again: the system may have dropped the pages it could not write (Rebello
+et al., "Can Applications Recover from fsync Failures?", USENIX ATC 2020).
 """
 
 from __future__ import annotations
@@ -34,7 +38,8 @@ try:
 except ImportError:  # not a POSIX system
     fcntl = None  # type: ignore[assignment]
 
-FORMAT, VERSION = "labkit-disk", 2
+FORMAT = "labkit-disk"
+VERSION = 2
 COMPACT_AT = 1 << 20  # bytes of log below which it is left alone
 COMPACT_RATIO = 4  # times the size of the state
 
@@ -45,8 +50,9 @@ _head = struct.Struct(">4sII")  # mark, length, CRC-32
 class FileStore(Store):
     """The disk of one node in a directory, locked against a second process.
 
-    fsync: False leaves it to the operating system when to write. That is much quicker, and survives `kill -9`, but no
-    power failure. Raises LabkitError if another process uses it, if it is another node's, or if it is damaged.
+    fsync: False leaves it to the operating system when to write. That is much quicker, and survives
+    `kill -9`, but no power failure. Raises LabkitError if another process uses it, if it is another
+    node's, or if it is damaged.
     """
 
     def __init__(self, directory: str | Path, id: str, fsync: bool = True):
@@ -54,12 +60,14 @@ class FileStore(Store):
         self._fsync = fsync
         if fcntl is None:
             raise LabkitError("a file-backed disk needs a POSIX system (Linux or macOS)")
-        self._directory, self._id = Path(directory), id
+        self._directory = Path(directory)
+        self._id = id
         self._directory.mkdir(parents=True, exist_ok=True)
         self._lock = self._take_lock()
         self._broken = ""
         self._log = -1
-        self._size = self._state = 0  # bytes of the log, and of its first part that a compaction wrote
+        # bytes of the log, and of its first part that a compaction wrote
+        self._size = self._state = 0
         try:
             path = self._directory / "log"
             (self._directory / "log.new").unlink(missing_ok=True)
@@ -75,7 +83,10 @@ class FileStore(Store):
     # --- what the engine asks of a disk
 
     def sync(self) -> dict[Any, Any]:
-        """Make the pending writes durable, in the file first. Raises LabkitError if the file cannot be written."""
+        """Make the pending writes durable, in the file first.
+
+        Raises LabkitError if the file cannot be written.
+        """
         if not self.pending:
             return {}
         self._append(_record([self._packed(*write) for write in self.pending]))
@@ -85,16 +96,25 @@ class FileStore(Store):
         return changed
 
     def _packed(self, key: Any, value: Any, deleted: bool) -> list[Any]:
-        """A write as it stands in the log. Of a list that has grown or changed at its end, only that part is written,
-        and how many items stay: a replicated log is such a list."""
-        old, stay = self.durable.get(key), 0
+        """A write as it stands in the log.
+
+        Of a list that has grown or changed at its end, only that part is written, and how many
+        items stay: a replicated log is such a list.
+        """
+        old = self.durable.get(key)
+        stay = 0
         once = sum(key == other for other, _, _ in self.pending) == 1
         if once and type(old) is list and type(value) is list:
             for before, now in zip(old, value, strict=False):
                 if before is not now:
                     break
                 stay += 1
-        return [pack(key), pack(value[stay:] if stay else value), deleted, *([stay] if stay else [])]
+        return [
+            pack(key),
+            pack(value[stay:] if stay else value),
+            deleted,
+            *([stay] if stay else []),
+        ]
 
     def crash(self, rng: random.Random) -> dict[Any, Any]:
         """What was not synced is lost."""
@@ -119,7 +139,9 @@ class FileStore(Store):
             if self._fsync:
                 _sync(self._log)
         except OSError as error:
-            self._broken = f"{error.strerror} during a write; restart the node to recover its contents"
+            self._broken = (
+                f"{error.strerror} during a write; restart the node to recover its contents"
+            )
             raise LabkitError(f"the disk of {self._id} failed: {self._broken}") from None
         self._size += len(record)
 
@@ -128,7 +150,9 @@ class FileStore(Store):
         new = self._directory / "log.new"
         state = [[pack(key), pack(value), False] for key, value in self.durable.items()]
         data = _record({"format": FORMAT, "version": VERSION, "id": self._id}) + _record(state)
-        file = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND | os.O_CLOEXEC, 0o600)
+        file = os.open(
+            new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND | os.O_CLOEXEC, 0o600
+        )
         try:
             _write(file, data)
             _sync(file)
@@ -140,24 +164,30 @@ class FileStore(Store):
             raise
         if self._log >= 0:
             os.close(self._log)
-        self._log, self._size, self._state = file, len(data), len(data)
+        self._log = file
+        self._size = len(data)
+        self._state = len(data)
 
     def _recover(self, path: Path) -> None:
         data = path.read_bytes()
         records, end = _records(data)
         if end < len(data) and _whole_record_after(data, end + 1):
             raise LabkitError(
-                f"{path} is corrupt at byte {end:,}, and later records follow. A crash cannot cause this: the disk is "
-                "faulty or the file was modified. Restore it from a backup, or start with an empty directory"
+                f"{path} is corrupt at byte {end:,}, and later records follow. A crash cannot "
+                "cause this: the disk is faulty or the file was modified. Restore it from a "
+                "backup, or start with an empty directory"
             )
         if not records or not isinstance(records[0], dict) or records[0].get("format") != FORMAT:
             raise LabkitError(f"{path} is not the disk of a labkit node; use an empty directory")
         head = records[0]
         if head["version"] != VERSION:
-            raise LabkitError(f"{path} has version {head['version']}; this labkit reads version {VERSION}")
+            raise LabkitError(
+                f"{path} has version {head['version']}; this labkit reads version {VERSION}"
+            )
         if head["id"] != self._id:
             raise LabkitError(
-                f"{path} is the disk of {head['id']}, not of {self._id}: give each node its own directory"
+                f"{path} is the disk of {head['id']}, not of {self._id}: give each node its own "
+                "directory"
             )
         for writes in records[1:]:
             self.pending = [self._unpacked(*write) for write in writes]
@@ -168,8 +198,11 @@ class FileStore(Store):
         _sync(self._log)  # what was read may have been in memory only
         self._size = self._state = end
 
-    def _unpacked(self, key: Any, value: Any, deleted: bool, stay: int = 0) -> tuple[Any, Any, bool]:
-        key, value = unpack(key), unpack(value)
+    def _unpacked(
+        self, key: Any, value: Any, deleted: bool, stay: int = 0
+    ) -> tuple[Any, Any, bool]:
+        key = unpack(key)
+        value = unpack(value)
         return key, self.durable[key][:stay] + value if stay else value, deleted
 
     def _take_lock(self) -> int:
@@ -180,8 +213,8 @@ class FileStore(Store):
             holder = os.pread(lock, 20, 0).decode(errors="replace").strip()
             os.close(lock)
             raise LabkitError(
-                f"{self._directory} is in use by another process ({holder or 'unknown'}): stop that one first, "
-                "or give this node its own directory"
+                f"{self._directory} is in use by another process ({holder or 'unknown'}): stop "
+                "that one first, or give this node its own directory"
             ) from None
         os.ftruncate(lock, 0)
         os.pwrite(lock, f"{os.getpid()}\n".encode(), 0)
@@ -195,7 +228,8 @@ def _record(value: Any) -> bytes:
 
 def _records(data: bytes) -> tuple[list[Any], int]:
     """The whole records from the start of a log, and where the last of them ends."""
-    records, start = [], 0
+    records = []
+    start = 0
     while (end := _end_of_record(data, start)) is not None:
         records.append(msgspec.msgpack.decode(data[start + _head.size : end]))
         start = end
@@ -208,7 +242,11 @@ def _end_of_record(data: bytes, start: int) -> int | None:
         return None
     mark, length, crc = _head.unpack_from(data, start)
     end: int = start + _head.size + length
-    if mark != _MARK or end > len(data) or _checksum(length, memoryview(data)[start + _head.size : end]) != crc:
+    if (
+        mark != _MARK
+        or end > len(data)
+        or _checksum(length, memoryview(data)[start + _head.size : end]) != crc
+    ):
         return None
     return end
 

@@ -1,7 +1,8 @@
-"""A fork server: a process that imports the nodes' modules once, and forks for each node so that it starts quickly.
+"""A fork server: a process that imports the nodes' modules once, and forks for each node so that it
+starts quickly.
 
-It reads one JSON line per node, with the arguments of `run` and a file for the node's output, and answers with the new
-process id. When its input closes, it exits together with all nodes.
+It reads one JSON line per node, with the arguments of `run` and a file for the node's output, and
+answers with the new process id. When its input closes, it exits together with all nodes.
 """
 
 from __future__ import annotations
@@ -64,7 +65,10 @@ def _become(arguments: dict[str, Any], log: str, pipe: tuple[int, int]) -> NoRet
 
 
 def _end_with_input() -> None:
-    """A thread of its own, since the node may be busy. What its disk has promised is written already."""
+    """A thread of its own, since the node may be busy.
+
+    What its disk has promised is written already.
+    """
     while os.read(0, 1 << 16):
         pass
     os._exit(0)

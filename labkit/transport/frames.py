@@ -1,10 +1,11 @@
 """The wire format of a connection: length-prefixed frames that contain greetings and messages.
 
-A frame is its length, four bytes with the highest first, and so many bytes of MessagePack. The first frame each way
-is a greeting (`Hello`, `Welcome`); all others are packets, `[id, call, reply, message]`: the sender's number for this
-message, its number for a call that awaits an answer, the number of the call that this answers (or nil), and the
-message as a map with its type's name under "$". Nothing in a frame can run code: it is decoded to the message types
-that the program declares, or refused.
+A frame is its length, four bytes with the highest first, and so many bytes of MessagePack. The
+first frame each way is a greeting (`Hello`, `Welcome`); all others are packets, `[id, call, reply,
+message]`: the sender's number for this message, its number for a call that awaits an answer, the
+number of the call that this answers (or nil), and the message as a map with its type's name under
+"$". Nothing in a frame can run code: it is decoded to the message types that the program declares,
+or refused.
 """
 
 from __future__ import annotations
@@ -35,7 +36,10 @@ class FrameError(LabkitError):
 
 
 class Unreadable(LabkitError):
-    """A packet whose message this program cannot read. The packet is dropped; the connection stays."""
+    """A packet whose message this program cannot read.
+
+    The packet is dropped; the connection stays.
+    """
 
     def __init__(self, id: int, why: str):
         super().__init__(why)
@@ -43,7 +47,9 @@ class Unreadable(LabkitError):
 
 
 class Hello(msgspec.Struct, array_like=True, tag="labkit-hello"):
-    """The first frame of the side that dials: who it is, and whom it looks for ("" if it takes anyone)."""
+    """The first frame of the side that dials: who it is, and whom it looks for ("" if it takes
+    anyone).
+    """
 
     version: int
     id: str
@@ -77,19 +83,27 @@ def read_greeting(body: bytes, kind: type[Any]) -> Any:
             "the other end does not speak labkit's protocol (its first frame is not a handshake)"
         ) from None
     if message.version != VERSION:
-        raise FrameError(f"the other end speaks version {message.version} of the protocol, this labkit {VERSION}")
+        raise FrameError(
+            f"the other end speaks version {message.version} of the protocol, this labkit {VERSION}"
+        )
     return message
 
 
 class Splitter:
-    """Cuts a stream of bytes into the bodies of frames. `limit` may be raised between two frames."""
+    """Cuts a stream of bytes into the bodies of frames.
+
+    `limit` may be raised between two frames.
+    """
 
     def __init__(self, limit: int):
         self.limit = limit
         self._rest = bytearray()
 
     def split(self, data: bytes) -> Iterator[bytes]:
-        """The bodies of the frames that `data` completes. Raises FrameError at a frame above the limit."""
+        """The bodies of the frames that `data` completes.
+
+        Raises FrameError at a frame above the limit.
+        """
         rest = self._rest
         whole: bytes | bytearray = data
         if rest:
@@ -97,13 +111,14 @@ class Splitter:
             if len(rest) < 4 or len(rest) - 4 < int.from_bytes(rest[:4]) <= self.limit:
                 return
             whole = rest
-        start, size = 0, len(whole)
+        start = 0
+        size = len(whole)
         while size - start >= 4:
             (length,) = _header.unpack_from(whole, start)
             if length > self.limit:
                 raise FrameError(
-                    f"received a frame of {length:,} bytes, but the limit is {self.limit:,} (the message is too "
-                    "large, or the peer does not speak labkit's protocol)"
+                    f"received a frame of {length:,} bytes, but the limit is {self.limit:,} (the "
+                    "message is too large, or the peer does not speak labkit's protocol)"
                 )
             end = start + 4 + length
             if end > size:
@@ -115,10 +130,11 @@ class Splitter:
 
 
 class Codec:
-    """Packets of one program: every message that it handles, and others that it declares, found by name.
+    """Packets of one program: every message that it handles, and others that it declares, found by
+    name.
 
-    Where two classes have one name, the one that the node handles counts; then the newest of the node's own module;
-    then the newest anywhere (in a notebook, the one whose cell ran last).
+    Where two classes have one name, the one that the node handles counts; then the newest of the
+    node's own module; then the newest anywhere (in a notebook, the one whose cell ran last).
     """
 
     def __init__(self, handled: Iterable[type[Message]], module: str):
@@ -128,17 +144,23 @@ class Codec:
             other = self._known.setdefault(_tag(kind), kind)
             if other is not kind:
                 raise LabkitError(
-                    f"two message classes named {_tag(kind)} are handled, from {other.__module__} and "
-                    f"{kind.__module__}: on a network they cannot be told apart; rename one of them"
+                    f"two message classes named {_tag(kind)} are handled, from {other.__module__} "
+                    f"and {kind.__module__}: on a network they cannot be told apart; rename one "
+                    "of them"
                 )
         self._decode = self._make_decoder()
 
     def encode(self, id: int, call: int | None, reply: int | None, message: Message) -> bytes:
-        """A packet as a frame. (A message that no receiver would take was refused when it was sent.)"""
+        """A packet as a frame. (A message that no receiver would take was refused when it was
+        sent.)
+        """
         return framed(_encode((id, call, reply, message)))
 
     def decode(self, body: bytes) -> Packet:
-        """The packet in a frame. Raises FrameError if it is none, and Unreadable if its message is not known here."""
+        """The packet in a frame.
+
+        Raises FrameError if it is none, and Unreadable if its message is not known here.
+        """
         try:
             return self._decode(body)  # type: ignore[no-any-return]
         except Exception:
@@ -161,11 +183,15 @@ class Codec:
             raise FrameError("received a packet without a message")
         kind = self._known.get(tag) or self._find(tag)
         if kind is None:
-            raise Unreadable(id, f"unknown message type {tag!r:.100}: no such Message is declared here")
+            raise Unreadable(
+                id, f"unknown message type {tag!r:.100}: no such Message is declared here"
+            )
         try:
             message = msgspec.msgpack.decode(raw, type=kind)
         except Exception as error:
-            raise Unreadable(id, f"the message does not match this node's declaration of {tag}: {error}") from None
+            raise Unreadable(
+                id, f"the message does not match this node's declaration of {tag}: {error}"
+            ) from None
         if tag not in self._known:
             self._known[tag] = kind
             self._decode = self._make_decoder()

@@ -1,8 +1,9 @@
 """Runs one node in real time, with the same class and the same `Process` as in a simulation.
 
-`RealTime` advances the engine's virtual loop to the wall-clock time whenever something arrives, and sets a timer on a
-real asyncio loop for the earliest entry of the heap. Timers, timeouts, `sleep`, coroutines and errors therefore behave
-as in a simulation. If the machine is busy, timers fire late but in order, and each sees the time for which it was set.
+`RealTime` advances the engine's virtual loop to the wall-clock time whenever something arrives, and
+sets a timer on a real asyncio loop for the earliest entry of the heap. Timers, timeouts, `sleep`,
+coroutines and errors therefore behave as in a simulation. If the machine is busy, timers fire late
+but in order, and each sees the time for which it was set.
 """
 
 from __future__ import annotations
@@ -30,24 +31,26 @@ STEPS = 1_000_000  # that one turn may take
 Transmit = Callable[[str, Any, int | None, int | None, int], None]  # to, message, call, reply, id
 
 _NO_SIGNATURES = (
-    "self.sign and self.verify are simulated by a Cluster or a TcpCluster, but this node runs as a separate program: "
-    "override both methods with real signatures, such as Ed25519 from the package cryptography"
+    "self.sign and self.verify are simulated by a Cluster or a TcpCluster, but this node runs as "
+    "a separate program: override both methods with real signatures, such as Ed25519 from the "
+    "package cryptography"
 )
 
 
 class RealTime:
     """Seconds since the start by the wall clock, and a virtual loop that follows them.
 
-    `real` is the asyncio loop that rings when something is due. Time stands still until `go()`, and after `halt()`:
-    what arrives meanwhile waits. `flush` is called after each turn: a transport writes there, all at once, what the
-    turn sent.
+    `real` is the asyncio loop that rings when something is due. Time stands still until `go()`, and
+    after `halt()`: what arrives meanwhile waits. `flush` is called after each turn: a transport
+    writes there, all at once, what the turn sent.
     """
 
     def __init__(self, real: asyncio.AbstractEventLoop, loop: VirtualLoop | None = None):
         self.real = real
         self.loop = loop or VirtualLoop()  # type: ignore[abstract]  # what it lacks, it refuses by name
         self.flush: list[Callable[[], None]] = []
-        self.until: Callable[[], bool] | None = None  # asked after every step; if true, time stops there
+        # asked after every step; if true, time stops there
+        self.until: Callable[[], bool] | None = None
         self.on_failure: Callable[[BaseException], None] = lambda error: (
             None
         )  # a turn could not be ended; time has stopped
@@ -60,7 +63,11 @@ class RealTime:
     @property
     def now(self) -> float:
         """Seconds since the start, without those in which time stood still."""
-        return min(self.real.time() - self._zero, self._limit) if self._stands is None else self._stands
+        return (
+            min(self.real.time() - self._zero, self._limit)
+            if self._stands is None
+            else self._stands
+        )
 
     @property
     def stands(self) -> bool:
@@ -125,7 +132,8 @@ class RealTime:
         self._set_alarm()
 
     def _set_alarm(self) -> None:
-        heap, alarm = self.loop.heap, self._alarm
+        heap = self.loop.heap
+        alarm = self._alarm
         if not heap or self._stands is not None:
             return
         when = self._zero + heap[0][0]
@@ -144,19 +152,21 @@ class RealTime:
 class Host:
     """One node, running for real: the world of its processes (see `labkit.engine.world`).
 
-    `transmit(to, message, call, reply, id)` takes a message out of the house. `call` is the sender's number for a call
-    that awaits an answer, `reply` the number of the call that this answers, `id` the number of this message; give the
-    first two back to `deliver` at the other end. `reaches(to)` tells whether there is such a node, by default if it is
-    a peer; to others, `send` raises UnknownNode.
+    `transmit(to, message, call, reply, id)` takes a message out of the house. `call` is the
+    sender's number for a call that awaits an answer, `reply` the number of the call that this
+    answers, `id` the number of this message; give the first two back to `deliver` at the other end.
+    `reaches(to)` tells whether there is such a node, by default if it is a peer; to others, `send`
+    raises UnknownNode.
 
-    seed: where the node's random numbers come from; by default different ones in every run.
-    record: takes the events of the trace, `(time, kind, node, peer, id, due, data)`. traced: False leaves out those of
-    every step, which are costly, such as messages and changed attributes.
-    store: the disk, which outlives the process. failed: called with the error that ended the process.
-    numbers: the ids of the messages that it sends, by default 1, 2, 3, ...
+    seed: where the node's random numbers come from; by default different ones in every run. record:
+    takes the events of the trace, `(time, kind, node, peer, id, due, data)`. traced: False leaves
+    out those of every step, which are costly, such as messages and changed attributes. store: the
+    disk, which outlives the process. failed: called with the error that ended the process. numbers:
+    the ids of the messages that it sends, by default 1, 2, 3, ...
 
-    Errors of the node end its process, are recorded, and are printed with the student's own traceback; `boot` starts
-    another process. The errors of labkit's own (an endless storm of timers) do the same.
+    Errors of the node end its process, are recorded, and are printed with the student's own
+    traceback; `boot` starts another process. The errors of labkit's own (an endless storm of
+    timers) do the same.
     """
 
     def __init__(
@@ -177,7 +187,10 @@ class Host:
     ):
         if not (isinstance(program, type) and issubclass(program, Node)):
             raise LabkitError(f"{id} cannot run {program!r}: pass a subclass of Node")
-        self.program, self.id, self.peers, self.time = program, id, tuple(peers), time
+        self.program = program
+        self.id = id
+        self.peers = tuple(peers)
+        self.time = time
         self.transmit = transmit
         self.process: Process | None = None
         self.boots = 0
@@ -209,7 +222,8 @@ class Host:
             loop=self.time.loop,
             world=self,
             seed=seed,
-            # Not the number of the boot: without a disk that would be 1 again, and an old call's answer taken for new.
+            # Not the number of the boot: without a disk that would be 1 again, and an old call's
+            # answer taken for new.
             boot=1 + random.SystemRandom().getrandbits(30),
             clock=self.clock,
             stored=self.disk.durable,
@@ -219,14 +233,24 @@ class Host:
         self.time.turn()
 
     def deliver(
-        self, message: Any, sender: str, call: int | None = None, reply: int | None = None, id: int | None = None
+        self,
+        message: Any,
+        sender: str,
+        call: int | None = None,
+        reply: int | None = None,
+        id: int | None = None,
     ) -> None:
-        """A message has arrived. The node gets it in the next turn: after one or many of these, call `time.turn()`."""
+        """A message has arrived.
+
+        The node gets it in the next turn: after one or many of these, call `time.turn()`.
+        """
         self.time.soon(self._deliver, (message, sender, call, reply, id))
 
     def understands(self, kind: type) -> bool:
-        """Whether the node has a handler for messages of this kind, or takes any. (A node in a simulation fails where
-        it does not; one on a real network must not fail because of what others send.)"""
+        """Whether the node has a handler for messages of this kind, or takes any. (A node in a
+        simulation fails where it does not; one on a real network must not fail because of what
+        others send.)
+        """
         return self.process is None or self.process.understands(kind)
 
     def stop(self, why: str = "fault") -> None:
@@ -266,16 +290,23 @@ class Host:
 
     def open_streams(self) -> None:
         raise LabkitError(
-            "streams (asyncio.open_connection, asyncio.start_server) are for simulated nodes: nodes on real sockets "
-            "communicate with self.send and self.call"
+            "streams (asyncio.open_connection, asyncio.start_server) are for simulated nodes: "
+            "nodes on real sockets communicate with self.send and self.call"
         )
 
     def sender(self, process: Process) -> Send:
-        src, loop, traced, reaches, numbers = self.id, self.time.loop, self._traced, self._reaches, self._numbers
+        src = self.id
+        loop = self.time.loop
+        traced = self._traced
+        reaches = self._reaches
+        numbers = self._numbers
 
         def send(to: str, message: Any, call: int | None = None, reply: int | None = None) -> None:
             if to != src and not reaches(to):
-                raise UnknownNode(f"{src} cannot send to {to!r}: no such node; its peers are {', '.join(self.peers)}")
+                raise UnknownNode(
+                    f"{src} cannot send to {to!r}: no such node; its peers are "
+                    f"{', '.join(self.peers)}"
+                )
             message = by_value(message)
             id = next(numbers)
             if traced:
@@ -295,13 +326,18 @@ class Host:
 
     def sync(self, process: ProcessHandle) -> None:
         for flush in self.time.flush:
-            flush()  # what was sent before the sync leaves before it, and others work on it meanwhile
+            # what was sent before the sync leaves before it, and others work on it meanwhile
+            flush()
         changed = self.disk.sync()
         if changed and self._traced:
             self.record((self.now, "disk", self.id, None, None, None, plain(changed)))
 
     def failed(self, process: ProcessHandle, error: BaseException) -> None:
-        print(f"{self.id} crashed at {self.now:.3f} s:\n{process.traceback}", file=sys.stderr, flush=True)
+        print(
+            f"{self.id} crashed at {self.now:.3f} s:\n{process.traceback}",
+            file=sys.stderr,
+            flush=True,
+        )
         self._down("error")
         self._failed(error)
 
@@ -312,7 +348,9 @@ class Host:
 
     def _give_up(self, error: BaseException) -> None:
         """The clock's turn could not be ended: the node is at fault, or was interrupted."""
-        print(f"{self.id} was stopped: {type(error).__name__}: {error}", file=sys.stderr, flush=True)
+        print(
+            f"{self.id} was stopped: {type(error).__name__}: {error}", file=sys.stderr, flush=True
+        )
         self.stop("error")
         self.time.loop.heap.clear()
         self.time.go()

@@ -5,8 +5,9 @@ The body of a message has its class's name in snake case as its `type`, and its 
     class EchoOk(Message):          {"type": "echo_ok", "echo": "hello"}
         echo: Any
 
-A field that would be a word of Python's own, such as `from`, is written `from_`. A message that JSON cannot
-hold, because a dict in it has tuples as keys, is sent as MessagePack in the single field `$msgpack`.
+A field that would be a word of Python's own, such as `from`, is written `from_`. A message that
+JSON cannot hold, because a dict in it has tuples as keys, is sent as MessagePack in the single
+field `$msgpack`.
 """
 
 from __future__ import annotations
@@ -42,17 +43,25 @@ class BodyCodec:
         self._names: dict[type[Message], dict[str, str]] = {}
 
     def encode(self, message: Message) -> Body:
-        """The body of a message. Raises MessageError if it has a field with a name that the protocol reserves."""
+        """The body of a message.
+
+        Raises MessageError if it has a field with a name that the protocol reserves.
+        """
         kind = type(message)
         names = self._wire_names(kind)
         try:
             fields = msgspec.to_builtins(message, str_keys=True)
         except TypeError:
-            return {"type": snake(kind.__name__), PACKED: msgspec.to_builtins(msgspec.msgpack.encode(message))}
+            return {
+                "type": snake(kind.__name__),
+                PACKED: msgspec.to_builtins(msgspec.msgpack.encode(message)),
+            }
         return {"type": snake(kind.__name__)} | {names[name]: fields[name] for name in names}
 
     def decode(self, body: Body) -> Message:
-        """The message of a body. One whose class the program has not declared gets a class with the fields that came.
+        """The message of a body.
+
+        One whose class the program has not declared gets a class with the fields that came.
 
         Raises MessageError if the fields are not those that the class declares.
         """
@@ -79,8 +88,9 @@ class BodyCodec:
         return self._kinds.get(type)
 
     def _declared(self) -> Iterator[type[Message]]:
-        """All classes of messages; of those with the same name the best comes last: the program's own, and above all
-        those that it handles."""
+        """All classes of messages; of those with the same name the best comes last: the program's
+        own, and above all those that it handles.
+        """
         known = list(_below(Message))
         yield from known
         yield from (kind for kind in known if kind.__module__ == self._program.__module__)
@@ -92,8 +102,8 @@ class BodyCodec:
             names = {name: _without_keyword_mark(name) for name in kind.__struct_encode_fields__}
             if taken := [name for name in names.values() if name in RESERVED]:
                 raise MessageError(
-                    f"{kind.__name__}.{taken[0]}: a message on stdin and stdout cannot have a field of that name, "
-                    f"because the protocol uses {', '.join(RESERVED)} itself"
+                    f"{kind.__name__}.{taken[0]}: a message on stdin and stdout cannot have a "
+                    f"field of that name, because the protocol uses {', '.join(RESERVED)} itself"
                 )
             self._names[kind] = names
         return self._names[kind]
@@ -112,7 +122,13 @@ def _without_keyword_mark(name: str) -> str:
 
 def _undeclared(type: str, fields: Body) -> Message:
     """A message of a class made for the occasion."""
-    names = {name: f"{name}_" if keyword.iskeyword(name) else name for name in fields if name.isidentifier()}
+    names = {
+        name: f"{name}_" if keyword.iskeyword(name) else name
+        for name in fields
+        if name.isidentifier()
+    }
     title = "".join(part.capitalize() for part in re.split(r"\W|_", type)) or "Message"
-    kind: Any = msgspec.defstruct(title, [(name, Any) for name in names.values()], bases=(Message,), frozen=True)
+    kind: Any = msgspec.defstruct(
+        title, [(name, Any) for name in names.values()], bases=(Message,), frozen=True
+    )
     return kind(**{inner: fields[name] for name, inner in names.items()})  # type: ignore[no-any-return]

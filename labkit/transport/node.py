@@ -26,9 +26,12 @@ log = logging.getLogger("labkit.transport")
 
 
 class TcpNode:
-    """A node that talks TCP with the nodes of other processes. To be made and used on a running asyncio loop.
+    """A node that talks TCP with the nodes of other processes.
 
-    `peers` maps the ids of the other nodes to their addresses. The rest is as in `Host` and `Endpoint`.
+    To be made and used on a running asyncio loop.
+
+    `peers` maps the ids of the other nodes to their addresses. The rest is as in `Host` and
+    `Endpoint`.
     """
 
     def __init__(
@@ -48,7 +51,9 @@ class TcpNode:
         self.id = id
         self.time = RealTime(asyncio.get_running_loop())
         self.codec = Codec(handled(program), program.__module__)
-        self.endpoint = Endpoint(id, dict(peers), received=self._received, dropped=self._dropped, tls=tls, **limits)
+        self.endpoint = Endpoint(
+            id, dict(peers), received=self._received, dropped=self._dropped, tls=tls, **limits
+        )
         ids = sorted({id, *peers})
         self.host = Host(
             program,
@@ -62,14 +67,17 @@ class TcpNode:
             store=store,
             failed=failed,
             traced=traced,
-            numbers=count(1 + ids.index(id), len(ids)),  # no two nodes give a message the same number
+            # no two nodes give a message the same number
+            numbers=count(1 + ids.index(id), len(ids)),
         )
         self._record: Callable[[Event], None] = record or (lambda event: None)
         self.time.flush.append(self.endpoint.flush)
 
     def listen(self, address: Address = ("127.0.0.1", 0)) -> Address:
-        """Take connections at this address; returns it, with the port that it has. Raises LabkitError if it cannot be
-        had."""
+        """Take connections at this address; returns it, with the port that it has.
+
+        Raises LabkitError if it cannot be had.
+        """
         return self.endpoint.listen(address)
 
     def start(self) -> None:
@@ -84,11 +92,15 @@ class TcpNode:
         self.time.halt()
         await self.endpoint.close()
 
-    def _transmit(self, to: str, message: Any, call: int | None, reply: int | None, id: int) -> None:
+    def _transmit(
+        self, to: str, message: Any, call: int | None, reply: int | None, id: int
+    ) -> None:
         self.endpoint.send(to, self.codec.encode(id, call, reply, message), id)
 
     def _received(self, sender: str, bodies: list[bytes]) -> None:
-        decode, deliver, understands = self.codec.decode, self.host.deliver, self.host.understands
+        decode = self.codec.decode
+        deliver = self.host.deliver
+        understands = self.host.understands
         try:
             for body in bodies:
                 try:
@@ -97,7 +109,9 @@ class TcpNode:
                         raise Unreadable(id, why_none(self.host.program, type(message)))
                 except Unreadable as error:
                     log.warning("%s dropped a message from %s: %s", self.id, sender, error)
-                    self._record((self.time.now, "drop", self.id, sender, error.id, None, str(error)))
+                    self._record(
+                        (self.time.now, "drop", self.id, sender, error.id, None, str(error))
+                    )
                 else:
                     deliver(message, sender, call, reply, id)
         finally:
@@ -108,14 +122,23 @@ class TcpNode:
 
 
 class TraceFile:
-    """Writes a trace as it happens, as the JSON lines that `Trace.open` reads. Call `flush` after each turn."""
+    """Writes a trace as it happens, as the JSON lines that `Trace.open` reads.
+
+    Call `flush` after each turn.
+    """
 
     def __init__(self, path: str | Path, title: str, nodes: tuple[str, ...]):
         try:
             self._file = open(path, "w", encoding="utf-8")  # noqa: SIM115  # closed by `close`
         except OSError as error:
             raise LabkitError(f"the trace cannot be written to {path}: {error.strerror}") from None
-        head = {"format": FORMAT, "version": VERSION, "title": title, "seed": 0, "nodes": list(nodes)}
+        head = {
+            "format": FORMAT,
+            "version": VERSION,
+            "title": title,
+            "seed": 0,
+            "nodes": list(nodes),
+        }
         self._file.write(json.dumps(head | {"edges": None, "now": 0.0}) + "\n")
 
     def record(self, event: Event) -> None:

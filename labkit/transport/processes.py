@@ -28,11 +28,13 @@ class NodeProcesses:
             computers.kill("n1")                                # kill -9
             computers.start("n1")                               # it finds its disk
 
-    programs: what each node runs, as `labkit node` takes it. files: Python text for some of them, by the file's name.
-    clients: nodes that the others don't know as peers. watch: an attribute of the nodes, for `watched`. fsync: False
-    spares the waiting for disks, which `kill -9` doesn't need.
+    programs: what each node runs, as `labkit node` takes it. files: Python text for some of them,
+    by the file's name. clients: nodes that the others don't know as peers. watch: an attribute of
+    the nodes, for `watched`. fsync: False spares the waiting for disks, which `kill -9` doesn't
+    need.
 
-    They end with the block, and also if this process is killed. Raises LabkitError if one of them doesn't start.
+    They end with the block, and also if this process is killed. Raises LabkitError if one of them
+    doesn't start.
     """
 
     def __init__(
@@ -45,46 +47,77 @@ class NodeProcesses:
         fsync: bool = True,
     ):
         if not hasattr(os, "fork"):
-            raise LabkitError("Running nodes as real processes needs Linux or macOS. On Windows, use WSL.")
+            raise LabkitError(
+                "Running nodes as real processes needs Linux or macOS. On Windows, use WSL."
+            )
         self._folder = tempfile.TemporaryDirectory(prefix="labkit-")
         self.folder = Path(self._folder.name)  # their disks, and what they print
         for name, text in (files or {}).items():
             (self.folder / name).write_text(text, "utf-8")
         self._programs = {
-            id: str(self.folder / program) if program.partition(":")[0] in (files or {}) else program
+            id: str(self.folder / program)
+            if program.partition(":")[0] in (files or {})
+            else program
             for id, program in programs.items()
         }
-        self._clients, self._watch = frozenset(clients), watch
+        self._clients = frozenset(clients)
+        self._watch = watch
         self._fsync = fsync
         self._places = dict(zip(programs, _free_places(len(programs)), strict=True))
         self._pids: dict[str, int] = {}
         modules = {program.partition(":")[0] for program in self._programs.values()}
         self._server = subprocess.Popen(
-            [sys.executable, "-m", "labkit.transport.forkserver", "labkit.course",
-             *sorted(module for module in modules if not module.endswith(".py"))],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True,
-            env=os.environ | {"OBJC_DISABLE_INITIALIZE_FORK_SAFETY": "YES"},  # else macOS may refuse to fork
-        )  # fmt: skip
+            [
+                sys.executable,
+                "-m",
+                "labkit.transport.forkserver",
+                "labkit.course",
+                *sorted(module for module in modules if not module.endswith(".py")),
+            ],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+            start_new_session=True,
+            # else macOS may refuse to fork
+            env=os.environ | {"OBJC_DISABLE_INITIALIZE_FORK_SAFETY": "YES"},
+        )
 
     def start(self, id: str) -> None:
-        """Start or restart the node `id`, which keeps its disk. Raises LabkitError if it is running or cannot start."""
+        """Start or restart the node `id`, which keeps its disk.
+
+        Raises LabkitError if it is running or cannot start.
+        """
         if self.runs(id):
             raise LabkitError(f"{id} is already running")
-        peers = {other: place for other, place in self._places.items() if other != id and other not in self._clients}
+        peers = {
+            other: place
+            for other, place in self._places.items()
+            if other != id and other not in self._clients
+        }
         arguments = {
-            "program": self._programs[id], "id": id, "address": self._places[id], "others": peers,
-            "data": str(self.folder / id), "watch": "" if id in self._clients else self._watch, "fsync": self._fsync,
-        }  # fmt: skip
+            "program": self._programs[id],
+            "id": id,
+            "address": self._places[id],
+            "others": peers,
+            "data": str(self.folder / id),
+            "watch": "" if id in self._clients else self._watch,
+            "fsync": self._fsync,
+        }
         self._log(id).write_text("")
         assert self._server.stdin is not None and self._server.stdout is not None
         try:
             print(json.dumps([arguments, str(self._log(id))]), file=self._server.stdin, flush=True)
             self._pids[id] = int(self._server.stdout.readline())
         except (OSError, ValueError):
-            raise LabkitError(f"{id} cannot be started: the process that starts nodes has exited") from None
+            raise LabkitError(
+                f"{id} cannot be started: the process that starts nodes has exited"
+            ) from None
 
     def kill(self, id: str) -> None:
-        """Kill the process of the node `id` with SIGKILL (`kill -9`). Raises LabkitError if it is not running."""
+        """Kill the process of the node `id` with SIGKILL (`kill -9`).
+
+        Raises LabkitError if it is not running.
+        """
         if not self.runs(id):
             raise LabkitError(f"{id} isn't running")
         os.kill(self._pids[id], signal.SIGKILL)
@@ -100,7 +133,10 @@ class NodeProcesses:
         return True
 
     def pid(self, id: str) -> int:
-        """The operating system's process id of the node `id`. Raises KeyError if it was never started."""
+        """The operating system's process id of the node `id`.
+
+        Raises KeyError if it was never started.
+        """
         return self._pids[id]
 
     def listens(self, id: str) -> bool:
@@ -112,13 +148,20 @@ class NodeProcesses:
         return self._log(id).read_text("utf-8", "replace")
 
     def watched(self, id: str) -> str:
-        """The latest value of the watched attribute of the node `id`, as text; "" if it is not running."""
+        """The latest value of the watched attribute of the node `id`, as text; "" if it is not
+        running.
+        """
         line = rf"^\S+ s  {re.escape(id)}: {re.escape(self._watch)} = (.*)$"
-        found = re.findall(line, self.said(id), re.MULTILINE) if self._watch and self.runs(id) else []
+        found = (
+            re.findall(line, self.said(id), re.MULTILINE) if self._watch and self.runs(id) else []
+        )
         return str(found[-1]) if found else ""
 
     def connect(self, id: str) -> Remote:
-        """Wait for the node `id` to start, and return a connection to it. Raises LabkitError if it does not."""
+        """Wait for the node `id` to start, and return a connection to it.
+
+        Raises LabkitError if it does not.
+        """
         end = time.monotonic() + STARTING
         while self.runs(id) and time.monotonic() < end:
             if self.listens(id):

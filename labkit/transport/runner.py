@@ -29,10 +29,12 @@ def run(
     watch: str = "",
     fsync: bool = True,
 ) -> int:
-    """Run a node until a signal or an error ends it; returns the exit status. What it has to say, it prints.
+    """Run a node until a signal or an error ends it; returns the exit status.
 
-    watch: an attribute of the node, such as "raft.role", to print whenever it changes. The rest is as in `labkit node`.
-    Raises LabkitError if it can't be run.
+    What it has to say, it prints.
+
+    watch: an attribute of the node, such as "raft.role", to print whenever it changes. The rest is
+    as in `labkit node`. Raises LabkitError if it can't be run.
     """
     logging.basicConfig(format="%(asctime)s %(message)s")
     logging.getLogger("labkit").setLevel(logging.INFO)

@@ -1,11 +1,12 @@
 """A node on stdin and stdout, in Maelstrom's protocol: one JSON message a line (see
 `labkit.transport.maelstrom_codec`).
 
-The node's class is the one that runs in a simulated cluster. The first message, `init`, tells it its id and its peers;
-then it starts. A handler that returns a Message answers the request, with `in_reply_to`; `self.call` makes requests of
-the node's own, also of services such as lin-kv. An answer of type `error` raises RemoteError in the call, and a handler
-that returns an `Error` sends one. A request that no handler takes is answered with error 10 (not supported), one whose
-fields do not fit with error 12 (malformed request).
+The node's class is the one that runs in a simulated cluster. The first message, `init`, tells it
+its id and its peers; then it starts. A handler that returns a Message answers the request, with
+`in_reply_to`; `self.call` makes requests of the node's own, also of services such as lin-kv. An
+answer of type `error` raises RemoteError in the call, and a handler that returns an `Error` sends
+one. A request that no handler takes is answered with error 10 (not supported), one whose fields do
+not fit with error 12 (malformed request).
 
 What the node prints goes to stderr: stdout belongs to the protocol.
 """
@@ -31,15 +32,18 @@ from labkit.transport.host import Host, RealTime
 from labkit.transport.loading import load
 from labkit.transport.maelstrom_codec import Body, BodyCodec
 
-NOT_SUPPORTED, MALFORMED = 10, 12
+NOT_SUPPORTED = 10
+MALFORMED = 12
 CALLS = 1 << 32  # a process numbers its calls from a multiple of this
 
 
 def serve(program: str, data: Path | None = None) -> int:
-    """Run the node "module:Class" or "file.py:Class" on stdin and stdout until stdin ends. Returns the exit status.
+    """Run the node "module:Class" or "file.py:Class" on stdin and stdout until stdin ends.
 
-    `data` is a folder that keeps the disks of nodes, each in a folder of its id; without it the disk is in memory.
-    Raises LabkitError if there is no such class, or the disk cannot be used.
+    Returns the exit status.
+
+    `data` is a folder that keeps the disks of nodes, each in a folder of its id; without it the
+    disk is in memory. Raises LabkitError if there is no such class, or the disk cannot be used.
     """
     out = sys.stdout.buffer
     sys.stdout = sys.stderr
@@ -60,7 +64,8 @@ async def _serve(program: type[Node], data: Path | None, file: int, out: IO[byte
     node = _Served(program, data, out, end)
 
     def read() -> None:
-        with contextlib.suppress(RuntimeError):  # the loop is closed: the node has ended before its stdin
+        # the loop is closed: the node has ended before its stdin
+        with contextlib.suppress(RuntimeError):
             for line in _lines(file):
                 loop.call_soon_threadsafe(node.hear, line)
             loop.call_soon_threadsafe(node.end, 0)
@@ -73,7 +78,10 @@ async def _serve(program: type[Node], data: Path | None, file: int, out: IO[byte
 
 
 def _lines(file: int) -> Iterator[bytes]:
-    """The lines of a file that are not empty. Without a buffer of Python's, which a thread would hold at the end."""
+    """The lines of a file that are not empty.
+
+    Without a buffer of Python's, which a thread would hold at the end.
+    """
     rest = b""
     while data := os.read(file, 1 << 16):
         *whole, rest = (rest + data).split(b"\n")
@@ -86,9 +94,16 @@ class _Served:
     """One node between the lines that come and the lines that go."""
 
     def __init__(
-        self, program: type[Node], data: Path | None, out: IO[bytes], end: Callable[[int | LabkitError], None]
+        self,
+        program: type[Node],
+        data: Path | None,
+        out: IO[bytes],
+        end: Callable[[int | LabkitError], None],
     ):
-        self.program, self.data, self.out, self.end = program, data, out, end
+        self.program = program
+        self.data = data
+        self.out = out
+        self.end = end
         self.time = RealTime(asyncio.get_running_loop())
         self.bodies = BodyCodec(program)
         self.host: Host | None = None
@@ -100,10 +115,13 @@ class _Served:
         """A line has come."""
         try:
             message = json.loads(line)
-            sender, body = message["src"], message["body"]
+            sender = message["src"]
+            body = message["body"]
             kind = body["type"]
         except (ValueError, KeyError, TypeError):
-            print(f"labkit: this line is not a message: {line[:300]!r}", file=sys.stderr, flush=True)
+            print(
+                f"labkit: this line is not a message: {line[:300]!r}", file=sys.stderr, flush=True
+            )
             return
         if kind == "init":
             try:
@@ -140,14 +158,16 @@ class _Served:
             self.host.boot()
         if self.host.process is not None:
             self._write(sender, {"type": "init_ok", "in_reply_to": body.get("msg_id")})
-            early, self._early = self._early, []
+            early = self._early
+            self._early = []
             for came_from, body in early:
                 self._take(came_from, body)
 
     def _take(self, sender: str, body: Body) -> None:
         """Give a message to the node, or an error to its sender."""
         assert self.host is not None
-        call, reply = body.get("msg_id"), body.get("in_reply_to")
+        call = body.get("msg_id")
+        reply = body.get("in_reply_to")
         if reply is None and (why := self._refusal(body)) is not None:
             self._refuse(sender, call, NOT_SUPPORTED, why)
             return
@@ -165,16 +185,22 @@ class _Served:
         if not known:
             return None  # it takes everything, with self.receive()
         kind = self.bodies.kind(body)
-        if Message in known or (kind is not None and (kind in known or by_base(self.program, kind))):
+        if Message in known or (
+            kind is not None and (kind in known or by_base(self.program, kind))
+        ):
             return None
         return f"{self.program.__name__} has no handler for {body['type']}"
 
     def _refuse(self, sender: str, call: int | None, code: int, why: str) -> None:
         print(f"labkit: refused a message from {sender}: {why}", file=sys.stderr, flush=True)
         if call is not None:
-            self._write(sender, {**self.bodies.encode(Error(code=code, text=why)), "in_reply_to": call})
+            self._write(
+                sender, {**self.bodies.encode(Error(code=code, text=why)), "in_reply_to": call}
+            )
 
-    def _transmit(self, to: str, message: Message, call: int | None, reply: int | None, id: int) -> None:
+    def _transmit(
+        self, to: str, message: Message, call: int | None, reply: int | None, id: int
+    ) -> None:
         body = self.bodies.encode(message)
         if call is not None:
             self._base = call // CALLS * CALLS

@@ -13,7 +13,12 @@ from labkit.engine.values import SCALARS
 from labkit.errors import LabkitError
 from labkit.message import Message
 
-_CONTAINERS: dict[str, type[Any]] = {"list": list, "tuple": tuple, "set": set, "frozenset": frozenset}
+_CONTAINERS: dict[str, type[Any]] = {
+    "list": list,
+    "tuple": tuple,
+    "set": set,
+    "frozenset": frozenset,
+}
 
 
 def pack(value: Any) -> Any:
@@ -24,7 +29,11 @@ def pack(value: Any) -> Any:
     if kind in SCALARS:
         return value
     if isinstance(value, Message):
-        return ["message", *_place(kind), {name: pack(getattr(value, name)) for name in kind.__struct_fields__}]
+        return [
+            "message",
+            *_place(kind),
+            {name: pack(getattr(value, name)) for name in kind.__struct_fields__},
+        ]
     if isinstance(value, enum.Enum):
         return ["enum", *_place(kind), value.name]
     if isinstance(value, dict):
@@ -33,7 +42,10 @@ def pack(value: Any) -> Any:
 
 
 def unpack(data: Any) -> Any:
-    """The value that `pack` packed. Raises LabkitError if it is of a class that is not declared any more."""
+    """The value that `pack` packed.
+
+    Raises LabkitError if it is of a class that is not declared any more.
+    """
     if type(data) is not list:
         return data
     what, *rest = data
@@ -52,14 +64,16 @@ def unpack(data: Any) -> Any:
         return kind(**{field: unpack(value) for field, value in content.items()})
     except (KeyError, TypeError) as error:
         raise LabkitError(
-            f"the disk holds a {name} that does not match its current declaration in {module}: {error}"
+            f"the disk holds a {name} that does not match its current declaration in {module}: "
+            f"{error}"
         ) from None
 
 
 def _place(kind: type) -> tuple[str, str]:
     if "<locals>" in kind.__qualname__:
         raise LabkitError(
-            f"{kind.__name__} is declared inside a function: a class stored on disk must be importable by name"
+            f"{kind.__name__} is declared inside a function: a class stored on disk must be "
+            "importable by name"
         )
     return kind.__module__, kind.__qualname__
 
@@ -69,5 +83,7 @@ def _class(module: str, name: str) -> Any:
     for part in name.split("."):
         found = getattr(found, part, None)
     if not (isinstance(found, type) and issubclass(found, Message | enum.Enum)):
-        raise LabkitError(f"the disk holds a {name}, which {module} does not declare at its top level")
+        raise LabkitError(
+            f"the disk holds a {name}, which {module} does not declare at its top level"
+        )
     return found

@@ -1,11 +1,12 @@
-"""TCP between nodes: an `Endpoint` for each node, a connection for each direction, a bounded queue for each peer.
+"""TCP between nodes: an `Endpoint` for each node, a connection for each direction, a bounded queue
+for each peer.
 
-Every node dials all of its peers and sends over the connections that it dialled; what arrives, arrives over those that
-the others dialled. So no two ends ever argue over which of two connections to keep. A client dials too, and is nobody's
-peer: answers go back over its own connection.
+Every node dials all of its peers and sends over the connections that it dialled; what arrives,
+arrives over those that the others dialled. So no two ends ever argue over which of two connections
+to keep. A client dials too, and is nobody's peer: answers go back over its own connection.
 
-What may happen to a message is what may happen to it on any network: it arrives at most once, messages to one peer
-arrive in order as long as their connection lasts, and some are lost.
+What may happen to a message is what may happen to it on any network: it arrives at most once,
+messages to one peer arrive in order as long as their connection lasts, and some are lost.
 
 - Until a peer has answered for the first time, messages to it wait (so nodes may be started in any order).
 - When its connection breaks, what was under way is lost, and what is sent is dropped ("down") until it shows that it is
@@ -13,9 +14,9 @@ arrive in order as long as their connection lasts, and some are lost.
 - A peer that does not read as fast as it is written to fills its queue; then the oldest messages are dropped ("queue
   full"), because the newest say best what is the case now.
 
-Broken connections are dialled anew after a pause that doubles from 50 ms to 2 s, shortened by a random part, so that
-nodes do not all come back at the same moment (Brooker, "Exponential Backoff and Jitter", AWS 2015). On this computer,
-the pause stays below 200 ms.
+Broken connections are dialled anew after a pause that doubles from 50 ms to 2 s, shortened by a
+random part, so that nodes do not all come back at the same moment (Brooker, "Exponential Backoff
+and Jitter", AWS 2015). On this computer, the pause stays below 200 ms.
 """
 
 from __future__ import annotations
@@ -37,8 +38,12 @@ from labkit.transport.tls import Tls, names_in
 QUEUE = 16 << 20  # bytes that may wait for one peer
 CLIENTS = 10_000  # that are remembered
 PATIENCE = 5.0  # seconds that the other end has for the handshake and its greeting
-FIRST_PAUSE, LONGEST_PAUSE = 0.05, 2.0  # seconds between two attempts to connect
-LOCAL, LOCAL_PAUSE = ("127.0.0.1", "::1", "localhost"), 0.2  # where an attempt costs nothing
+# seconds between two attempts to connect
+FIRST_PAUSE = 0.05
+LONGEST_PAUSE = 2.0
+# where an attempt costs nothing
+LOCAL = ("127.0.0.1", "::1", "localhost")
+LOCAL_PAUSE = 0.2
 
 Address = tuple[str, int]
 log = logging.getLogger("labkit.transport")
@@ -47,10 +52,11 @@ log = logging.getLogger("labkit.transport")
 class Endpoint:
     """The TCP side of one node: it listens, dials its peers, and moves frames.
 
-    `peers` maps the ids of the peers to their addresses, and is read anew before each attempt to connect.
-    `received(sender, bodies)` takes what arrived, many frames at once; it raises FrameError to close the connection.
-    `dropped(to, id, why)` hears of each message that will not leave. tls: certificates (see `labkit.transport.tls`);
-    without them anyone who reaches the port can speak in any node's name.
+    `peers` maps the ids of the peers to their addresses, and is read anew before each attempt to
+    connect. `received(sender, bodies)` takes what arrived, many frames at once; it raises
+    FrameError to close the connection. `dropped(to, id, why)` hears of each message that will not
+    leave. tls: certificates (see `labkit.transport.tls`); without them anyone who reaches the port
+    can speak in any node's name.
     """
 
     def __init__(
@@ -65,10 +71,14 @@ class Endpoint:
         queue_limit: int = QUEUE,
         max_frame: int = MAX_FRAME,
     ):
-        self.id, self.addresses, self.tls = id, peers, tls
-        self.received, self.dropped = received, dropped
+        self.id = id
+        self.addresses = peers
+        self.tls = tls
+        self.received = received
+        self.dropped = dropped
         self.loop = loop or asyncio.get_running_loop()
-        self.queue_limit, self.max_frame = queue_limit, max_frame
+        self.queue_limit = queue_limit
+        self.max_frame = max_frame
         self.queues = {peer: Outgoing(self, peer) for peer in peers if peer != id}
         self.connections: set[PeerConnection] = set()
         self.address: Address | None = None
@@ -82,8 +92,9 @@ class Endpoint:
     # --- sending
 
     def reaches(self, to: str) -> bool:
-        """Whether this is a peer, or a client that has been here: an answer to one that has left is dropped, no
-        error."""
+        """Whether this is a peer, or a client that has been here: an answer to one that has left is
+        dropped, no error.
+        """
         return to in self.addresses or to in self._clients
 
     def send(self, to: str, frame: bytes, id: int) -> None:
@@ -103,16 +114,23 @@ class Endpoint:
     # --- listening
 
     def listen(self, address: Address = ("127.0.0.1", 0)) -> Address:
-        """Take connections at this address; port 0 lets the system choose one. Returns the address.
+        """Take connections at this address; port 0 lets the system choose one.
 
-        Raises LabkitError if that is not possible, for example because another program has the port.
+        Returns the address.
+
+        Raises LabkitError if that is not possible, for example because another program has the
+        port.
         """
         host, port = address
         try:
-            family = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0][0]
+            family = socket.getaddrinfo(
+                host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+            )[0][0]
             self._listener = socket.create_server((host, port), family=family)
         except OSError as error:
-            raise LabkitError(f"{self.id} cannot listen at {host}:{port}: {error.strerror or error}") from None
+            raise LabkitError(
+                f"{self.id} cannot listen at {host}:{port}: {error.strerror or error}"
+            ) from None
         self._listener.setblocking(False)
         self.address = (host, self._listener.getsockname()[1])
         self._start(self._accept(self._listener))
@@ -125,7 +143,8 @@ class Endpoint:
             except OSError as error:
                 if self.closed:
                     return
-                log.warning("%s cannot accept a connection: %s", self.id, error)  # too many open files, for example
+                # too many open files, for example
+                log.warning("%s cannot accept a connection: %s", self.id, error)
                 await asyncio.sleep(0.2)
                 continue
             self._start(self._welcome(taken, f"{where[0]}:{where[1]}"))
@@ -156,11 +175,14 @@ class Endpoint:
             hello = read_greeting(body, Hello)
             self._check_claim(connection, hello.id)
             if hello.to not in ("", self.id):
-                raise Refused(f"{hello.id} is trying to reach {hello.to}, but this is {self.id}: check the addresses")
+                raise Refused(
+                    f"{hello.id} is trying to reach {hello.to}, but this is {self.id}: check the "
+                    "addresses"
+                )
             if hello.id == self.id:
                 raise Refused(
-                    f"it claims this node's id, {self.id}: either two nodes share an id, or a node is connecting to "
-                    "itself"
+                    f"it claims this node's id, {self.id}: either two nodes share an id, or a "
+                    "node is connecting to itself"
                 )
         except LabkitError as error:
             connection.write(greeting(Welcome(VERSION, self.id, str(error)[:500])))
@@ -187,13 +209,18 @@ class Endpoint:
         if self.tls is not None:
             names = names_in(connection.transport.get_extra_info("peercert"))
             if claimed not in names:
-                raise Refused(f"it claims to be {claimed}, but its certificate is for {', '.join(names) or 'nobody'}")
+                raise Refused(
+                    f"it claims to be {claimed}, but its certificate is for "
+                    f"{', '.join(names) or 'nobody'}"
+                )
 
     def connection_ended(self, connection: PeerConnection, why: str) -> None:
         """A connection is over (its own `connection_lost` tells)."""
         peer = connection.peer
         if peer and not self.closed:
-            (log.warning if connection.why else log.info)("%s: connection with %s ended: %s", self.id, peer, why)
+            (log.warning if connection.why else log.info)(
+                "%s: connection with %s ended: %s", self.id, peer, why
+            )
         queue = connection.queue
         if peer not in self.addresses and queue is not None and self.queues.get(peer) is queue:
             del self.queues[peer]
@@ -208,14 +235,18 @@ class Endpoint:
                 self._start(self._keep_connected(peer, queue))
 
     def wake(self, peer: str) -> None:
-        """Dial this peer now, if it is not connected: there is a sign that it is up. Messages wait for the outcome."""
+        """Dial this peer now, if it is not connected: there is a sign that it is up.
+
+        Messages wait for the outcome.
+        """
         if peer in self._awake:
             self._awake[peer].set()
             queue = self.queues[peer]
             queue.waits = queue.waits or queue.connection is None
 
     async def _keep_connected(self, peer: str, queue: Outgoing) -> None:
-        pause, complained = FIRST_PAUSE, ""
+        pause = FIRST_PAUSE
+        complained = ""
         while True:
             self._awake[peer].clear()
             try:
@@ -228,7 +259,8 @@ class Endpoint:
                     level = logging.WARNING if queue.waits else logging.INFO
                     log.log(level, "%s cannot connect to %s: %s", self.id, peer, complained := why)
             else:
-                pause, complained = FIRST_PAUSE, ""
+                pause = FIRST_PAUSE
+                complained = ""
                 log.info("%s: connected to %s", self.id, peer)
                 queue.connect(connection)
                 await asyncio.wait([connection.lost])
@@ -244,13 +276,21 @@ class Endpoint:
 
         Raises OSError, TimeoutError or Refused.
         """
-        connection = PeerConnection(self, lambda connection, body: self._read_welcome(connection, body, peer))
+        connection = PeerConnection(
+            self, lambda connection, body: self._read_welcome(connection, body, peer)
+        )
         options: dict[str, Any] = {}
         if self.tls is not None:
-            options = {"ssl": self.tls.client(), "server_hostname": "", "ssl_handshake_timeout": PATIENCE}
+            options = {
+                "ssl": self.tls.client(),
+                "server_hostname": "",
+                "ssl_handshake_timeout": PATIENCE,
+            }
         try:
             async with asyncio.timeout(PATIENCE):
-                await self.loop.create_connection(lambda: connection, *self.addresses[peer], **options)
+                await self.loop.create_connection(
+                    lambda: connection, *self.addresses[peer], **options
+                )
                 connection.write(greeting(Hello(VERSION, self.id, peer)))
                 await connection.greeted
         except BaseException as error:
@@ -284,11 +324,16 @@ class Endpoint:
             connection.abort()
 
     async def close(self) -> None:
-        """Send what still waits, for a second at most; then close every connection and stop listening."""
+        """Send what still waits, for a second at most; then close every connection and stop
+        listening.
+        """
         self._stop()
         self.flush()
         end = self.loop.time() + PARTING
-        while any(queue.size and queue.connection for queue in self.queues.values()) and self.loop.time() < end:
+        while (
+            any(queue.size and queue.connection for queue in self.queues.values())
+            and self.loop.time() < end
+        ):
             await asyncio.sleep(0.01)
         open_ones = tuple(self.connections)
         for connection in open_ones:

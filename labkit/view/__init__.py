@@ -1,4 +1,7 @@
-"""The live animation of a cluster, and replays of recorded runs. Both play a trace with the same frontend."""
+"""The live animation of a cluster, and replays of recorded runs.
+
+Both play a trace with the same frontend.
+"""
 
 from labkit.view.languages import language
 from labkit.view.live import show

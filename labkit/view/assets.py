@@ -27,7 +27,9 @@ def source(name: str) -> str:
 def views() -> tuple[str, ...]:
     """The names of the views: each is a file in the frontend's folder `views`."""
     found = files("labkit.view").joinpath("frontend", "views").iterdir()
-    return tuple(sorted(file.name.removesuffix(".js") for file in found if file.name.endswith(".js")))
+    return tuple(
+        sorted(file.name.removesuffix(".js") for file in found if file.name.endswith(".js"))
+    )
 
 
 def imports(name: str) -> list[str]:
@@ -59,20 +61,30 @@ def modules(entry: str) -> list[str]:
 
 
 def scoped(name: str, text: str) -> str:
-    """A module as a function that is called at once: its names are its own, and what it exports is one object."""
+    """A module as a function that is called at once: its names are its own, and what it exports is
+    one object.
+    """
     body = _EXPORT.sub(lambda match: match[0].removeprefix("export "), linked(name, text))
-    return f"const {_variable(name)} = (() => {{\n{body}\nreturn {{ {', '.join(_EXPORT.findall(text))} }};\n}})();"
+    return (
+        f"const {_variable(name)} = (() => {{\n{body}\nreturn {{ "
+        f"{', '.join(_EXPORT.findall(text))} }};\n}})();"
+    )
 
 
 def linked(name: str, text: str) -> str:
     """A module that takes what it imports from the objects that `scoped` makes."""
     return _IMPORT.sub(
-        lambda match: f"const {{{match[1].replace(' as ', ': ')}}} = {_variable(_resolved(name, match[2]))};\n", text
+        lambda match: (
+            f"const {{{match[1].replace(' as ', ': ')}}} = "
+            f"{_variable(_resolved(name, match[2]))};\n"
+        ),
+        text,
     )
 
 
 def script(entry: str, *, translated: bool = True) -> str:
-    """`entry` (such as "widget.js") and all that it imports as one module, without comments and needless space.
+    """`entry` (such as "widget.js") and all that it imports as one module, without comments and
+    needless space.
 
     translated: include the translations, among them those of the current course's captions.
     """
@@ -97,9 +109,15 @@ def _script(entry: str, translations: str | None) -> str:
 
 
 def _caption_translations() -> str:
-    """The dictionaries `ZH` of all `captions.py` as one JSON object, in which the course overrides the protocols."""
+    """The dictionaries `ZH` of all `captions.py` as one JSON object, in which the course overrides
+    the protocols.
+    """
     found, _ = caption_modules()  # the director reports the problems
-    merged = {english: chinese for one in reversed(found) for english, chinese in getattr(one, "ZH", {}).items()}
+    merged = {
+        english: chinese
+        for one in reversed(found)
+        for english, chinese in getattr(one, "ZH", {}).items()
+    }
     return json.dumps(merged, ensure_ascii=False)
 
 

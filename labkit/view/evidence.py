@@ -14,22 +14,27 @@ if TYPE_CHECKING:
 def evidence(verdict: Verdict, document: dict[str, Any]) -> dict[str, Any]:
     """What a verdict on the history of a trace's clients says, for the trace's document.
 
-    orders: for each object (by its key) the operations in an order that explains their answers, as far as there is
-    one. wrong: the operation that has no place in it, or None. Operations are given by the `seq` of their invocation;
-    those that began after the document's end are left out.
+    orders: for each object (by its key) the operations in an order that explains their answers, as
+    far as there is one. wrong: the operation that has no place in it, or None. Operations are given
+    by the `seq` of their invocation; those that began after the document's end are left out.
 
     Raises LabkitError for what is no verdict, and for one on another run.
     """
     if not hasattr(verdict, "consistency") or not hasattr(verdict, "outcome"):
         raise LabkitError(
-            "evidence must be a verdict from labkit.check, such as the result of linearizable(history, 'kv'), not a "
-            f"{type(verdict).__name__}"
+            "evidence must be a verdict from labkit.check, such as the result of "
+            f"linearizable(history, 'kv'), not a {type(verdict).__name__}"
         )
-    seqs, end = _invocations(document), document["now"]
+    seqs = _invocations(document)
+    end = document["now"]
     orders = [
         {
             "key": _word(key),
-            "operations": [_seq(op, seqs) for op in order if (op.process, op.time) in seqs or (op.time or 0.0) < end],
+            "operations": [
+                _seq(op, seqs)
+                for op in order
+                if (op.process, op.time) in seqs or (op.time or 0.0) < end
+            ],
         }
         for key, order in getattr(verdict, "linearizations", {}).items()
     ]
@@ -48,10 +53,14 @@ def violation(found: dict[str, Any], document: dict[str, Any]) -> list[dict[str,
     """A list with the mark for the reply that cannot be explained; empty if the verdict has none."""
     if found["wrong"] is None or found["outcome"] != "violated":
         return []
-    events, seq = document["events"], found["wrong"]
+    events = document["events"]
+    seq = found["wrong"]
     call = (events["node"][seq], events["id"][seq])
     for later in range(seq + 1, len(events["time"])):
-        if events["kind"][later] in ("ok", "info") and (events["node"][later], events["id"][later]) == call:
+        if (
+            events["kind"][later] in ("ok", "info")
+            and (events["node"][later], events["id"][later]) == call
+        ):
             seq = later
             break
     label = f"not {found['consistency']}: {found['why']}"
@@ -62,7 +71,9 @@ def _invocations(document: dict[str, Any]) -> dict[tuple[Any, Any], int]:
     events = document["events"]
     return {
         (node, time): seq
-        for seq, (kind, node, time) in enumerate(zip(events["kind"], events["node"], events["time"], strict=True))
+        for seq, (kind, node, time) in enumerate(
+            zip(events["kind"], events["node"], events["time"], strict=True)
+        )
         if kind == "invoke"
     }
 
@@ -71,8 +82,8 @@ def _seq(op: Op, seqs: dict[tuple[Any, Any], int]) -> int:
     seq = seqs.get((op.process, op.time))
     if seq is None:
         raise LabkitError(
-            f"the verdict is about a different run: this trace has no operation by {op.process} at {op.time} s "
-            f"({op}). Check the history of the same trace: History.of(trace)"
+            f"the verdict is about a different run: this trace has no operation by {op.process} "
+            f"at {op.time} s ({op}). Check the history of the same trace: History.of(trace)"
         )
     return seq
 

@@ -1,7 +1,9 @@
-"""A static version of a widget, for a notebook without its kernel or a server without the widget extension.
+"""A static version of a widget, for a notebook without its kernel or a server without the widget
+extension.
 
-It is a second output below the widget, because a notebook's file stores no widget state, and because JupyterLab shows
-an error instead of a widget's own HTML when it cannot load the widget. Style rules show exactly one of the two outputs.
+It is a second output below the widget, because a notebook's file stores no widget state, and
+because JupyterLab shows an error instead of a widget's own HTML when it cannot load the widget.
+Style rules show exactly one of the two outputs.
 """
 
 from __future__ import annotations
@@ -15,10 +17,12 @@ NOTICE = (
     "run the notebook up to here. If this line remains, run <code>pip install anywidget</code> in the Jupyter server's "
     "environment and reload the page.</p>"
 )
-_RENDERED = "> :not(.jupyter-widgets-error-widget)"  # a widget that fails to load has its classes, too
+# a widget that fails to load has its classes, too
+_RENDERED = "> :not(.jupyter-widgets-error-widget)"
 _STYLE = (
-    f".jp-OutputArea-child:not(:has(.labkit-widget {_RENDERED})):has(+ .jp-OutputArea-child .labkit-fallback),"
-    f".jp-OutputArea-child:has(.labkit-widget {_RENDERED}) + .jp-OutputArea-child:has(.labkit-fallback){{display:none}}"
+    f".jp-OutputArea-child:not(:has(.labkit-widget {_RENDERED})):has(+ .jp-OutputArea-child "
+    f".labkit-fallback),.jp-OutputArea-child:has(.labkit-widget {_RENDERED}) + "
+    ".jp-OutputArea-child:has(.labkit-fallback){display:none}"
 )
 
 
@@ -36,16 +40,20 @@ class Fallback:
         self._handle = display(self._bundle(card), raw=True, display_id=True)  # type: ignore[no-untyped-call]
 
     def update(self, card: Card) -> dict[str, Any]:
-        """Replace the static version, and return it with the `marker` by which a frontend can find its output.
+        """Replace the static version, and return it with the `marker` by which a frontend can find
+        its output.
 
-        After a page reload JupyterLab ignores this update, so a widget that depends on it must repeat it there.
+        After a page reload JupyterLab ignores this update, so a widget that depends on it must
+        repeat it there.
         """
         data = self._bundle(card)
         self._handle.update(data, raw=True)
         return {"marker": self._name, "data": data}
 
     def _bundle(self, card: Card) -> dict[str, str]:
-        other_hosts = f'body:has(.{self._name} {_RENDERED}) [data-widget="{self._name}"]{{display:none}}'
+        other_hosts = (
+            f'body:has(.{self._name} {_RENDERED}) [data-widget="{self._name}"]{{display:none}}'
+        )
         style = _STYLE + other_hosts
         html = f'<div class="labkit-fallback" data-widget="{self._name}"><style>{style}</style>{card.html}</div>'
         return {"text/html": html, "text/plain": card.text}

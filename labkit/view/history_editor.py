@@ -1,4 +1,6 @@
-"""An editor for small histories: the reader draws who wrote and read what, and sees which models admit it."""
+"""An editor for small histories: the reader draws who wrote and read what, and sees which models
+admit it.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +60,10 @@ Bob:     R(x)nil  R(x)1
 
 
 class HistoryEditor(anywidget.AnyWidget):
-    """A widget for editing a history by mouse, by keyboard or as text. `text` is the current history."""
+    """A widget for editing a history by mouse, by keyboard or as text.
+
+    `text` is the current history.
+    """
 
     _esm = traitlets.Unicode().tag(sync=True)
     _css = traitlets.Unicode().tag(sync=True)
@@ -74,7 +79,8 @@ class HistoryEditor(anywidget.AnyWidget):
     def _judge(self, change: Any) -> None:
         try:
             with self.hold_sync():
-                self.verdicts, self.wrong = verdicts(self.text), ""
+                self.verdicts = verdicts(self.text)
+                self.wrong = ""
         except LabkitError as error:
             self.wrong = str(error)
 
@@ -84,11 +90,15 @@ class HistoryEditor(anywidget.AnyWidget):
         except LabkitError as error:
             picture = f"<p>{escape(str(error))}</p>"
         advice = "To try another history, pass its text to <code>draw_history</code>. This one is:"
-        Fallback(self, Card(f"{picture}<p>{advice}</p><pre>{escape(self.text)}</pre>{NOTICE}", self.text))
+        Fallback(
+            self, Card(f"{picture}<p>{advice}</p><pre>{escape(self.text)}</pre>{NOTICE}", self.text)
+        )
 
 
 def verdicts(text: str) -> list[dict[str, Any]]:
-    """What each model says of a history, for the frontend: an operation is known by its client and its column."""
+    """What each model says of a history, for the frontend: an operation is known by its client and
+    its column.
+    """
     return [
         {
             "model": model,

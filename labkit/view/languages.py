@@ -1,4 +1,7 @@
-"""The languages of the live view and of replays. The words are in the frontend, one file each in `frontend/words/`."""
+"""The languages of the live view and of replays.
+
+The words are in the frontend, one file each in `frontend/words/`.
+"""
 
 from __future__ import annotations
 
@@ -9,13 +12,19 @@ _usual = ""
 
 
 def language(name: str | None) -> None:
-    """Set the language of new views to `name`: "en", "zh", or None for the page's. Raises LabkitError otherwise."""
+    """Set the language of new views to `name`: "en", "zh", or None for the page's.
+
+    Raises LabkitError otherwise.
+    """
     global _usual
     _usual = checked(name or "")
 
 
 def chosen_language(asked: str | None) -> str:
-    """The language asked for, or the usual one; "" for that of the page. Raises LabkitError if it is unknown."""
+    """The language asked for, or the usual one; "" for that of the page.
+
+    Raises LabkitError if it is unknown.
+    """
     return _usual if asked is None else checked(asked)
 
 

@@ -1,4 +1,6 @@
-"""Places the nodes in the picture: by their topology, in tiers by who talks to whom, or else on rings."""
+"""Places the nodes in the picture: by their topology, in tiers by who talks to whom, or else on
+rings.
+"""
 
 import math
 from bisect import bisect_left
@@ -16,15 +18,26 @@ WIDE = 1.2  # columns that a circle takes
 def positions(
     nodes: Sequence[str], edges: list[list[str]] | None, events: dict[str, list[Any]] | None = None
 ) -> list[Place]:
-    """A place for each node, in order, in the square from -1 to 1. `events`: the first of a run, as columns."""
-    places = _by_links(list(nodes), edges) if edges else _groups(nodes) or (_tiers(nodes, events) if events else None)
+    """A place for each node, in order, in the square from -1 to 1.
+
+    `events`: the first of a run, as columns.
+    """
+    places = (
+        _by_links(list(nodes), edges)
+        if edges
+        else _groups(nodes) or (_tiers(nodes, events) if events else None)
+    )
     return places or _rings(len(nodes))
 
 
 def _groups(nodes: Sequence[str]) -> list[Place] | None:
-    """A row for each group of servers, where names tell them apart: a1, a2, a3, b1, b2, b3. None if they don't.
+    """A row for each group of servers, where names tell them apart: a1, a2, a3, b1, b2, b3.
 
-    Next to three groups or more, a few single nodes, such as their controller, stand in a column at the left."""
+    None if they don't.
+
+    Next to three groups or more, a few single nodes, such as their controller, stand in a column at
+    the left.
+    """
     groups: dict[str, list[str]] = defaultdict(list)
     for id in nodes:
         groups[id.rstrip("0123456789")].append(id)
@@ -32,7 +45,9 @@ def _groups(nodes: Sequence[str]) -> list[Place] | None:
     rest = [id for group in groups.values() if len(group) < 3 for id in group]
     if len(rows) < (3 if rest else 2) or len(rest) > COLUMN:
         return None
-    places: dict[str, Place] = {id: (-1.0, round((2 * row + 1) / len(rest) - 1, 4)) for row, id in enumerate(rest)}
+    places: dict[str, Place] = {
+        id: (-1.0, round((2 * row + 1) / len(rest) - 1, 4)) for row, id in enumerate(rest)
+    }
     left = -0.3 if rest else -1
     lower = 0.3 / len(rows)  # every second node, so that one sees what the first says to the third
     for row, group in enumerate(rows):
@@ -43,12 +58,22 @@ def _groups(nodes: Sequence[str]) -> list[Place] | None:
 
 
 def _tiers(nodes: Sequence[str], events: dict[str, list[Any]]) -> list[Place] | None:
-    """Customers, balancer, servers: columns from left to right, by who talks to whom. None if all nodes are alike."""
+    """Customers, balancer, servers: columns from left to right, by who talks to whom.
+
+    None if all nodes are alike.
+    """
     kinds = _kinds(nodes, events)
     talks: dict[Any, set[Any]] = defaultdict(set)
     asked = set()  # the kinds that clients talk to
-    for kind, sender, receiver in zip(events["kind"][:READ], events["node"], events["peer"], strict=False):
-        if kind == "send" and sender in kinds and receiver in kinds and kinds[sender] != kinds[receiver]:
+    for kind, sender, receiver in zip(
+        events["kind"][:READ], events["node"], events["peer"], strict=False
+    ):
+        if (
+            kind == "send"
+            and sender in kinds
+            and receiver in kinds
+            and kinds[sender] != kinds[receiver]
+        ):
             talks[kinds[sender]].add(kinds[receiver])
             talks[kinds[receiver]].add(kinds[sender])
         elif kind == "invoke" and receiver in kinds:
@@ -56,7 +81,9 @@ def _tiers(nodes: Sequence[str], events: dict[str, list[Any]]) -> list[Place] | 
     if len(talks) < 2:
         return None
     size = defaultdict(int, {kind: list(kinds.values()).count(kind) for kind in talks})
-    tier = dict.fromkeys(asked & talks.keys() or [min(talks, key=lambda kind: (len(talks[kind]), size[kind]))], 0)
+    tier = dict.fromkeys(
+        asked & talks.keys() or [min(talks, key=lambda kind: (len(talks[kind]), size[kind]))], 0
+    )
     frontier = list(tier)
     while frontier:
         reached = sorted({peer for kind in frontier for peer in talks[kind]} - tier.keys())
@@ -69,14 +96,22 @@ def _tiers(nodes: Sequence[str], events: dict[str, list[Any]]) -> list[Place] | 
         return None
     within = {
         tier.get(kinds[sender], 0)
-        for kind, sender, receiver in zip(events["kind"][:READ], events["node"], events["peer"], strict=False)
+        for kind, sender, receiver in zip(
+            events["kind"][:READ], events["node"], events["peer"], strict=False
+        )
         if kind == "send" and sender in kinds and kinds[sender] == kinds.get(receiver)
     }
-    return _columns(nodes, [columns[number] for number in sorted(columns)], [n in within for n in sorted(columns)])
+    return _columns(
+        nodes,
+        [columns[number] for number in sorted(columns)],
+        [n in within for n in sorted(columns)],
+    )
 
 
 def _kinds(nodes: Sequence[str], events: dict[str, list[Any]]) -> dict[str, tuple[str, ...]]:
-    """Of each node the names of its first public attributes: the same for nodes that run the same program."""
+    """Of each node the names of its first public attributes: the same for nodes that run the same
+    program.
+    """
     kinds: dict[str, tuple[str, ...]] = dict.fromkeys(nodes, ())
     for kind, id, data in zip(events["kind"][:READ], events["node"], events["data"], strict=False):
         if kind == "state" and id in kinds and not kinds[id]:
@@ -85,8 +120,11 @@ def _kinds(nodes: Sequence[str], events: dict[str, list[Any]]) -> dict[str, tupl
 
 
 def _columns(nodes: Sequence[str], columns: list[list[str]], circles: list[bool]) -> list[Place]:
-    """Places in columns; a long one becomes several. `circles`: of which columns the nodes talk to each other, so that
-    they stand around a circle instead, and one sees what they say."""
+    """Places in columns; a long one becomes several.
+
+    `circles`: of which columns the nodes talk to each other, so that they stand around a circle
+    instead, and one sees what they say.
+    """
     places: dict[str, Place] = {}
     x = 0.0
     for column, circle in zip(columns, circles, strict=True):
@@ -116,22 +154,34 @@ def _rings(count: int) -> list[Place]:
     left = count
     for index, radius in enumerate(radii):
         share = left if index == rings - 1 else round(left * radius / sum(radii[index:]))
-        places += [(round(radius * x, 4), round(radius * y, 4)) for x, y in _circle(share, turn=0.5 * (index % 2))]
+        places += [
+            (round(radius * x, 4), round(radius * y, 4))
+            for x, y in _circle(share, turn=0.5 * (index % 2))
+        ]
         left -= share
     return places
 
 
 def _circle(count: int, turn: float = 0.0) -> list[Place]:
-    """Clockwise from the top. Many nodes keep equal distances on the ellipse that a wide picture makes of it."""
+    """Clockwise from the top.
+
+    Many nodes keep equal distances on the ellipse that a wide picture makes of it.
+    """
     if count <= 8:
-        circle = [(math.sin(2 * math.pi * i / count), -math.cos(2 * math.pi * i / count)) for i in range(count)]
+        circle = [
+            (math.sin(2 * math.pi * i / count), -math.cos(2 * math.pi * i / count))
+            for i in range(count)
+        ]
         lowest = max(y for _, y in circle)
         return [(round(x, 4), round(2 * (y + 1) / (lowest + 1) - 1, 4)) for x, y in circle]
-    steps, stretch = 720, 1.8
+    steps = 720
+    stretch = 1.8
     angles = [2 * math.pi * i / steps for i in range(steps + 1)]
     along = [0.0]
     for a, b in pairwise(angles):
-        along.append(along[-1] + math.hypot(stretch * (math.sin(b) - math.sin(a)), math.cos(b) - math.cos(a)))
+        along.append(
+            along[-1] + math.hypot(stretch * (math.sin(b) - math.sin(a)), math.cos(b) - math.cos(a))
+        )
     places = []
     for place in range(count):
         angle = angles[bisect_left(along, along[-1] * (place + turn) / count)]
@@ -140,7 +190,9 @@ def _circle(count: int, turn: float = 0.0) -> list[Place]:
 
 
 def _by_links(nodes: list[str], edges: list[list[str]]) -> list[Place] | None:
-    """Stress majorisation (Gansner, Koren and North 2004): distances in the picture follow the number of hops."""
+    """Stress majorisation (Gansner, Koren and North 2004): distances in the picture follow the
+    number of hops.
+    """
     count = len(nodes)
     if not 3 <= count <= 60:
         return None
@@ -158,7 +210,9 @@ def _by_links(nodes: list[str], edges: list[list[str]]) -> list[Place] | None:
     hops = [_hops(near, start) for start in range(count)]
     far = max(max(row) for row in hops)
     places = [
-        (r * math.cos(2.4 * i), r * math.sin(2.4 * i)) for i in range(count) for r in [math.sqrt((i + 1) / count)]
+        (r * math.cos(2.4 * i), r * math.sin(2.4 * i))
+        for i in range(count)
+        for r in [math.sqrt((i + 1) / count)]
     ]
     for _ in range(150):
         for i in range(count):
@@ -168,7 +222,8 @@ def _by_links(nodes: list[str], edges: list[list[str]]) -> list[Place] | None:
                     continue
                 goal = hops[i][j] * 2 / far
                 weight = 1 / goal**2
-                dx, dy = places[i][0] - places[j][0], places[i][1] - places[j][1]
+                dx = places[i][0] - places[j][0]
+                dy = places[i][1] - places[j][1]
                 distance = math.hypot(dx, dy) or 1e-9
                 x += weight * (places[j][0] + goal * dx / distance)
                 y += weight * (places[j][1] + goal * dy / distance)
@@ -178,7 +233,9 @@ def _by_links(nodes: list[str], edges: list[list[str]]) -> list[Place] | None:
 
 
 def _hops(near: list[set[int]], start: int) -> list[int]:
-    """How many links away each node is; a node that cannot be reached is a little farther than the farthest."""
+    """How many links away each node is; a node that cannot be reached is a little farther than the
+    farthest.
+    """
     found = {start: 0}
     frontier = [start]
     while frontier:
@@ -207,10 +264,15 @@ def _fill_square(places: list[Place]) -> list[Place]:
     cx, cy = (sum(place[axis] for place in places) / len(places) for axis in (0, 1))
     a, b = max(combinations(places, 2), key=lambda pair: math.dist(*pair))
     turn = -math.atan2(b[1] - a[1], b[0] - a[0])
-    cos, sin = math.cos(turn), math.sin(turn)
+    cos = math.cos(turn)
+    sin = math.sin(turn)
     turned = [((x - cx) * cos - (y - cy) * sin, (x - cx) * sin + (y - cy) * cos) for x, y in places]
     spans = []
     for axis in (0, 1):
-        low, high = min(place[axis] for place in turned), max(place[axis] for place in turned)
+        low = min(place[axis] for place in turned)
+        high = max(place[axis] for place in turned)
         spans.append((low, (high - low) or 1.0))
-    return [tuple(round(2 * (place[k] - spans[k][0]) / spans[k][1] - 1, 4) for k in (0, 1)) for place in turned]  # type: ignore[misc]
+    return [
+        tuple(round(2 * (place[k] - spans[k][0]) / spans[k][1] - 1, 4) for k in (0, 1))
+        for place in turned
+    ]  # type: ignore[misc]

@@ -1,7 +1,8 @@
 """The live view: a widget that plays the trace and asks the kernel for more of it.
 
-The kernel only answers. The player in the browser plays what it has, and asks the cluster to run on shortly before it
-gets there; so a slow kernel makes the picture wait, never stutter, and two views of one cluster never disagree.
+The kernel only answers. The player in the browser plays what it has, and asks the cluster to run on
+shortly before it gets there; so a slow kernel makes the picture wait, never stutter, and two views
+of one cluster never disagree.
 """
 
 from __future__ import annotations
@@ -32,9 +33,12 @@ WINDOW = 5_000  # events in one message
 SLICE = 0.05  # real seconds that one request may run the cluster
 NOTICE = 1 / 30  # real seconds between two notices that the trace has grown
 KEPT_EVENTS = 30_000  # in a saved recording, at most: about half a megabyte
-HOLD = 0.02  # virtual seconds between the last event of a cluster that has come to rest and its outcome
+# virtual seconds between the last event of a cluster that has come to rest and its outcome
+HOLD = 0.02
 KEEP = 0.4  # real seconds of quiet before the saved recording is made anew
-PREVIEW_EVENTS, PREVIEW_SECONDS = 1_000, 30.0  # how much further a preview runs, at most
+# how much further a preview runs, at most
+PREVIEW_EVENTS = 1_000
+PREVIEW_SECONDS = 30.0
 
 
 class LiveView(anywidget.AnyWidget):
@@ -61,7 +65,8 @@ class LiveView(anywidget.AnyWidget):
     ):
         self._focus = focus or Focus()
         has_begun = cluster.now and any(cluster.trace.select("deliver", "drop"))
-        self._stop = cluster.now if self._focus.outcome and has_begun else None  # when the outcome is stated
+        # when the outcome is stated
+        self._stop = cluster.now if self._focus.outcome and has_begun else None
         self._outcomes: dict[int, dict[str, Any]] = {}  # by run, at that time
         self._cluster = cluster
         self._loop = loop
@@ -81,7 +86,11 @@ class LiveView(anywidget.AnyWidget):
         self._directors: dict[int, Director] = {}  # by run
         header = cluster.trace.header()
         header.pop("marks", None)
-        header |= {"positions": self._positions(), "run": uuid.uuid4().hex[:12], "layout": chosen_layout(layout)}
+        header |= {
+            "positions": self._positions(),
+            "run": uuid.uuid4().hex[:12],
+            "layout": chosen_layout(layout),
+        }
         header["title"] = self._focus.title or header["title"]
         frontend = {"_esm": assets.script("widget.js"), "_css": assets.style()}
         super().__init__(
@@ -104,18 +113,29 @@ class LiveView(anywidget.AnyWidget):
         self._handle = handle
 
     def recording(self, at: float | None = None) -> Replay:
-        """A replay of the run that was viewed last. It opens at the virtual time `at`, by default the current one."""
+        """A replay of the run that was viewed last.
+
+        It opens at the virtual time `at`, by default the current one.
+        """
         cluster = self._runs[self._shown].cluster
         at = float(cluster.now if at is None else at)
         kept_events = last(cluster.trace, KEPT_EVENTS)
-        story, since = self._story(self._shown), kept_events.get("left_out", {"until": -1.0})["until"]
+        story = self._story(self._shown)
+        since = kept_events.get("left_out", {"until": -1.0})["until"]
         captions = [caption for caption in story["captions"] if caption["to"] > since]
         kept_events |= {"story": story | {"captions": captions}, "positions": self._positions()}
-        kept_events["title"], layout = self.header["title"], self.header["layout"]
+        kept_events["title"] = self.header["title"]
+        layout = self.header["layout"]
         language = self.language or self._spoken
-        replay = Replay(kept_events, speed=self.speed, at=at, views=self.views, language=language, layout=layout)
+        replay = Replay(
+            kept_events, speed=self.speed, at=at, views=self.views, language=language, layout=layout
+        )
         missing = replay.document.get("left_out", {"events": 0})["events"]
-        kept = [mark | {"count": mark["count"] - missing} for mark in self._bookmarks if mark["count"] > missing]
+        kept = [
+            mark | {"count": mark["count"] - missing}
+            for mark in self._bookmarks
+            if mark["count"] > missing
+        ]
         if kept:
             replay.document["bookmarks"] = kept
         replay.document |= self._runs.recorded(self._shown, KEPT_EVENTS)
@@ -123,21 +143,37 @@ class LiveView(anywidget.AnyWidget):
         return replay
 
     def preview(self) -> Replay:
-        """A replay for a page without a kernel. If the view opens at the present, it shows what Play would show."""
+        """A replay for a page without a kernel.
+
+        If the view opens at the present, it shows what Play would show.
+        """
         opens = float(self._open_at or 0.0)
         replay = self.recording(opens)
         if not self._stays and self._stop is None:
             with suppress(LabkitError):  # a cluster that was changed from outside cannot be forked
-                later, limit = self._cluster.fork(), len(self._cluster.trace) + PREVIEW_EVENTS
-                later.run(until=lambda _: len(later.trace) > limit or not later.loop.heap, limit=PREVIEW_SECONDS)
-                options = {"speed": self.speed, "views": self.views, "layout": self.header["layout"]}
-                replay = Replay(later, at=opens, language=self.language or None, **options, **vars(self._focus))
+                later = self._cluster.fork()
+                limit = len(self._cluster.trace) + PREVIEW_EVENTS
+                later.run(
+                    until=lambda _: len(later.trace) > limit or not later.loop.heap,
+                    limit=PREVIEW_SECONDS,
+                )
+                options = {
+                    "speed": self.speed,
+                    "views": self.views,
+                    "layout": self.header["layout"],
+                }
+                replay = Replay(
+                    later, at=opens, language=self.language or None, **options, **vars(self._focus)
+                )
         replay.live = None
         return replay
 
     def __repr__(self) -> str:
         nodes = len(self.header["nodes"])
-        return f"{self.header['title']}, live: {nodes} nodes. If no kernel is running, see the recording below."
+        return (
+            f"{self.header['title']}, live: {nodes} nodes. If no kernel is running, see the "
+            "recording below."
+        )
 
     def _heard(self, widget: Any, message: dict[str, Any], buffers: Any) -> None:
         """May be called on another thread: only hands over."""
@@ -158,8 +194,11 @@ class LiveView(anywidget.AnyWidget):
                 "open_at": now if self._open_at is None else self._open_at,
                 "bookmarks": self._bookmarks,
             }
-            self._send_events(run, "hello", have, runs=self._runs.described(), stay=self._stays, **more)
-            self._open_at, self._stays = None, False
+            self._send_events(
+                run, "hello", have, runs=self._runs.described(), stay=self._stays, **more
+            )
+            self._open_at = None
+            self._stays = False
         elif kind == "pull":
             self._send_events(run, "pull", have, captions=captions)
         elif kind == "advance":
@@ -184,13 +223,23 @@ class LiveView(anywidget.AnyWidget):
         return self._directors[run].since(have) | {"outcome": self._outcome(run)}
 
     def _outcome(self, run: int) -> dict[str, Any] | None:
-        """The outcome of a run in which nothing more can happen, or else the one at the time when the view was made."""
+        """The outcome of a run in which nothing more can happen, or else the one at the time when
+        the view was made.
+        """
         cluster = self._runs[run].cluster
         if cluster.started and not cluster.loop.heap and len(cluster.trace):
-            phrases = self._focus.outcome_of(cluster) or self._directors[run].summary() or [["Nothing else happens."]]
+            phrases = (
+                self._focus.outcome_of(cluster)
+                or self._directors[run].summary()
+                or [["Nothing else happens."]]
+            )
             return {"from": cluster.trace[-1].time + HOLD, "phrases": phrases}
         if cluster.now == self._stop and run not in self._outcomes:
-            self._outcomes[run] = {"from": cluster.now, "to": cluster.now, "phrases": self._focus.outcome_of(cluster)}
+            self._outcomes[run] = {
+                "from": cluster.now,
+                "to": cluster.now,
+                "phrases": self._focus.outcome_of(cluster),
+            }
         return self._outcomes.get(run)
 
     def _fork(self, run: int, time: float, count: int, message: dict[str, Any]) -> None:
@@ -224,10 +273,18 @@ class LiveView(anywidget.AnyWidget):
             cluster.advance(min(to, cluster.now + max(part, 1e-6)))
 
     def _send_events(
-        self, run: int, answers: str, start: int, *, captions: int = 0, error: str | None = None, **more: Any
+        self,
+        run: int,
+        answers: str,
+        start: int,
+        *,
+        captions: int = 0,
+        error: str | None = None,
+        **more: Any,
     ) -> None:
         cluster = self._runs[run].cluster
-        trace, faults = cluster.trace, cluster.faults
+        trace = cluster.trace
+        faults = cluster.faults
         length = len(trace)
         start = min(start, length)
         stop = min(length, start + WINDOW)
@@ -251,7 +308,10 @@ class LiveView(anywidget.AnyWidget):
         self.send(message | more)
 
     def _grown(self, run: int) -> None:
-        """The trace grew. If others did it, the player is told, but no more often than it can use."""
+        """The trace grew.
+
+        If others did it, the player is told, but no more often than it can use.
+        """
         if self._mine:
             return
         self._keep_when_cell_ends()
@@ -267,7 +327,9 @@ class LiveView(anywidget.AnyWidget):
         self.send({"type": "more", "run": run, "now": cluster.now, "length": len(cluster.trace)})
 
     def _keep_when_cell_ends(self) -> None:
-        """The recording is part of the output of the cell that ran the cluster, not of some moment after it."""
+        """The recording is part of the output of the cell that ran the cluster, not of some moment
+        after it.
+        """
         if shell() is None:
             self._keep_soon()
         elif not self._awaits_end:
@@ -318,21 +380,25 @@ def show(
 ) -> None:
     """Show `cluster` live, with its controls. Outside a notebook, print its current state.
 
-    views: the names of the views to open, in order, as in `show(cluster, "cluster", "logs")`; by default "cluster".
-    speed: a constant rate, in virtual seconds per real second. By default, playback slows down where something happens.
-    at: the virtual time at which the view opens; by default `start`, or else now. language: "en" or "zh"; by default
-    that set by `labkit.view.language`, or else the page's. layout: "full", "compact" or "minimal", as for `Replay`.
-    focus: title, watch, says, start, end and outcome; see `labkit.view.director.Focus`. The animation stops and states
-    its outcome when nothing more can happen; if `outcome` is given, also at the cluster's current time.
+    views: the names of the views to open, in order, as in `show(cluster, "cluster", "logs")`; by
+    default "cluster". speed: a constant rate, in virtual seconds per real second. By default,
+    playback slows down where something happens. at: the virtual time at which the view opens; by
+    default `start`, or else now. language: "en" or "zh"; by default that set by
+    `labkit.view.language`, or else the page's. layout: "full", "compact" or "minimal", as for
+    `Replay`. focus: title, watch, says, start, end and outcome; see `labkit.view.director.Focus`.
+    The animation stops and states its outcome when nothing more can happen; if `outcome` is given,
+    also at the cluster's current time.
 
     Raises LabkitError for an unknown view or language, and for a time that the run has not reached.
     """
-    shown, about = chosen(views), Focus(**focus)
+    shown = chosen(views)
+    about = Focus(**focus)
     about.check(cluster.trace)
     at = focus.get("start") if at is None else at
     if at is not None and not 0 <= at <= cluster.now:
         raise LabkitError(
-            f"at={at:g}: the run has only reached {cluster.now:g} s; run the cluster longer, or choose an earlier time"
+            f"at={at:g}: the run has only reached {cluster.now:g} s; run the cluster longer, or "
+            "choose an earlier time"
         )
     loop = main_loop()
     if loop is None:
@@ -342,7 +408,16 @@ def show(
 
     opens = None if at is None else float(at)
     pace = None if speed is None else float(speed)
-    view = LiveView(cluster, loop, views=shown, speed=pace, at=opens, language=language, layout=layout, focus=about)
+    view = LiveView(
+        cluster,
+        loop,
+        views=shown,
+        speed=pace,
+        at=opens,
+        language=language,
+        layout=layout,
+        focus=about,
+    )
     display(view)
     handle = display(view.recording(at), display_id=True)
     view.keep_in(handle)

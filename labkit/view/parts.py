@@ -1,7 +1,7 @@
 """Strips the prefix of a part, for a node class that says `drawn = {"part": "raft"}`.
 
-The part's attributes, messages and timers then have the names that its own class uses, so a server with a Raft inside
-is drawn and captioned like any Raft.
+The part's attributes, messages and timers then have the names that its own class uses, so a server
+with a Raft inside is drawn and captioned like any Raft.
 """
 
 from __future__ import annotations

@@ -1,4 +1,5 @@
-"""A static picture of one moment, without JavaScript: the cluster as SVG, and the nodes' state as a table.
+"""A static picture of one moment, without JavaScript: the cluster as SVG, and the nodes' state as a
+table.
 
 The SVG is inside an <img>, because JupyterLab keeps that in an untrusted notebook.
 """
@@ -15,9 +16,12 @@ from labkit.engine.descriptions import brief
 from labkit.view.layout import positions
 from labkit.view.scene import DrawnFlight, Scene, SceneNode
 
-WIDTH, HEIGHT = 560, 350
+WIDTH = 560
+HEIGHT = 350
 CROWN = "M-13 0L-15 -11L-6.5 -5L0 -14L6.5 -5L15 -11L13 0Z"
-FIRST, MOST = 10, 60  # rows of a table of states: those in sight, and those that fold out
+# rows of a table of states: those in sight, and those that fold out
+FIRST = 10
+MOST = 60
 CROWDED = 150  # nodes, beyond which each is a dot in a grid
 
 
@@ -36,7 +40,9 @@ def poster_svg(document: dict[str, Any], moment: Scene) -> str:
     for number, group in enumerate(moment.groups or []):
         parts.append(_hull([places[id] for id in group if id in places], radius + 14, number))
     parts += _links(document, moment, places)
-    flights = [flight for flight in moment.flights if flight.source in places and flight.target in places][:120]
+    flights = [
+        flight for flight in moment.flights if flight.source in places and flight.target in places
+    ][:120]
     parts += [_flight(flight, places, radius) for flight in flights]
     parts += [_node(node, places[node.id], radius, len(places) > CROWDED) for node in moment.nodes]
     return "".join([*parts, "</svg>"])
@@ -58,7 +64,9 @@ def state_table(moment: Scene) -> str:
             cells.append(f"<td{kind}>{escape('—' if value is None else brief(value, 24))}</td>")
         rows.append(f"<tr>{''.join(cells)}</tr>")
     if len(moment.nodes) > MOST:
-        rows.append(f'<tr><td colspan="{2 + len(names)}">and {len(moment.nodes) - MOST} more nodes</td></tr>')
+        rows.append(
+            f'<tr><td colspan="{2 + len(names)}">and {len(moment.nodes) - MOST} more nodes</td></tr>'
+        )
     first = len(rows) if len(rows) <= FIRST + 4 else FIRST
     shown, more = (
         f"<table><thead><tr>{head}</tr></thead><tbody>{''.join(some)}</tbody></table>"
@@ -66,7 +74,10 @@ def state_table(moment: Scene) -> str:
     )
     if len(rows) == first:
         return shown
-    return f"{shown}<details><summary>and {len(moment.nodes) - first} more nodes</summary>{more}</details>"
+    return (
+        f"{shown}<details><summary>and {len(moment.nodes) - first} more "
+        f"nodes</summary>{more}</details>"
+    )
 
 
 def poster(document: dict[str, Any], moment: Scene, note: str = "") -> str:
@@ -87,8 +98,11 @@ def poster(document: dict[str, Any], moment: Scene, note: str = "") -> str:
 def _places(document: dict[str, Any]) -> dict[str, tuple[float, float]]:
     if len(document["nodes"]) > CROWDED:
         return _grid(document["nodes"])
-    unit = document.get("positions") or positions(document["nodes"], document.get("edges"), document["events"])
-    wide, high = WIDTH / 2 - 60, HEIGHT / 2 - 58
+    unit = document.get("positions") or positions(
+        document["nodes"], document.get("edges"), document["events"]
+    )
+    wide = WIDTH / 2 - 60
+    high = HEIGHT / 2 - 58
     wide = min(wide, high * (1.45 if len(unit) <= 8 else 2))
     centred = [(WIDTH / 2 + x * wide, HEIGHT / 2 + y * high) for x, y in unit]
     return dict(zip(document["nodes"], centred, strict=True))
@@ -96,10 +110,14 @@ def _places(document: dict[str, Any]) -> dict[str, tuple[float, float]]:
 
 def _grid(nodes: list[str]) -> dict[str, tuple[float, float]]:
     """Too many for links and names: row by row, as in a page of text."""
-    wide, high = WIDTH - 30, HEIGHT - 30
+    wide = WIDTH - 30
+    high = HEIGHT - 30
     across = math.ceil(math.sqrt(len(nodes) * wide / high))
     step = min(wide / across, high / math.ceil(len(nodes) / across))
-    return {id: (15 + step * (i % across + 0.5), 15 + step * (i // across + 0.5)) for i, id in enumerate(nodes)}
+    return {
+        id: (15 + step * (i % across + 0.5), 15 + step * (i // across + 0.5))
+        for i, id in enumerate(nodes)
+    }
 
 
 def _radius(places: list[tuple[float, float]]) -> float:
@@ -109,7 +127,9 @@ def _radius(places: list[tuple[float, float]]) -> float:
     return max(7.0, min(28.0, closest / 2.6))
 
 
-def _links(document: dict[str, Any], moment: Scene, places: dict[str, tuple[float, float]]) -> list[str]:
+def _links(
+    document: dict[str, Any], moment: Scene, places: dict[str, tuple[float, float]]
+) -> list[str]:
     ids = [node.id for node in moment.nodes]
     if len(ids) > CROWDED:
         return []
@@ -127,7 +147,9 @@ def _links(document: dict[str, Any], moment: Scene, places: dict[str, tuple[floa
 
 
 def _hull(points: list[tuple[float, float]], margin: float, number: int) -> str:
-    """Encloses a group: the shape between its nodes drawn thick, and again a little thinner in the page's colour."""
+    """Encloses a group: the shape between its nodes drawn thick, and again a little thinner in the
+    page's colour.
+    """
     if not points:
         return ""
     cx, cy = (sum(point[axis] for point in points) / len(points) for axis in (0, 1))
@@ -144,9 +166,11 @@ def _hull(points: list[tuple[float, float]], margin: float, number: int) -> str:
 def _flight(flight: DrawnFlight, places: dict[str, tuple[float, float]], radius: float) -> str:
     (x1, y1), (x2, y2) = places[flight.source], places[flight.target]
     length = math.dist((x1, y1), (x2, y2)) or 1.0
-    ux, uy = (x2 - x1) / length, (y2 - y1) / length
+    ux = (x2 - x1) / length
+    uy = (y2 - y1) / length
     reach = radius + 6 + (length - 2 * radius - 12) * flight.progress
-    x, y = x1 + ux * reach - uy * 4, y1 + uy * reach + ux * 4
+    x = x1 + ux * reach - uy * 4
+    y = y1 + uy * reach + ux * 4
     label = escape(f"{flight.name} from {flight.source} to {flight.target}")
     tail = f'<path d="M{x:.1f} {y:.1f}l{-18 * ux:.1f} {-18 * uy:.1f}" {ink(stroke="blue")} stroke-width="2"/>'
     return f'<g><title>{label}</title>{tail}<circle cx="{x:.1f}" cy="{y:.1f}" r="5.5" {ink(fill="blue")}/></g>'
@@ -155,12 +179,21 @@ def _flight(flight: DrawnFlight, places: dict[str, tuple[float, float]], radius:
 def _text(text: str, y: float, size: float, color: str, weight: int = 400) -> str:
     font = f'font-size="{size}" font-weight="{weight}"'
     # below a node it stands on the page, and on the border of its group
-    below = f'paint-order="stroke" stroke-width="4" {ink(fill=color, stroke="page")}' if y > 18 else ink(fill=color)
-    return f'<text text-anchor="middle" y="{y:.0f}" {font} {below}>{escape(text)}</text>' if text else ""
+    below = (
+        f'paint-order="stroke" stroke-width="4" {ink(fill=color, stroke="page")}'
+        if y > 18
+        else ink(fill=color)
+    )
+    return (
+        f'<text text-anchor="middle" y="{y:.0f}" {font} {below}>{escape(text)}</text>'
+        if text
+        else ""
+    )
 
 
 def _node(node: SceneNode, place: tuple[float, float], r: float, crowded: bool = False) -> str:
-    look, small = node.look, r < 19
+    look = node.look
+    small = r < 19
     ring = {
         "leader": ink(fill="blue"),
         "candidate": f'{ink(stroke="amber")} fill="none" stroke-width="3.5" stroke-dasharray="6 4"',
@@ -180,9 +213,18 @@ def _node(node: SceneNode, place: tuple[float, float], r: float, crowded: bool =
     color = {"leader": "on-blue", "down": "muted", "new": "muted"}.get(look, "text")
     term = f"term {node.term}" if node.term is not None and not small and node.up else ""
     word = node.status if (node.role or node.paused or look == "down") and not small else ""
-    shapes.append(_text(node.id if inside else "", -2 if term else 4, 10 if small else 14, color, 650))
+    shapes.append(
+        _text(node.id if inside else "", -2 if term else 4, 10 if small else 14, color, 650)
+    )
     shapes.append(_text(term, 13 if inside else 4, 10.5, color))
-    shapes.append(_text(" · ".join(filter(None, ["" if inside else brief(node.id, 18), word])), r + 17, 11, "muted"))
+    shapes.append(
+        _text(
+            " · ".join(filter(None, ["" if inside else brief(node.id, 18), word])),
+            r + 17,
+            11,
+            "muted",
+        )
+    )
     return _place(node, place, shapes)
 
 

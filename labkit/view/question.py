@@ -52,8 +52,9 @@ STYLE = " ".join(_STYLE.split()) + "".join(
 class Question:
     """An open question.
 
-    html: its text. options: the answers to choose from; none if the answer is a number. static: takes the place of the
-    buttons where there are no widgets. picture: an SVG whose nodes can be clicked.
+    html: its text. options: the answers to choose from; none if the answer is a number. static:
+    takes the place of the buttons where there are no widgets. picture: an SVG whose nodes can be
+    clicked.
     """
 
     html: str
@@ -72,32 +73,48 @@ class Question:
 
 
 class QuestionPanel(anywidget.AnyWidget):
-    """The answered questions of a cell, followed by the open one. It displays itself in the cell that creates it.
+    """The answered questions of a cell, followed by the open one.
 
-    All state is in the kernel, so the panel continues after a page reload. `on_answer` is called with a valid answer to
-    the open question, and `on_reset` when the learner wants to start again; both on `loop`, the kernel's main loop.
+    It displays itself in the cell that creates it.
+
+    All state is in the kernel, so the panel continues after a page reload. `on_answer` is called
+    with a valid answer to the open question, and `on_reset` when the learner wants to start again;
+    both on `loop`, the kernel's main loop.
     """
 
     _esm = traitlets.Unicode().tag(sync=True)
     _css = traitlets.Unicode().tag(sync=True)
     content = traitlets.Dict().tag(sync=True)
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, on_answer: Callable[[str], None], on_reset: Callable[[], None]):
-        super().__init__(_esm=assets.script("ask.js"), _css=STYLE, content={"version": 0, "cards": []})
-        self._on_answer, self._on_reset = on_answer, on_reset
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        on_answer: Callable[[str], None],
+        on_reset: Callable[[], None],
+    ):
+        super().__init__(
+            _esm=assets.script("ask.js"), _css=STYLE, content={"version": 0, "cards": []}
+        )
+        self._on_answer = on_answer
+        self._on_reset = on_reset
         self._question: Question | None = None
         self._fallback = Fallback(self, Card("", ""))
         self.on_msg(lambda _, message, buffers: loop.call_soon_threadsafe(self._receive, message))
 
-    def show(self, cards: Sequence[Card], question: Question | None = None, *, reset: str = "") -> None:
-        """Show `cards`, then the open `question` if there is one, then a button labelled `reset` if that is given."""
+    def show(
+        self, cards: Sequence[Card], question: Question | None = None, *, reset: str = ""
+    ) -> None:
+        """Show `cards`, then the open `question` if there is one, then a button labelled `reset` if
+        that is given.
+        """
         self._question = question
         static = [*cards] if question is None else [*cards, _static(question)]
         saved = Card("".join(card.html for card in static), "\n".join(card.text for card in static))
         self.content = {
             "version": self.content["version"] + 1,
             "cards": [card.html for card in cards],
-            "question": question and {"html": question.html, "options": question.options, "picture": question.picture},
+            "question": question
+            and {"html": question.html, "options": question.options, "picture": question.picture},
             "reset": reset,
             "fallback": self._fallback.update(saved),
         }
@@ -107,7 +124,9 @@ class QuestionPanel(anywidget.AnyWidget):
             return  # a repeated click, or one on an earlier question
         if message.get("reset"):
             self._on_reset()
-        elif self._question is not None and self._question.accepts(answer := str(message.get("answer"))):
+        elif self._question is not None and self._question.accepts(
+            answer := str(message.get("answer"))
+        ):
             self._on_answer(answer)
 
 

@@ -1,4 +1,6 @@
-"""A recorded run that plays without kernel or network: in a saved notebook, an exported page, a feedback file."""
+"""A recorded run that plays without kernel or network: in a saved notebook, an exported page, a
+feedback file.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +24,8 @@ from labkit.view.poster import poster, poster_svg
 from labkit.view.scene import Scene, moment
 from labkit.view.views import COMPACT, chosen, chosen_layout, height
 
-# A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last digit of the height
-# tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
+# A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
+# digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
 FRAME_STYLE = """
 .labkit-replay{position:relative;container-type:inline-size;min-height:120px}
 .labkit-replay[hidden]{display:none}
@@ -45,17 +47,21 @@ body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--t
 
 
 class Replay:
-    """The animation of a recorded run. It is shown as the last expression of a cell; `save` writes a standalone page.
+    """The animation of a recorded run.
 
-    trace: a `Trace`, a cluster, or the result of `trace.document()`. marks: the events to highlight; by default
-    `trace.marks`. at: where it opens: an event number (int) or virtual seconds (float); by default the first violation,
-    or else the start. speed: a constant rate, in virtual seconds per real second. By default, playback slows down where
-    something happens. views: the names of the views to open, in order, such as `["cluster", "logs"]`; by default those
-    that a document names under "views", or else "cluster". evidence: a checker's verdict on this trace's history, from
-    which the view "history" shows the linearization points or the operation that cannot be linearized. language: "en"
-    or "zh"; by default that set by `labkit.view.language`, or else the page's. layout: "full", "compact" (a small
-    picture of the cluster alone) or "minimal" (no controls but Play). focus: title, watch, says, start, end and
-    outcome; see `labkit.view.director.Focus`.
+    It is shown as the last expression of a cell; `save` writes a standalone page.
+
+    trace: a `Trace`, a cluster, or the result of `trace.document()`. marks: the events to
+    highlight; by default `trace.marks`. at: where it opens: an event number (int) or virtual
+    seconds (float); by default the first violation, or else the start. speed: a constant rate, in
+    virtual seconds per real second. By default, playback slows down where something happens. views:
+    the names of the views to open, in order, such as `["cluster", "logs"]`; by default those that a
+    document names under "views", or else "cluster". evidence: a checker's verdict on this trace's
+    history, from which the view "history" shows the linearization points or the operation that
+    cannot be linearized. language: "en" or "zh"; by default that set by `labkit.view.language`, or
+    else the page's. layout: "full", "compact" (a small picture of the cluster alone) or "minimal"
+    (no controls but Play). focus: title, watch, says, start, end and outcome; see
+    `labkit.view.director.Focus`.
 
     Raises LabkitError for an unknown view or language, or a verdict on another run.
     """
@@ -75,7 +81,9 @@ class Replay:
     ):
         self.layout = chosen_layout(layout)
         self.language = chosen_language(language)
-        document = dict(trace if isinstance(trace, dict) else getattr(trace, "trace", trace).document())
+        document = dict(
+            trace if isinstance(trace, dict) else getattr(trace, "trace", trace).document()
+        )
         own = document.pop("views", None)
         self.views = chosen(own if views is None and layout == "full" else views)
         self._focus = Focus(**focus)
@@ -86,13 +94,18 @@ class Replay:
             document["title"] = self._focus.title or document["title"]
         if evidence is not None:
             document["evidence"] = verdict_evidence(evidence, document)
-            document["marks"] = [*(document.get("marks") or []), *violation(document["evidence"], document)]
+            document["marks"] = [
+                *(document.get("marks") or []),
+                *violation(document["evidence"], document),
+            ]
         if marks is not None:
             document["marks"] = list(marks)
         self.document = document
         self.speed = speed
         marks = document.get("marks") or []
-        self.at: int | float = at if at is not None else marks[0]["seq"] if marks else float(self._focus.start)
+        self.at: int | float = (
+            at if at is not None else marks[0]["seq"] if marks else float(self._focus.start)
+        )
         self.live: str | None = None
 
     @property
@@ -107,7 +120,9 @@ class Replay:
         return poster_svg(self.document, self.moment)
 
     def fragment(self) -> str:
-        """HTML to embed in a page: the player in an iframe, over a still picture for pages without scripts."""
+        """HTML to embed in a page: the player in an iframe, over a still picture for pages without
+        scripts.
+        """
         live = f' data-live="{self.live}"' if self.live else ""
         note = "<p>This is a still image of a recording. It plays here if scripts are allowed.</p>"
         if phrases := self._focus.outcome_of(None):
@@ -122,7 +137,10 @@ class Replay:
         )
 
     def html(self, *, still: bool = True) -> str:
-        """The replay as a standalone HTML page. With `still=False` it is for an iframe: no heading, no still image."""
+        """The replay as a standalone HTML page.
+
+        With `still=False` it is for an iframe: no heading, no still image.
+        """
         return self._page(still=still)
 
     def save(self, path: str | Path) -> Path:
@@ -135,13 +153,19 @@ class Replay:
         return {"text/html": self.fragment(), "text/plain": repr(self)}
 
     def __repr__(self) -> str:
-        return f"Replay of {self._name()}: {len(self.document['events']['time'])} events. {self.moment.sentence()}."
+        return (
+            f"Replay of {self._name()}: {len(self.document['events']['time'])} events. "
+            f"{self.moment.sentence()}."
+        )
 
     def _height(self) -> int:
         """Pixels that the player needs."""
         if self.layout != "full":
             return COMPACT[self.layout]
-        longest = max((len(str(mark.get("label", ""))) for mark in self.document.get("marks") or []), default=-1)
+        longest = max(
+            (len(str(mark.get("label", ""))) for mark in self.document.get("marks") or []),
+            default=-1,
+        )
         banner = 0 if longest < 0 else 40 + 20 * (longest // 80)  # its text may take several lines
         runs = min(150, 14 + 25 * len(self.document["runs"])) if "runs" in self.document else 0
         return -(-(height(self.views, self.document) + banner + runs) // 10) * 10
@@ -167,13 +191,21 @@ class Replay:
 
     def _packed(self) -> str:
         document = self.document
-        at = {"seq": self.at, "time": 0} if isinstance(self.at, int) else {"seq": None, "time": self.at}
+        at = (
+            {"seq": self.at, "time": 0}
+            if isinstance(self.at, int)
+            else {"seq": None, "time": self.at}
+        )
         if "runs" in document:
-            runs = [run | {"events": _rounded(run["events"])} if "events" in run else run for run in document["runs"]]
+            runs = [
+                run | {"events": _rounded(run["events"])} if "events" in run else run
+                for run in document["runs"]
+            ]
             document = document | {"runs": runs}
         if self._focus == Focus():  # the functions of a focus compare times with those of the trace
             document = document | {"events": _rounded(document["events"])}
-        told = document.get("story") or story(document, self._focus)  # of the times that the player has
+        # of the times that the player has
+        told = document.get("story") or story(document, self._focus)
         whole = document | {
             "story": told,
             "now": max(document["now"], (told.get("outcome") or {"from": 0.0})["from"]),

@@ -32,8 +32,11 @@ SHOWN = 40  # lines of a table
 
 
 def recent(trace: Trace, time: float | None = None) -> dict[str, Any]:
-    """A trace document that ends at `time` (by default at the end). In a long run, all but the last `RECENT` events are
-    replaced by a few that recreate the state before them."""
+    """A trace document that ends at `time` (by default at the end).
+
+    In a long run, all but the last `RECENT` events are replaced by a few that recreate the state
+    before them.
+    """
     event = None if time is None else trace.at(time).event
     stop = len(trace) if time is None else 0 if event is None else event.seq + 1
     head = trace.header() | {"now": trace.now if time is None else time}
@@ -42,7 +45,8 @@ def recent(trace: Trace, time: float | None = None) -> dict[str, Any]:
     head.pop("marks", None)  # they count all events
     start = stop - RECENT
     columns = trace.columns(start, stop)
-    before, since = trace.after(start - 1), columns["time"][0]
+    before = trace.after(start - 1)
+    since = columns["time"][0]
     rows: list[tuple[Any, ...]] = []
     rows += [(since, "add", id, None, None, None, []) for id in trace.joined if id in before.added]
     for id in trace.members(before):
@@ -59,7 +63,11 @@ def recent(trace: Trace, time: float | None = None) -> dict[str, Any]:
             groups.setdefault(side, []).append(id)
         rows.append((since, "partition", None, None, None, None, list(groups.values())))
     made = zip(*rows, strict=True)
-    return head | {"events": {name: [*first, *columns[name]] for name, first in zip(columns, made, strict=True)}}
+    return head | {
+        "events": {
+            name: [*first, *columns[name]] for name, first in zip(columns, made, strict=True)
+        }
+    }
 
 
 def _table_text(still: Still) -> str:
@@ -72,7 +80,10 @@ def _table_text(still: Still) -> str:
     for node in still.nodes[:SHOWN]:
         rows.append([node.id, node.status, *(_value(node.attributes.get(name)) for name in names)])
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    lines = ["  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows]
+    lines = [
+        "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
+        for row in rows
+    ]
     if len(still.nodes) > SHOWN:
         lines.append(f"… and {len(still.nodes) - SHOWN} more nodes")
     return "\n".join(lines)
@@ -112,7 +123,9 @@ def trace_text(trace: Trace, at: float | None = None) -> str:
     """What a trace holds, and the state of every node at its end or at a virtual time."""
     still = moment(recent(trace, at))
     marks = [f"  marked at {mark['time']:.3f} s: {mark['label']}" for mark in trace.marks]
-    return "\n".join([repr(trace), f"  {tally(trace)}", *marks, f"{still.sentence()}", _table_text(still)])
+    return "\n".join(
+        [repr(trace), f"  {tally(trace)}", *marks, f"{still.sentence()}", _table_text(still)]
+    )
 
 
 @text.register
@@ -123,13 +136,22 @@ def _(event: Event) -> str:
 @text.register
 def _(moment: ClusterState) -> str:
     when = "before all events" if moment.event is None else f"after {text(moment.event)}"
-    return "\n".join([f"the cluster {when}", *_troubles(moment), _table_text(_still(moment.state, moment.paused))])
+    return "\n".join(
+        [
+            f"the cluster {when}",
+            *_troubles(moment),
+            _table_text(_still(moment.state, moment.paused)),
+        ]
+    )
 
 
 def _troubles(moment: ClusterState) -> Iterable[str]:
     if moment.sides:
         numbers = sorted(set(moment.sides.values()))
-        yield f"partition: {sides([id for id, side in moment.sides.items() if side == number] for number in numbers)}"
+        yield (
+            "partition: "
+            f"{sides([id for id, side in moment.sides.items() if side == number] for number in numbers)}"
+        )
     if moment.paused:
         yield f"paused: {id_list(sorted(moment.paused))}"
 
@@ -160,7 +182,9 @@ def _now(cluster: Cluster) -> tuple[dict[str, Any], Still]:
     if len(cluster.trace) or not cluster.now:
         document = recent(cluster.trace)
         return document, moment(document)
-    bare = Trace(title=cluster.title, seed=cluster.seed, nodes=cluster.ids, edges=cluster.trace.edges)
+    bare = Trace(
+        title=cluster.title, seed=cluster.seed, nodes=cluster.ids, edges=cluster.trace.edges
+    )
     bare.now = cluster.now
     for id in cluster.ids:
         bare.record((cluster.now, "start", id, None, 1, None, None))
@@ -172,7 +196,11 @@ def _now(cluster: Cluster) -> tuple[dict[str, Any], Still]:
 
 
 def _public(node: Node) -> dict[str, Any]:
-    return {name: value for name, value in vars(node).items() if not name.startswith("_") and name != "send"}
+    return {
+        name: value
+        for name, value in vars(node).items()
+        if not name.startswith("_") and name != "send"
+    }
 
 
 @html.register
@@ -183,7 +211,12 @@ def _(nodes: Nodes) -> str:
 
 @html.register
 def _(node: Node) -> str:
-    parts = [_rows(["attribute", "value"], [(name, _value(value, 90)) for name, value in _public(node).items()])]
+    parts = [
+        _rows(
+            ["attribute", "value"],
+            [(name, _value(value, 90)) for name, value in _public(node).items()],
+        )
+    ]
     try:
         stored = [(str(key), _value(value, 90)) for key, value in node.disk.items()]
     except Exception:  # a broken disk, or a node that is no longer running
@@ -191,7 +224,9 @@ def _(node: Node) -> str:
     if stored:
         parts.append(f'<div class="more">On its disk:</div>{_rows(["key", "value"], stored)}')
     peers = f"{len(node.peers)} peers" if len(node.peers) > 8 else f"peers {', '.join(node.peers)}"
-    return _card(f"{type(node).__name__} {node.id}", f'<div class="more">{escape(peers)}</div>', *parts)
+    return _card(
+        f"{type(node).__name__} {node.id}", f'<div class="more">{escape(peers)}</div>', *parts
+    )
 
 
 @html.register
@@ -205,20 +240,29 @@ def _(trace: Trace) -> str:
         f'<div class="more">{escape(tally(trace))}</div>',
         strips(trace),
         _rows(["marked", ""], marks) if marks else "",
-        f"<details><summary>At the end: {escape(still.sentence())}</summary>{state_table(still)}</details>",
+        "<details><summary>At the end: "
+        f"{escape(still.sentence())}</summary>{state_table(still)}</details>",
     )
 
 
 @html.register
 def _(event: Event) -> str:
-    told = [(name, _value(value, 120)) for name, value in event._asdict().items() if value is not None]
+    told = [
+        (name, _value(value, 120)) for name, value in event._asdict().items() if value is not None
+    ]
     return _card(f"At {event.time:.3f} s: {describe(event)}", _rows(["", ""], told))
 
 
 @html.register
 def _(moment: ClusterState) -> str:
-    when = "Before all events" if moment.event is None else f"After event {moment.event.seq}: {describe(moment.event)}"
-    troubles = "".join(f'<div class="more">{escape(trouble)}</div>' for trouble in _troubles(moment))
+    when = (
+        "Before all events"
+        if moment.event is None
+        else f"After event {moment.event.seq}: {describe(moment.event)}"
+    )
+    troubles = "".join(
+        f'<div class="more">{escape(trouble)}</div>' for trouble in _troubles(moment)
+    )
     return _card(when, troubles, state_table(_still(moment.state, moment.paused)))
 
 
@@ -246,7 +290,9 @@ def _faults(faults: list[Fault]) -> str:
         rows.append((_when(fault), fault.action, where, how))
     used = [column for column in range(4) if any(row[column] for row in rows)]
     head = ["when", "fault", "where", "how"]
-    return _rows([head[column] for column in used], [tuple(row[column] for column in used) for row in rows])
+    return _rows(
+        [head[column] for column in used], [tuple(row[column] for column in used) for row in rows]
+    )
 
 
 def _when(fault: Fault) -> str:
@@ -266,7 +312,11 @@ def _rows(head: list[str], rows: Sequence[tuple[str, ...]]) -> str:
     for first, *others in rows[:SHOWN]:
         cells = "".join(f"<td>{escape(cell)}</td>" for cell in others)
         body += f'<tr><th scope="row" class="when">{escape(first)}</th>{cells}</tr>'
-    more = f'<tr><td colspan="{len(head)}">and {len(rows) - SHOWN} more</td></tr>' if len(rows) > SHOWN else ""
+    more = (
+        f'<tr><td colspan="{len(head)}">and {len(rows) - SHOWN} more</td></tr>'
+        if len(rows) > SHOWN
+        else ""
+    )
     top = f"<thead><tr>{top}</tr></thead>" if any(head) else ""
     return f"<table>{top}<tbody>{body}{more}</tbody></table>"
 

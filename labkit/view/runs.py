@@ -12,7 +12,9 @@ from labkit.errors import LabkitError
 
 @dataclass
 class Branch:
-    """One run. A fork shares its first `count` events with its parent, up to `time`, when `what` was done."""
+    """One run. A fork shares its first `count` events with its parent, up to `time`, when `what`
+    was done.
+    """
 
     cluster: Any
     parent: int | None = None
@@ -21,11 +23,20 @@ class Branch:
     what: str = ""
 
     def described(self, number: int) -> dict[str, Any]:
-        return {"run": number, "parent": self.parent, "at": self.time, "count": self.count, "what": self.what}
+        return {
+            "run": number,
+            "parent": self.parent,
+            "at": self.time,
+            "count": self.count,
+            "what": self.what,
+        }
 
 
 class Branches(list[Branch]):
-    """All runs of a view, in the order in which they were begun. The first is the cluster that is shown."""
+    """All runs of a view, in the order in which they were begun.
+
+    The first is the cluster that is shown.
+    """
 
     def __init__(self, cluster: Any):
         super().__init__([Branch(cluster)])
@@ -34,10 +45,11 @@ class Branches(list[Branch]):
         return [run.described(number) for number, run in enumerate(self)]
 
     def recorded(self, shown: int, most: int) -> dict[str, Any]:
-        """All runs, for the recording of the one that is shown; nothing if they have more than `most` events together.
+        """All runs, for the recording of the one that is shown; nothing if they have more than
+        `most` events together.
 
-        Each other run is given by what it has more than its base, a run nearer to the one shown: `from` is the number
-        of events that the two share. So nothing is kept twice.
+        Each other run is given by what it has more than its base, a run nearer to the one shown:
+        `from` is the number of events that the two share. So nothing is kept twice.
         """
         if len(self) < 2:
             return {}
@@ -49,7 +61,8 @@ class Branches(list[Branch]):
                 (number, base)
                 for number in range(len(self))
                 for base in near
-                if number not in near and (self[number].parent == base or self[base].parent == number)
+                if number not in near
+                and (self[number].parent == base or self[base].parent == number)
             )
             same = self[number].count if self[number].parent == base else self[base].count
             near[number] = (base, same)
@@ -61,7 +74,12 @@ class Branches(list[Branch]):
             runs[number]["now"] = cluster.now
             if number != shown:
                 columns = cluster.trace.columns(same)
-                runs[number] |= {"base": base, "from": same, "events": columns, "marks": cluster.trace.marks}
+                runs[number] |= {
+                    "base": base,
+                    "from": same,
+                    "events": columns,
+                    "marks": cluster.trace.marks,
+                }
         return {"runs": runs, "shown": shown}
 
     def strike(self, number: int, action: str, args: list[Any], options: dict[str, Any]) -> None:
@@ -74,7 +92,15 @@ class Branches(list[Branch]):
         if action == "deliver":
             cluster.advance(cluster.now)
 
-    def fork(self, number: int, time: float, count: int, action: str, args: list[Any], options: dict[str, Any]) -> int:
+    def fork(
+        self,
+        number: int,
+        time: float,
+        count: int,
+        action: str,
+        args: list[Any],
+        options: dict[str, Any],
+    ) -> int:
         """From a moment of a run, do something else. Returns the number of the new run."""
         parent = self[number].cluster
         _known(action)
@@ -105,7 +131,9 @@ def _known(action: str) -> None:
 
 def _settings(action: str, options: dict[str, Any]) -> dict[str, Any]:
     """Latencies come as lists of two."""
-    return {name: tuple(value) if isinstance(value, list) else value for name, value in options.items()}
+    return {
+        name: tuple(value) if isinstance(value, list) else value for name, value in options.items()
+    }
 
 
 def _message(cluster: Any, args: list[Any]) -> tuple[str, str, str, int]:
@@ -122,5 +150,9 @@ def words(fault: Fault) -> str:
         return "split " + " | ".join(" ".join(group) for group in fault.args)
     if fault.action in MESSAGE_ACTIONS:
         sender, receiver, kind = (*fault.args, None)[:3]
-        return f"{fault.action} {kind or 'message'} {sender} → {receiver}" + (f", {options}" if options else "")
-    return " ".join([fault.action, *map(str, filter(None, fault.args))]) + (f": {options}" if options else "")
+        return f"{fault.action} {kind or 'message'} {sender} → {receiver}" + (
+            f", {options}" if options else ""
+        )
+    return " ".join([fault.action, *map(str, filter(None, fault.args))]) + (
+        f": {options}" if options else ""
+    )

@@ -1,4 +1,6 @@
-"""The state of a recorded run at one moment, computed from its document as the frontend's scene.js does."""
+"""The state of a recorded run at one moment, computed from its document as the frontend's scene.js
+does.
+"""
 
 from __future__ import annotations
 
@@ -90,7 +92,9 @@ class Scene:
         """The moment in words."""
         parts = [f"{len(self.nodes)} node{'s' * (len(self.nodes) != 1)} at {self.time:.3f} s"]
         for node in self.leaders:
-            parts.append(f"{node.id} leads" if node.term is None else f"{node.id} leads term {node.term}")
+            parts.append(
+                f"{node.id} leads" if node.term is None else f"{node.id} leads term {node.term}"
+            )
         down = [node.id for node in self.nodes if node.look == "down"]
         if down:
             parts.append(f"{id_list(down)} crashed")
@@ -100,19 +104,27 @@ class Scene:
         if self.groups:
             parts.append(f"the network is partitioned: {sides(self.groups)}")
         if self.flights:
-            parts.append(f"{len(self.flights)} message{'s' if len(self.flights) != 1 else ''} in flight")
+            parts.append(
+                f"{len(self.flights)} message{'s' if len(self.flights) != 1 else ''} in flight"
+            )
         if self.mark:
-            parts.append(f"{'violated here: ' if self.mark['kind'] == 'violation' else ''}{self.mark['label']}")
+            parts.append(
+                f"{'violated here: ' if self.mark['kind'] == 'violation' else ''}{self.mark['label']}"
+            )
         return "; ".join(parts)
 
 
 def message_name(data: Any) -> str:
     """The type of a message from its JSON form."""
-    return str(data.get("$") or data.get("type") or "message") if isinstance(data, dict) else "message"
+    return (
+        str(data.get("$") or data.get("type") or "message") if isinstance(data, dict) else "message"
+    )
 
 
 def step_bounds(document: dict[str, Any], seq: int) -> tuple[int, int]:
-    """The events [start, stop) of the step that holds `seq`: one cause, and what followed at the same instant."""
+    """The events [start, stop) of the step that holds `seq`: one cause, and what followed at the
+    same instant.
+    """
     events = document["events"]
     length = len(events["time"])
     start = seq
@@ -125,7 +137,8 @@ def step_bounds(document: dict[str, Any], seq: int) -> tuple[int, int]:
 
 
 def _begins_step(events: dict[str, list[Any]], seq: int) -> bool:
-    time, kind = events["time"], events["kind"]
+    time = events["time"]
+    kind = events["kind"]
     if seq == 0 or time[seq] != time[seq - 1]:
         return True
     if kind[seq] == "crash":
@@ -134,21 +147,28 @@ def _begins_step(events: dict[str, list[Any]], seq: int) -> bool:
         for earlier in range(seq - 1, -1, -1):
             if time[earlier] != time[seq]:
                 return True
-            if kind[earlier] in ("send", "duplicate") and events["id"][earlier] == events["id"][seq]:
+            if (
+                kind[earlier] in ("send", "duplicate")
+                and events["id"][earlier] == events["id"][seq]
+            ):
                 return False
         return True
     return kind[seq] in CAUSES
 
 
 def moment(document: dict[str, Any], *, seq: int | None = None, time: float | None = None) -> Scene:
-    """The run at the end of the step that holds event `seq`, or at `time`; at its end if neither is given."""
+    """The run at the end of the step that holds event `seq`, or at `time`; at its end if neither is
+    given.
+    """
     events = document["events"]
     times = events["time"]
     if seq is not None and times:
         start, count = step_bounds(document, min(seq, len(times) - 1))
         time = times[start]
     else:
-        time = max(document.get("now") or 0.0, times[-1] if times else 0.0) if time is None else time
+        time = (
+            max(document.get("now") or 0.0, times[-1] if times else 0.0) if time is None else time
+        )
         count = bisect_right(times, time)
         start = step_bounds(document, count - 1)[0] if count else 0
     nodes, open_sends, groups = _replay(document, start, count)
@@ -159,11 +179,15 @@ def moment(document: dict[str, Any], *, seq: int | None = None, time: float | No
             ends.setdefault(number, i)
     flights = [_flight(events, send, ends.get(events["id"][send]), time) for send in open_sends]
     for flight in flights:
-        flight.name = inner(flight.name, document.get("drawn", {}).get(flight.source, {}).get("part"))
+        flight.name = inner(
+            flight.name, document.get("drawn", {}).get(flight.source, {}).get("part")
+        )
     if groups:
         rest = [id for id in nodes if not any(id in group for group in groups)]
         groups = [*groups, rest] if rest else groups
-    mark = next((mark for mark in document.get("marks") or [] if start <= mark["seq"] < count), None)
+    mark = next(
+        (mark for mark in document.get("marks") or [] if start <= mark["seq"] < count), None
+    )
     return Scene(time, count, list(nodes.values()), flights, groups, mark)
 
 
@@ -173,7 +197,9 @@ def _replay(
     events = document["events"]
     drawn = document.get("drawn", {})
     joined = document.get("joined", ())
-    nodes = {id: SceneNode(id, drawn=drawn.get(id, {})) for id in document["nodes"] if id not in joined}
+    nodes = {
+        id: SceneNode(id, drawn=drawn.get(id, {})) for id in document["nodes"] if id not in joined
+    }
     flying: dict[Any, int] = {}
     groups: list[list[str]] | None = None
     rows = zip(events["kind"][:count], events["node"], events["id"], events["data"], strict=False)
@@ -194,7 +220,9 @@ def _replay(
         elif node is None:
             continue
         elif kind == "start":
-            nodes[id] = SceneNode(id, up=True, paused=node.paused, boot=number or node.boot + 1, drawn=node.drawn)
+            nodes[id] = SceneNode(
+                id, up=True, paused=node.paused, boot=number or node.boot + 1, drawn=node.drawn
+            )
         elif kind in ("pause", "resume"):
             node.paused = kind == "pause"
         elif kind == "state":
@@ -205,11 +233,16 @@ def _replay(
         elif kind == "error":
             node.error = data["error"]
         elif kind == "crash":
-            node.up, node.paused, node.attributes, node.changed = False, False, {}, set()
+            node.up = False
+            node.paused = False
+            node.attributes = {}
+            node.changed = set()
     return nodes, list(flying.values()), groups
 
 
-def _flight(events: dict[str, list[Any]], send: int, arrival: int | None, time: float) -> DrawnFlight:
+def _flight(
+    events: dict[str, list[Any]], send: int, arrival: int | None, time: float
+) -> DrawnFlight:
     sent = events["time"][send]
     end = events["time"][arrival] if arrival is not None else events["due"][send]
     progress = (time - sent) / (end - sent) if end and end > sent else 1.0

@@ -1,5 +1,8 @@
-"""A whole run in one small picture: a row for each node that shows its activity and downtime, with the faults above.
-The number of shapes does not grow with the number of messages."""
+"""A whole run in one small picture: a row for each node that shows its activity and downtime, with
+the faults above.
+
+The number of shapes does not grow with the number of messages.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +15,13 @@ from labkit.engine.descriptions import brief
 from labkit.engine.trace import WIDTH as COLUMNS
 from labkit.engine.trace import Trace
 
-WIDTH, ROW, RIGHT, TOP = 620, 18, 16, 26
-LETTER, NAME = 6.3, 20  # pixels of a letter, letters of a name at most
+WIDTH = 620
+ROW = 18
+RIGHT = 16
+TOP = 26
+# pixels of a letter, letters of a name at most
+LETTER = 6.3
+NAME = 20
 BINS = 110
 ROWS = 24  # nodes that have a row of their own
 SIGNS = {
@@ -38,7 +46,11 @@ def tally(trace: Trace) -> str:
     counts: Counter[str] = Counter()
     for _, values in trace.raw():
         counts.update(values[1::COLUMNS])
-    said = [f"{counts[kind]:,} {words[counts[kind] != 1]}" for kind, words in WORDS.items() if counts[kind]]
+    said = [
+        f"{counts[kind]:,} {words[counts[kind] != 1]}"
+        for kind, words in WORDS.items()
+        if counts[kind]
+    ]
     return ", ".join(said) or ("no messages" if counts else "no events yet")
 
 
@@ -52,7 +64,11 @@ def strips(trace: Trace) -> str:
     changes: list[tuple[float, str, str | None, int]] = []
     for _, values in trace.raw():
         for time, kind, node, number in zip(
-            values[::COLUMNS], values[1::COLUMNS], values[2::COLUMNS], values[4::COLUMNS], strict=True
+            values[::COLUMNS],
+            values[1::COLUMNS],
+            values[2::COLUMNS],
+            values[4::COLUMNS],
+            strict=True,
         ):
             if kind in SIGNS:
                 changes.append((time, kind, node, number or 0))
@@ -74,10 +90,14 @@ def strips(trace: Trace) -> str:
         where = f'x="{left - 8:.0f}" y="{y + 12}" text-anchor="end"'
         parts.append(f"<text {where} {ink(fill='text')}>{escape(brief(id, NAME))}</text>")
         for start, end in _up(id, changes, trace.now):
-            x, wide = left + start * scale * across, max(1.0, (end - start) * scale * across)
-            parts.append(f'<rect x="{x:.1f}" y="{y + 2}" width="{wide:.1f}" height="{ROW - 5}" {ink(fill="soft")}/>')
+            x = left + start * scale * across
+            wide = max(1.0, (end - start) * scale * across)
+            parts.append(
+                f'<rect x="{x:.1f}" y="{y + 2}" width="{wide:.1f}" height="{ROW - 5}" {ink(fill="soft")}/>'
+            )
     for (row, place), count in sorted(busy.items()):
-        x, strength = left + place * across, 0.25 + 0.75 * (count / most) ** 0.5
+        x = left + place * across
+        strength = 0.25 + 0.75 * (count / most) ** 0.5
         parts.append(
             f'<rect x="{x:.1f}" y="{TOP + ROW * row + 2}" width="{across - 0.8:.1f}" height="{ROW - 5}" '
             f'opacity="{strength:.2f}" {ink(fill="blue")}/>'
@@ -89,10 +109,14 @@ def strips(trace: Trace) -> str:
     parts.append(f"<text {right} {ink(fill='muted')}>{trace.now:g} s</text></svg>")
     data = base64.b64encode("".join(parts).encode()).decode()
     more = f" ({ROWS} of {len(trace.nodes)} nodes)" if len(trace.nodes) > ROWS else ""
-    return f'<img alt="{escape(words + more)}" width="{WIDTH}" src="data:image/svg+xml;base64,{data}">'
+    return (
+        f'<img alt="{escape(words + more)}" width="{WIDTH}" src="data:image/svg+xml;base64,{data}">'
+    )
 
 
-def _up(id: str, changes: list[tuple[float, str, str | None, int]], end: float) -> list[tuple[float, float]]:
+def _up(
+    id: str, changes: list[tuple[float, str, str | None, int]], end: float
+) -> list[tuple[float, float]]:
     """When a node was running."""
     spans: list[tuple[float, float]] = []
     since: float | None = None
@@ -106,10 +130,16 @@ def _up(id: str, changes: list[tuple[float, str, str | None, int]], end: float) 
 
 
 def _signs(
-    changes: list[tuple[float, str, str | None, int]], rows: dict[str, int], left: float, scale: float
+    changes: list[tuple[float, str, str | None, int]],
+    rows: dict[str, int],
+    left: float,
+    scale: float,
 ) -> list[str]:
-    """Faults, where there is room for their signs: those of a node in its row, those of the network above all."""
-    parts, taken = [], {-1: -99.0}
+    """Faults, where there is room for their signs: those of a node in its row, those of the network
+    above all.
+    """
+    parts = []
+    taken = {-1: -99.0}
     for time, kind, node, number in changes:
         row = -1 if node is None else rows.get(node)
         if row is None or (kind == "start" and number < 2):
@@ -120,7 +150,10 @@ def _signs(
         taken[row] = x
         place = f'x="{x:.1f}" y="{TOP + ROW * row + 12}" text-anchor="middle" font-weight="700"'
         halo = f'paint-order="stroke" stroke-width="3" {ink(fill="fault", stroke="page")}'
-        parts.append(f"<text {place} {halo}><title>{time:.3f} s: {kind} {node or ''}</title>{SIGNS[kind]}</text>")
+        parts.append(
+            f"<text {place} {halo}><title>{time:.3f} s: {kind} "
+            f"{node or ''}</title>{SIGNS[kind]}</text>"
+        )
     return parts
 
 

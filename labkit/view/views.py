@@ -1,4 +1,6 @@
-"""The views by name: which there are, which are shown when nothing is asked for, and how much room each takes."""
+"""The views by name: which there are, which are shown when nothing is asked for, and how much room
+each takes.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,9 @@ COMPACT = {"compact": 400, "minimal": 320}  # pixels of a whole page with one of
 def chosen_layout(layout: str) -> str:
     """The name of a layout. Raises LabkitError if there is no such layout."""
     if layout not in ("full", *COMPACT):
-        raise LabkitError(f"there is no layout {layout!r}; the layouts are full, {', '.join(COMPACT)}")
+        raise LabkitError(
+            f"there is no layout {layout!r}; the layouts are full, {', '.join(COMPACT)}"
+        )
     return layout
 
 
@@ -50,7 +54,9 @@ def chosen(asked: Iterable[str] | None) -> list[str]:
         if name not in names():
             near = difflib.get_close_matches(str(name), names(), n=1)
             guess = f" Did you mean {near[0]!r}?" if near else ""
-            raise LabkitError(f"there is no view {name!r}.{guess} The views are {', '.join(names())}")
+            raise LabkitError(
+                f"there is no view {name!r}.{guess} The views are {', '.join(names())}"
+            )
         if name in views[:place]:
             raise LabkitError(f"the view {name!r} is requested twice; each view is shown once")
     return views
@@ -67,10 +73,16 @@ def _room(name: str) -> dict[str, int]:
 def height(views: list[str], document: dict[str, Any]) -> int:
     """The pixels that a page with these views needs for this run, about."""
     events = document["events"]
-    clients = {node for kind, node in zip(events["kind"], events["node"], strict=True) if kind == "invoke"}
+    clients = {
+        node for kind, node in zip(events["kind"], events["node"], strict=True) if kind == "invoke"
+    }
     rooms = []
     for room in map(_room, views):
-        wanted = room["base"] + room.get("node", 0) * len(document["nodes"]) + room.get("client", 0) * len(clients)
+        wanted = (
+            room["base"]
+            + room.get("node", 0) * len(document["nodes"])
+            + room.get("client", 0) * len(clients)
+        )
         rooms.append(min(wanted, room.get("most", wanted)))
     if "cluster" not in views:
         rooms.append(CAPTION)

@@ -6,23 +6,31 @@ from typing import Any
 
 from labkit.engine.trace import COLUMNS, Trace
 
-OF_NODES = ("pause", "resume", "slow", "clock", "faulty", "error", "crash")  # the last of each says how a node is
+# the last of each says how a node is
+OF_NODES = ("pause", "resume", "slow", "clock", "faulty", "error", "crash")
 MERGED = ("state", "disk")
 
 
 def last(trace: Trace, events: int) -> dict[str, Any]:
-    """The document of a run, cut to its last events if there are more: before them come only those that still matter
-    then (the last start of each node, its state, what is in flight, the partition). `left_out` says what is missing.
+    """The document of a run, cut to its last events if there are more: before them come only those
+    that still matter then (the last start of each node, its state, what is in flight, the
+    partition).
+
+    `left_out` says what is missing.
     """
     start = len(trace) - events
     if start <= 0:
         return trace.document()
     kept = _still_matters(trace, start)
     columns = trace.columns(start)
-    rows = {name: [row[place] for row in kept] + columns[name] for place, name in enumerate(COLUMNS)}
+    rows = {
+        name: [row[place] for row in kept] + columns[name] for place, name in enumerate(COLUMNS)
+    }
     shift = start - len(kept)
     document = trace.header() | {"events": rows}
-    document["marks"] = [mark | {"seq": mark["seq"] - shift} for mark in trace.marks if mark["seq"] >= start]
+    document["marks"] = [
+        mark | {"seq": mark["seq"] - shift} for mark in trace.marks if mark["seq"] >= start
+    ]
     document["left_out"] = {"events": shift, "until": columns["time"][0]}
     return document
 
@@ -70,6 +78,8 @@ def _still_matters(trace: Trace, stop: int) -> list[list[Any]]:
     for seq in sorted(keep.values()):
         row = [columns[name][seq] for name in COLUMNS]
         if row[1] in MERGED:
-            row[6] = {name: value for name, value in merged[row[1], row[2]].items() if value is not None}
+            row[6] = {
+                name: value for name, value in merged[row[1], row[2]].items() if value is not None
+            }
         rows.append(row)
     return rows

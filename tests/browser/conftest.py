@@ -16,16 +16,26 @@ HARNESS = Path(__file__).with_name("harness.js").read_text(encoding="utf-8")
 
 
 def open_widget(
-    page: Page, document: dict[str, Any] | None = None, *, waitFor: str = ".lk-node", lang: str = "en", **options: Any
+    page: Page,
+    document: dict[str, Any] | None = None,
+    *,
+    waitFor: str = ".lk-node",
+    lang: str = "en",
+    **options: Any,
 ) -> Page:
-    """Put the live view on a page; `window.view` is what it was made with, `window.view.model.said` what it asked."""
+    """Put the live view on a page; `window.view` is what it was made with, `window.view.model.said`
+    what it asked.
+    """
     document = document or eventful_run()
     document = document | {
-        "positions": positions(document["nodes"], document["edges"], document["events"]), "story": story(document)
-    }  # fmt: skip
+        "positions": positions(document["nodes"], document["edges"], document["events"]),
+        "story": story(document),
+    }
     if options.get("fork"):
         options["fork"] = options["fork"] | {"story": story(document | options["fork"])}
-    page.set_content(f"<!DOCTYPE html><html lang='{lang}'><style>{assets.style()}</style><body></body>")
+    page.set_content(
+        f"<!DOCTYPE html><html lang='{lang}'><style>{assets.style()}</style><body></body>"
+    )
     page.evaluate("css => { window.labkitStyle = css; }", assets.style())
     joined = assets.script("widget.js").replace("export default {", "window.labkitWidget = {")
     page.add_script_tag(content=joined, type="module")

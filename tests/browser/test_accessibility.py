@@ -1,5 +1,6 @@
-"""axe-core finds nothing to say against any view, what can be opened in it, two runs side by side, a replay and what a
-saved notebook holds, in light and dark."""
+"""axe-core finds nothing to say against any view, what can be opened in it, two runs side by side,
+a replay and what a saved notebook holds, in light and dark.
+"""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -20,10 +21,12 @@ THEMES = {"light": "#fff;color:#222", "dark": "#111;color:#ddd"}
 @pytest.mark.parametrize("walk", [tour.views, tour.controls])
 def test_every_view_and_all_that_can_be_opened(page: Page, walk):
     """And nothing of it is wider than a phone."""
-    wide, found = {"width": 1100, "height": 1000}, {}
+    wide = {"width": 1100, "height": 1000}
+    found = {}
     page.set_viewport_size(wide)
     for stop in walk(page):
-        for theme, rules in (("light", None), ("dark", ["color-contrast"])):  # the rest is the same in both
+        # the rest is the same in both
+        for theme, rules in (("light", None), ("dark", ["color-contrast"])):
             page.emulate_media(color_scheme=theme)
             lines = violations(page, of=".labkit-view", only=rules)
             found |= {line: f"{stop}, {theme}" for line in lines if line not in found}
@@ -60,14 +63,30 @@ def test_what_a_saved_notebook_holds(page: Page):
     cluster.run(0.5)
     read = {"process": "c1", "f": "read", "key": "x"}
     history = History([read | {"type": "invoke"}, read | {"type": "ok", "value": 2}])
-    things = [cluster, cluster.nodes["n1"], cluster.trace, cluster.trace[5], cluster.faults, history]
-    things += [linearizable(history, "kv"), consistency(history, "kv"), Replay(cluster.trace, at=0.5)]
-    shown = "".join(f"<section>{thing._repr_mimebundle_()['text/html']}</section>" for thing in things)
+    things = [
+        cluster,
+        cluster.nodes["n1"],
+        cluster.trace,
+        cluster.trace[5],
+        cluster.faults,
+        history,
+    ]
+    things += [
+        linearizable(history, "kv"),
+        consistency(history, "kv"),
+        Replay(cluster.trace, at=0.5),
+    ]
+    shown = "".join(
+        f"<section>{thing._repr_mimebundle_()['text/html']}</section>" for thing in things
+    )
     for theme, colours in THEMES.items():
         page.emulate_media(color_scheme=theme)
         host = f'<body data-jp-theme-light="{str(theme == "light").lower()}" style="background:{colours}">'
         page.set_content(f"<!DOCTYPE html>{host}{shown}")
-        page.evaluate("() => { for (const folded of document.querySelectorAll('details')) folded.open = true; }")
+        page.evaluate(
+            "() => { for (const folded of document.querySelectorAll('details')) folded.open = "
+            "true; }"
+        )
         page.locator("iframe").scroll_into_view_if_needed()
         page.frame_locator("iframe").locator(".lk-node").first.wait_for()
         assert violations(page, of="section") == []

@@ -22,7 +22,10 @@ def column(page: Page, number: int) -> dict[str, str]:
     heads = page.locator("[data-view=ballots] thead .lk-cell b").all_inner_texts()
     place = heads.index(f"ballot {number}")
     rows = page.locator("[data-view=ballots] tbody tr")
-    return {row.locator("th span").inner_text(): row.locator("td").nth(place).inner_text() for row in rows.all()}
+    return {
+        row.locator("th span").inner_text(): row.locator("td").nth(place).inner_text()
+        for row in rows.all()
+    }
 
 
 def test_a_run_without_ballots_says_what_the_view_looks_for(page: Page, tmp_path):
@@ -34,7 +37,9 @@ def test_what_was_accepted_and_promised_is_what_the_trace_says(page: Page, tmp_p
     document = rival_ballots()
     show(page, tmp_path, document, document["now"])
     page.wait_for_selector("[data-view=ballots] td")
-    events, value, accepted = document["events"], {}, {}
+    events = document["events"]
+    value = {}
+    accepted = {}
     for kind, node, data in zip(events["kind"], events["node"], events["data"], strict=True):
         if kind == "state":
             value[node] = data.get("accepted_value", value.get(node))
@@ -49,7 +54,9 @@ def test_what_was_accepted_and_promised_is_what_the_trace_says(page: Page, tmp_p
     assert any("had 8: pears" in text.replace("\n", " ") for text in column(page, 13).values())
     head = page.locator("[data-view=ballots] thead .lk-cell", has_text="ballot 15")
     expect(head).to_contain_text("✓ pears chosen")
-    expect(page.locator("[data-view=ballots] .lk-said")).to_contain_text("ballot 15 by n1: pears chosen by 4")
+    expect(page.locator("[data-view=ballots] .lk-said")).to_contain_text(
+        "ballot 15 by n1: pears chosen by 4"
+    )
 
 
 def test_a_click_on_a_promise_goes_to_it_and_later_ballots_are_to_come(page: Page, tmp_path):

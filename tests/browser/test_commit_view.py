@@ -1,4 +1,6 @@
-"""The view of atomic commitment: who knows what of a transaction, and how long a participant is in doubt."""
+"""The view of atomic commitment: who knows what of a transaction, and how long a participant is in
+doubt.
+"""
 
 import re
 
@@ -33,7 +35,9 @@ def test_decisions_and_doubts_at_the_cursor(page: Page, tmp_path):
     assert cells(page, "n2") == ["✓ commit", "✓ commit", "✗ abort", "? in doubt"]
     assert cells(page, "n1")[3] == "× crashed"
     expect(page.locator("[data-view=commit] thead .lk-cell").nth(3)).to_contain_text("? undecided")
-    expect(page.locator("[data-view=commit] .lk-said")).to_contain_text("T4: ? undecided (n1 crashed, n2 in doubt")
+    expect(page.locator("[data-view=commit] .lk-said")).to_contain_text(
+        "T4: ? undecided (n1 crashed, n2 in doubt"
+    )
 
 
 def test_a_transaction_is_drawn_along_time_with_its_votes(page: Page, tmp_path):
@@ -55,9 +59,20 @@ def test_a_decision_to_commit_and_one_to_abort_are_an_alarm(page: Page, tmp_path
     columns = {name: [] for name in ("time", "kind", "node", "peer", "id", "due", "data")}
     words = [("a", "yes"), ("b", "prepared"), ("a", "committed"), ("b", "aborted")]
     for number, (node, word) in enumerate(words):
-        for name, value in zip(columns, (number / 10, "state", node, None, None, None, {"state": word}), strict=True):
+        for name, value in zip(
+            columns, (number / 10, "state", node, None, None, None, {"state": word}), strict=True
+        ):
             columns[name].append(value)
-    head = {"format": "labkit-trace", "version": 1, "title": "Split", "seed": 0, "nodes": ["a", "b"], "edges": None}
+    head = {
+        "format": "labkit-trace",
+        "version": 1,
+        "title": "Split",
+        "seed": 0,
+        "nodes": ["a", "b"],
+        "edges": None,
+    }
     show(page, tmp_path, head | {"now": 0.4, "events": columns}, 0.4)
-    expect(page.locator("[data-view=commit] thead .lk-cell")).to_have_class(re.compile("lk-is-alarm"))
+    expect(page.locator("[data-view=commit] thead .lk-cell")).to_have_class(
+        re.compile("lk-is-alarm")
+    )
     expect(page.locator("[data-view=commit] thead .lk-cell")).to_contain_text("‼ commit and abort")

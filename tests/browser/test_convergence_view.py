@@ -1,4 +1,6 @@
-"""The view of convergence: groups of equal replicas, how many values there are, and since when all agree."""
+"""The view of convergence: groups of equal replicas, how many values there are, and since when all
+agree.
+"""
 
 import re
 
@@ -16,13 +18,19 @@ pytestmark = pytest.mark.slow
 
 def show(page: Page, tmp_path, document, at):
     page.goto(Replay(document, at=at, views=["convergence"]).save(tmp_path / "run.html").as_uri())
-    page.wait_for_selector("[data-view=convergence] .lk-note, [data-view=convergence] .lk-empty:visible")
+    page.wait_for_selector(
+        "[data-view=convergence] .lk-note, [data-view=convergence] .lk-empty:visible"
+    )
     return page.locator("[data-view=convergence]")
 
 
 def test_before_there_are_replicas_the_view_says_what_it_wants(page: Page, tmp_path):
     document = eventful_run()
-    empty = document | {"events": {name: [] for name in document["events"]}, "now": 0.0, "marks": []}
+    empty = document | {
+        "events": {name: [] for name in document["events"]},
+        "now": 0.0,
+        "marks": [],
+    }
     expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text("such as value")
 
 
@@ -36,11 +44,15 @@ def test_replicas_with_equal_values_share_a_badge(page: Page, tmp_path, at):
     assert len(groups) > 1
     expect(view.locator(".lk-group")).to_have_count(len(groups))
     for value, ids in groups.items():
-        card = view.locator(".lk-group").filter(has=page.locator("code", has_text=re.compile(f"^{value}$")))
+        card = view.locator(".lk-group").filter(
+            has=page.locator("code", has_text=re.compile(f"^{value}$"))
+        )
         assert set(card.locator("[data-node]").all_inner_texts()) == ids
     most = max(map(len, groups.values()))
     expect(view.locator("[data-group=A] [data-node]")).to_have_count(most)
-    expect(view.locator(".lk-summary")).to_contain_text(f"{len(groups)} different values of value at 5 replicas")
+    expect(view.locator(".lk-summary")).to_contain_text(
+        f"{len(groups)} different values of value at 5 replicas"
+    )
 
 
 def test_the_moment_since_when_all_agree_is_a_click_away(page: Page, tmp_path):
@@ -62,11 +74,16 @@ def test_the_moment_since_when_all_agree_is_a_click_away(page: Page, tmp_path):
 def test_the_chart_shows_different_values_until_they_agree(page: Page, tmp_path):
     """Nothing has changed since 0.1 s, and the replicas still differ."""
     rows = [(0.0, "start", id, None, 1, None) for id in "ab"]
-    rows += [(0.1, "state", "a", None, None, {"value": 1}), (0.1, "state", "b", None, None, {"value": 2})]
+    rows += [
+        (0.1, "state", "a", None, None, {"value": 1}),
+        (0.1, "state", "b", None, None, {"value": 2}),
+    ]
     view = show(page, tmp_path, document_of(rows, ["a", "b"]) | {"now": 1.0}, 1.0)
     expect(view.locator(".lk-summary")).to_contain_text("2 different values")
     strip = view.locator("[data-line=distinct] svg")
-    reach, width = strip.evaluate("one => [one.querySelector('.lk-area').getBBox().width, one.clientWidth]")
+    reach, width = strip.evaluate(
+        "one => [one.querySelector('.lk-area').getBBox().width, one.clientWidth]"
+    )
     assert reach > 0.85 * width
 
 
@@ -81,8 +98,12 @@ def test_the_order_of_keys_does_not_count_and_a_crashed_replica_stands_apart(pag
     view = show(page, tmp_path, document, 0.2)
     expect(view.locator("[data-group=A] [data-node]")).to_have_count(2)
     expect(view.locator("[data-group=none]")).to_contain_text("c crashed")
-    expect(view.locator(".lk-summary")).to_have_text("All 2 replicas agree on counts · without one: c")
-    expect(view.get_by_role("combobox", name="Attribute", exact=True).locator("option")).to_have_text(["counts"])
+    expect(view.locator(".lk-summary")).to_have_text(
+        "All 2 replicas agree on counts · without one: c"
+    )
+    expect(
+        view.get_by_role("combobox", name="Attribute", exact=True).locator("option")
+    ).to_have_text(["counts"])
     view = show(page, tmp_path, document, 0.15)
     expect(view.locator(".lk-group")).to_have_count(2)
     expect(view.locator("[data-line=distinct]")).to_contain_text("at most 2")

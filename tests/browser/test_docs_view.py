@@ -20,7 +20,9 @@ def test_the_example_is_a_view(page: Page, tmp_path, monkeypatch):
     joined = assets.script("replay.js")
     added = joined.replace("\nreplay();", f"\n{assets.scoped('views/sent.js', example)}\nreplay();")
     assert added != joined
-    monkeypatch.setattr(assets, "packed", lambda entry, **_: assets.pack(json.dumps([assets.style(), added])))
+    monkeypatch.setattr(
+        assets, "packed", lambda entry, **_: assets.pack(json.dumps([assets.style(), added]))
+    )
     Replay(eventful_run(), at=0.8).save(tmp_path / "run.html")
     page.goto((tmp_path / "run.html").as_uri())
     page.click(".lk-menu-holder > button")

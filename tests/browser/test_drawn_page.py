@@ -10,7 +10,9 @@ from tests.view.test_drawn import Keeper
 pytestmark = pytest.mark.slow
 
 
-def test_label_badge_role_and_log_are_taken_from_the_attributes_that_the_class_names(page: Page, tmp_path):
+def test_label_badge_role_and_log_are_taken_from_the_attributes_that_the_class_names(
+    page: Page, tmp_path
+):
     cluster = Cluster(Keeper, size=3)
     cluster.run(0.1)
     path = Replay(cluster.trace, at=0.1, views=["cluster", "logs"]).save(tmp_path / "run.html")
@@ -36,7 +38,7 @@ def test_what_stands_in_a_node_stays_in_it(page: Page, tmp_path):
     words = page.locator(".lk-node .lk-sub")
     expect(words).to_have_text(["next step calls", "", "next step go"])
     widths = page.evaluate(
-        "() => ['.lk-sub', '.lk-ring'].map(part => document.querySelector(`.lk-node[data-node=n1] ${part}`)"
-        ".getBoundingClientRect().width)"
+        "() => ['.lk-sub', '.lk-ring'].map(part => "
+        "document.querySelector(`.lk-node[data-node=n1] ${part}`).getBoundingClientRect().width)"
     )
     assert widths[0] < widths[1]

@@ -1,4 +1,6 @@
-"""The view of elections: each term with who stood, who voted for whom and who won, as far as the cursor has come."""
+"""The view of elections: each term with who stood, who voted for whom and who won, as far as the
+cursor has come.
+"""
 
 import re
 
@@ -13,7 +15,9 @@ pytestmark = pytest.mark.slow
 
 def votes(document) -> dict[str, str]:
     """What the trace says of the votes of term 1."""
-    events, found, term = document["events"], {}, {}
+    events = document["events"]
+    found = {}
+    term = {}
     for kind, node, data in zip(events["kind"], events["node"], events["data"], strict=True):
         if kind == "state":
             term[node] = data.get("term", term.get(node))
@@ -77,4 +81,6 @@ def test_a_second_vote_in_one_term_and_a_second_winner_are_alarms(page: Page, tm
     }
     show(page, tmp_path, document | {"now": 0.6, "events": columns}, 0.6)
     expect(page.locator("[data-view=elections] thead .lk-cell")).to_contain_text("a, b: 2 winners!")
-    expect(page.locator("[data-view=elections] tr:has(th[data-row=c]) td")).to_contain_text("‼→ a, b")
+    expect(page.locator("[data-view=elections] tr:has(th[data-row=c]) td")).to_contain_text(
+        "‼→ a, b"
+    )

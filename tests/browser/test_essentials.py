@@ -1,4 +1,6 @@
-"""The few browser tests that always run: a replay plays, and the live view plays and injects a fault."""
+"""The few browser tests that always run: a replay plays, and the live view plays and injects a
+fault.
+"""
 
 import re
 from itertools import pairwise

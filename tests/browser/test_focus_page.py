@@ -1,4 +1,6 @@
-"""The player shows what an animation is about: matching captions, colours, an outcome, and one violation."""
+"""The player shows what an animation is about: matching captions, colours, an outcome, and one
+violation.
+"""
 
 import pytest
 from labkit.units.welcome.animations import rumour
@@ -25,7 +27,10 @@ PLAY = """async () => {
   } while (play.ariaLabel === 'Pause' && frames.length < 1000);
   return frames;
 }"""
-FITS = "document.documentElement.scrollHeight <= innerHeight && document.documentElement.scrollWidth <= innerWidth"
+FITS = (
+    "document.documentElement.scrollHeight <= innerHeight && "
+    "document.documentElement.scrollWidth <= innerWidth"
+)
 
 
 def test_a_caption_appears_only_once_its_node_has_changed_colour(page: Page, tmp_path):
@@ -35,7 +40,10 @@ def test_a_caption_appears_only_once_its_node_has_changed_colour(page: Page, tmp
     frames = page.evaluate(PLAY)
     heard = [(words, green) for words, green in frames if " receives " in words]
     assert heard and all(words.split()[0] in green for words, green in heard)
-    assert frames[-1] == ["In the end, “heard” is True at n1, n3, n4 and n5.", ["n1", "n3", "n4", "n5"]]
+    assert frames[-1] == [
+        "In the end, “heard” is True at n1, n3, n4 and n5.",
+        ["n1", "n3", "n4", "n5"],
+    ]
 
 
 @pytest.mark.parametrize("width", [1100, 360])
@@ -52,11 +60,19 @@ def test_the_first_animation_fits_its_frame_and_has_only_a_play_button(page: Pag
 
 def test_a_compact_replay_tells_one_violation(page: Page):
     cluster = village()
-    cluster.client("joe").invoke("n1", cluster.trace.message(next(cluster.trace.select("send"))), timeout=0.1)
+    cluster.client("joe").invoke(
+        "n1", cluster.trace.message(next(cluster.trace.select("send"))), timeout=0.1
+    )
     cluster.run(0.2)
     event = next(cluster.trace.select("invoke"))
     label = "n1 ignores joe, and so does n2"
-    mark = {"kind": "violation", "seq": event.seq, "time": event.time, "nodes": ["n3"], "label": label}
+    mark = {
+        "kind": "violation",
+        "seq": event.seq,
+        "time": event.time,
+        "nodes": ["n3"],
+        "label": label,
+    }
     page.set_content(Replay(cluster, marks=[mark], layout="compact").fragment())
     player = page.frame_locator("iframe")
     expect(player.locator(".lk-words")).to_have_text(label)

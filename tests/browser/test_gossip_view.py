@@ -33,15 +33,30 @@ def learnt(document, fact: str) -> dict[str, tuple[float, str | None]]:
 def document_of(rows, nodes) -> dict:
     """A run from (time, kind, node, peer, id, data)."""
     names = ("time", "kind", "node", "peer", "id", "data")
-    columns = {name: [row[k] for row in rows] for k, name in enumerate(names)} | {"due": [None] * len(rows)}
-    head = {"format": "labkit-trace", "version": 1, "title": "Versions", "seed": 0, "nodes": nodes, "edges": None}
+    columns = {name: [row[k] for row in rows] for k, name in enumerate(names)} | {
+        "due": [None] * len(rows)
+    }
+    head = {
+        "format": "labkit-trace",
+        "version": 1,
+        "title": "Versions",
+        "seed": 0,
+        "nodes": nodes,
+        "edges": None,
+    }
     return head | {"now": rows[-1][0], "events": columns}
 
 
 def test_before_anything_can_spread_the_view_says_what_it_wants(page: Page, tmp_path):
     document = eventful_run()
-    empty = document | {"events": {name: [] for name in document["events"]}, "now": 0.0, "marks": []}
-    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text("a set such as rumours")
+    empty = document | {
+        "events": {name: [] for name in document["events"]},
+        "now": 0.0,
+        "marks": [],
+    }
+    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text(
+        "a set such as rumours"
+    )
 
 
 def test_each_node_stands_in_its_round_with_when_and_from_whom_it_learnt(page: Page, tmp_path):
@@ -98,8 +113,14 @@ def test_who_has_a_higher_version_knows_the_lower_ones(page: Page, tmp_path):
     nodes = ["a", "b", "c"]
     rows = [(0.0, "start", id, None, 1, None) for id in nodes]
     rows += [(0.0, "state", id, None, None, {"version": 0}) for id in nodes]
-    rows += [(0.1, "state", "a", None, None, {"version": 1}), (0.2, "state", "a", None, None, {"version": 3})]
-    rows += [(0.3, "state", "b", None, None, {"version": 2}), (0.4, "state", "b", None, None, {"version": 1})]
+    rows += [
+        (0.1, "state", "a", None, None, {"version": 1}),
+        (0.2, "state", "a", None, None, {"version": 3}),
+    ]
+    rows += [
+        (0.3, "state", "b", None, None, {"version": 2}),
+        (0.4, "state", "b", None, None, {"version": 1}),
+    ]
     document = document_of(rows, nodes)
     view = show(page, tmp_path, document, 0.3)
     view.get_by_role("combobox", name="Rumour", exact=True).select_option("2")

@@ -1,4 +1,6 @@
-"""The editor for histories, driven by mouse, by keys and as text, with the judges answering as a kernel would."""
+"""The editor for histories, driven by mouse, by keys and as text, with the judges answering as a
+kernel would.
+"""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -29,10 +31,13 @@ def editor(page: Page) -> Page:
 
     page.expose_function("judge", judge)
     page.add_script_tag(
-        content=assets.script("history_editor.js").replace("export default {", "window.editor = {"), type="module"
+        content=assets.script("history_editor.js").replace("export default {", "window.editor = {"),
+        type="module",
     )
     page.wait_for_function("window.editor")
-    page.evaluate(HOST, {name: getattr(kernel, name) for name in ("text", "verdicts", "wrong", "_css")})
+    page.evaluate(
+        HOST, {name: getattr(kernel, name) for name in ("text", "verdicts", "wrong", "_css")}
+    )
     return page
 
 
@@ -59,7 +64,9 @@ def test_keys_alone_draw_a_history(editor: Page):
     read.press("Delete")
     editor.get_by_title("Ann reads").press("Enter")
     editor.get_by_label("Value").select_option("nil")
-    expect(editor.get_by_text("Ann wrote x = 1, and then read x = nil, which is older.")).to_be_visible()
+    expect(
+        editor.get_by_text("Ann wrote x = 1, and then read x = nil, which is older.")
+    ).to_be_visible()
     assert editor.locator("textarea").input_value() == "Ann: W(x)1 R(x)nil\nBob:"
 
 

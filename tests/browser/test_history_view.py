@@ -1,4 +1,6 @@
-"""The view of a history: operations as bars, the order in which they take effect, the one that has no place."""
+"""The view of a history: operations as bars, the order in which they take effect, the one that has
+no place.
+"""
 
 import re
 
@@ -23,7 +25,9 @@ def open_history(page: Page, tmp_path, **options) -> None:
 
 def test_a_run_without_clients_says_how_to_ask(page: Page, tmp_path):
     page.goto(Replay(eventful_run(), views=["history"]).save(tmp_path / "run.html").as_uri())
-    expect(page.locator("[data-view=history] .lk-empty")).to_contain_text('cluster.client("c1").call("n1", request)')
+    expect(page.locator("[data-view=history] .lk-empty")).to_contain_text(
+        'cluster.client("c1").call("n1", request)'
+    )
 
 
 def test_a_violation_is_marked_and_the_order_before_it_is_numbered(page: Page, tmp_path):
@@ -61,7 +65,9 @@ def test_choosing_an_operation_moves_the_cursor_to_it(page: Page, tmp_path):
     view.locator(".lk-op", has_text="alice: Write 2").first.click()
     page.click("text=Step through")
     expect(page.locator(".lk-inspector")).to_contain_text("alice asks n1 for")
-    expect(view.locator(".lk-note")).to_contain_text(re.compile(r"alice asks n1: Write 2.*answered after 0\.0\d+ s"))
+    expect(view.locator(".lk-note")).to_contain_text(
+        re.compile(r"alice asks n1: Write 2.*answered after 0\.0\d+ s")
+    )
     before = page.inner_text(".lk-clock")
     view.locator(".lk-op", has_text="alice: Write 2").first.click()
     expect(page.locator(".lk-clock")).not_to_have_text(before)
@@ -73,4 +79,6 @@ def test_choosing_an_operation_moves_the_cursor_to_it(page: Page, tmp_path):
 def test_the_text_tells_the_last_operations_and_the_verdict(page: Page, tmp_path):
     open_history(page, tmp_path, judged=True)
     expect(page.locator("[data-view=history] .lk-said")).to_contain_text("alice Write 2")
-    expect(page.locator("[data-view=history] .lk-said")).to_contain_text("violated: a-client-with-a-long-name")
+    expect(page.locator("[data-view=history] .lk-said")).to_contain_text(
+        "violated: a-client-with-a-long-name"
+    )

@@ -1,4 +1,6 @@
-"""The view speaks Chinese: no English text is left on any page, and names and data stay as the program has them."""
+"""The view speaks Chinese: no English text is left on any page, and names and data stay as the
+program has them.
+"""
 
 from pathlib import Path
 
@@ -13,7 +15,8 @@ from tests.view.election import Raft
 
 pytestmark = pytest.mark.slow
 
-ENGLISH = Path(__file__).with_name("english.js").read_text(encoding="utf-8")  # a function of the page
+# a function of the page
+ENGLISH = Path(__file__).with_name("english.js").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("walk", [tour.views, tour.beginnings, tour.controls, tour.steps])
@@ -33,7 +36,9 @@ class Named(Node):
     """A program whose words are those of the view."""
 
     def start(self):
-        self.clock, self.values, self.status = 1, "commit", {"yes": "no"}
+        self.clock = 1
+        self.values = "commit"
+        self.status = {"yes": "no"}
         self.note("one message sent")
         self.broadcast(Link())
 
@@ -88,7 +93,10 @@ def test_the_usual_language_is_chosen_once_and_a_language_that_is_not_there_is_r
     cluster = Cluster(Raft, size=1)
     try:
         language("zh")
-        assert Replay(cluster.trace).language == "zh" and Replay(cluster.trace, language="en").language == "en"
+        assert (
+            Replay(cluster.trace).language == "zh"
+            and Replay(cluster.trace, language="en").language == "en"
+        )
     finally:
         language(None)
     assert Replay(cluster.trace).language == ""

@@ -1,4 +1,7 @@
-"""The live view on a page: it plays, asks, and tells the kernel what was clicked. Keys stay within it."""
+"""The live view on a page: it plays, asks, and tells the kernel what was clicked.
+
+Keys stay within it.
+"""
 
 from itertools import pairwise
 
@@ -45,7 +48,8 @@ def test_a_picture_that_is_quicker_than_its_cluster_waits_smoothly_and_says_so(p
     stamps, times = zip(*page.evaluate(frames), strict=True)
     assert list(times) == sorted(times) and times[-1] > times[0]
     moves = [later - earlier for earlier, later in pairwise(times)]
-    frame = max(later - earlier for earlier, later in pairwise(stamps))  # long, where the machine is slow
+    # long, where the machine is slow
+    frame = max(later - earlier for earlier, later in pairwise(stamps))
     assert sum(move > 0 for move in moves) > len(moves) / 2, "it stands, and then leaps"
     assert max(moves) <= frame + 0.002, "it runs faster than it was told to"
     expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
@@ -138,7 +142,8 @@ def test_what_is_done_in_the_past_begins_another_run(seen: Page):
 
 def test_everything_can_be_done_with_keys_and_none_leaks(seen: Page):
     seen.evaluate(
-        "() => { window.leaked = []; document.addEventListener('keydown', event => leaked.push(event.key)); }"
+        "() => { window.leaked = []; document.addEventListener('keydown', event => "
+        "leaked.push(event.key)); }"
     )
     seen.focus(".lk-timeline")
     seen.keyboard.press("Home")
@@ -161,7 +166,10 @@ def test_everything_can_be_done_with_keys_and_none_leaks(seen: Page):
     expect(seen.locator(".lk-node[data-node=n4]")).to_be_focused()
     seen.keyboard.press("x")
     assert seen.evaluate("leaked") == []
-    missing = "[...view.all('[tabindex], button, select')].filter(e => !e.dataset.lmSuppressShortcuts).length"
+    missing = (
+        "[...view.all('[tabindex], button, select')].filter(e => "
+        "!e.dataset.lmSuppressShortcuts).length"
+    )
     assert seen.evaluate(missing) == 0
 
 
@@ -176,7 +184,8 @@ def test_space_plays_and_pauses(seen: Page):
 
 def test_a_run_in_a_cell_is_played_from_where_the_reader_stands(seen: Page):
     seen.evaluate(
-        "() => { view.model.now = 0.95; view.model.tell({type: 'more', now: 0.95, length: view.model.length()}); }"
+        "() => { view.model.now = 0.95; view.model.tell({type: 'more', now: 0.95, length: "
+        "view.model.length()}); }"
     )
     between = "(([at]) => at > 0.85 && at < 0.95)(view.find('.lk-clock').textContent.split(' '))"
     seen.wait_for_function(between, polling="raf")
@@ -210,7 +219,9 @@ def test_with_reduced_motion_flights_are_steps(browser, guard):
     events = [f"{time:.3f} s" for time in page.evaluate("view.model.events.time")]
     assert {at for at, _ in shown} <= set(events), "it stands at events, and never between them"
     for at in {at for at, _ in shown}:
-        assert len({places for then, places in shown if then == at}) <= events.count(at), "at one event nothing moves"
+        assert len({places for then, places in shown if then == at}) <= events.count(at), (
+            "at one event nothing moves"
+        )
     context.close()
 
 
@@ -233,7 +244,8 @@ def test_a_fault_that_changes_nothing_does_not_stay_pending(seen: Page):
 def test_an_error_of_the_cluster_stops_the_play_and_is_told(seen: Page):
     seen.click(".lk-play")
     seen.evaluate(
-        "() => view.model.answer({type: 'advance', have: 0}, {error: 'n1 sent 20000 messages at one instant.'})"
+        "() => view.model.answer({type: 'advance', have: 0}, {error: 'n1 sent 20000 messages at "
+        "one instant.'})"
     )
     expect(seen.locator(".lk-alert")).to_have_text("n1 sent 20000 messages at one instant.")
     expect(seen.locator(".lk-play")).to_have_attribute("aria-label", "Play")
@@ -243,7 +255,10 @@ def test_two_views_on_a_page_are_independent(seen: Page):
     seen.set_viewport_size({"width": 1200, "height": 2200})  # what is out of sight is not drawn
     seen.evaluate(
         "run => { window.other = mount(run, {known: 0.5, openAt: 0.5}); }",
-        seen.evaluate("({...view.model.values.header, events: view.model.events, story: view.model.stories[0]})"),
+        seen.evaluate(
+            "({...view.model.values.header, events: view.model.events, story: "
+            "view.model.stories[0]})"
+        ),
     )
     expect(seen.locator(".lk-clock")).to_have_text(["0.850 s", "0.500 s"])
 
@@ -326,8 +341,13 @@ def test_every_view_goes_on_while_nodes_join_and_leave(page: Page):
         places,
     )
     for now, there in ((0.9, ["n1", "n2", "n3", "n4"]), (1.4, ["n1", "n3", "n4"])):
-        widget.evaluate("now => { view.model.now = now; view.model.tell({ type: 'more', now, length: 1e9 }); }", now)
-        widget.wait_for_function("now => parseFloat(view.find('.lk-clock').textContent) >= now", arg=now)
+        widget.evaluate(
+            "now => { view.model.now = now; view.model.tell({ type: 'more', now, length: 1e9 }); }",
+            now,
+        )
+        widget.wait_for_function(
+            "now => parseFloat(view.find('.lk-clock').textContent) >= now", arg=now
+        )
         expect(widget.locator(".lk-play")).to_have_attribute("aria-label", "Play")
         drawn(widget)
         assert shown(widget) == there
@@ -337,8 +357,16 @@ def test_every_view_goes_on_while_nodes_join_and_leave(page: Page):
 def test_a_replay_shows_a_node_from_when_it_joins_until_it_is_removed(page: Page, tmp_path):
     errors: list[str] = []
     page.on("pageerror", lambda error: errors.append(str(error)))
-    for at, there in ((0.4, ["n1", "n2", "n3"]), (0.9, ["n1", "n2", "n3", "n4"]), (1.4, ["n1", "n3", "n4"])):
-        page.goto(Replay(changing_run().trace, at=at, views=list(names())).save(tmp_path / "replay.html").as_uri())
+    for at, there in (
+        (0.4, ["n1", "n2", "n3"]),
+        (0.9, ["n1", "n2", "n3", "n4"]),
+        (1.4, ["n1", "n3", "n4"]),
+    ):
+        page.goto(
+            Replay(changing_run().trace, at=at, views=list(names()))
+            .save(tmp_path / "replay.html")
+            .as_uri()
+        )
         page.wait_for_selector(".lk-node")
         drawn(page)
         visible = page.locator(".lk-node").filter(visible=True)

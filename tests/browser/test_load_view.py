@@ -1,4 +1,6 @@
-"""The view of load: what waits and what is served, from attributes or from messages, at the cursor and over time."""
+"""The view of load: what waits and what is served, from attributes or from messages, at the cursor
+and over time.
+"""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -39,8 +41,14 @@ def line(view, id):
 
 def test_without_a_queue_or_a_request_the_view_says_what_it_wants(page: Page, tmp_path):
     document = eventful_run()
-    empty = document | {"events": {name: [] for name in document["events"]}, "now": 0.0, "marks": []}
-    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text("a public attribute queue")
+    empty = document | {
+        "events": {name: [] for name in document["events"]},
+        "now": 0.0,
+        "marks": [],
+    }
+    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text(
+        "a public attribute queue"
+    )
 
 
 @pytest.mark.parametrize("at", [0.4, 1.15, 1.6])
@@ -50,7 +58,9 @@ def test_queue_and_service_at_the_cursor_are_what_the_attributes_say(page: Page,
     queue, active = (readings.attribute(document, name, at) for name in ("queue", "active"))
     for id in queue:
         waiting = len(queue[id]) + at_the_door(document, id, at)
-        expect(line(view, id).locator(".lk-line-words > span").last).to_have_text(words(active[id], waiting))
+        expect(line(view, id).locator(".lk-line-words > span").last).to_have_text(
+            words(active[id], waiting)
+        )
     expect(view.locator("[data-line]")).to_have_count(4)
 
 
@@ -81,11 +91,15 @@ def test_the_full_height_is_the_longest_queue_of_the_run(page: Page, tmp_path):
             door.get(node, set()).discard(number)
         if node in state:
             mine = state[node]
-            most = max(most, len(mine.get("queue", [])) + mine.get("active", 0) + len(door.get(node, ())))
+            most = max(
+                most, len(mine.get("queue", [])) + mine.get("active", 0) + len(door.get(node, ()))
+            )
     expect(view.locator(".lk-note")).to_contain_text(f"with a maximum of {most} ")
 
 
-def test_a_server_that_says_nothing_is_measured_by_the_requests_it_has_not_answered(page: Page, tmp_path):
+def test_a_server_that_says_nothing_is_measured_by_the_requests_it_has_not_answered(
+    page: Page, tmp_path
+):
     document = load_run(Secretive)
     at = 1.0
     view = show(page, tmp_path, document, at)

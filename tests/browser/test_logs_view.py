@@ -24,12 +24,18 @@ def cell(page: Page, node: str, index: int):
 
 def test_before_there_is_a_log_the_view_says_what_it_waits_for(page: Page, tmp_path):
     document = eventful_run()
-    empty = document | {"events": {name: [] for name in document["events"]}, "now": 0.0, "marks": []}
+    empty = document | {
+        "events": {name: [] for name in document["events"]},
+        "now": 0.0,
+        "marks": [],
+    }
     show(page, tmp_path, empty, 0.0)
     expect(page.locator("[data-view=logs] .lk-empty")).to_contain_text("a public attribute log")
 
 
-def test_entries_are_committed_applied_or_only_stored_and_a_divergent_suffix_has_another_shape(page: Page, tmp_path):
+def test_entries_are_committed_applied_or_only_stored_and_a_divergent_suffix_has_another_shape(
+    page: Page, tmp_path
+):
     document = divergent_logs()
     events = document["events"]
     cut = next(k for k, kind in enumerate(events["kind"]) if kind == "partition")
@@ -39,7 +45,9 @@ def test_entries_are_committed_applied_or_only_stored_and_a_divergent_suffix_has
     for node in cut_off:
         expect(cell(page, node, 1)).to_have_class(re.compile("lk-is-sure"))
         expect(cell(page, node, 6)).to_have_class(re.compile("lk-is-other"))
-        expect(cell(page, node, 6)).to_have_attribute("title", re.compile("stored, differs from the log of"))
+        expect(cell(page, node, 6)).to_have_attribute(
+            "title", re.compile("stored, differs from the log of")
+        )
         expect(cell(page, node, 6)).to_contain_text("≠")
     assert page.locator("[data-view=logs] .lk-is-other").count() == 6, (
         "three entries of each of the two that are cut off"
@@ -56,7 +64,9 @@ def test_a_click_on_an_entry_goes_to_where_it_came_from(page: Page, tmp_path):
     cell(page, "n1", 1).click()
     page.click("text=Step through")
     expect(page.locator(".lk-inspector")).to_contain_text("AppendEntries")
-    expect(page.locator("[data-view=logs] tr:has(th[data-row=n1]) td .lk-is-entry")).to_have_count(1)
+    expect(page.locator("[data-view=logs] tr:has(th[data-row=n1]) td .lk-is-entry")).to_have_count(
+        1
+    )
 
 
 @pytest.mark.parametrize("width", [380, 1200])
@@ -72,6 +82,7 @@ def test_a_long_log_is_condensed_and_its_beginning_is_a_click_away(page: Page, t
     while earlier.is_visible():
         earlier.click()
         page.wait_for_function(
-            "new Promise(done => requestAnimationFrame(() => requestAnimationFrame(() => done(true))))"
+            "new Promise(done => requestAnimationFrame(() => requestAnimationFrame(() => "
+            "done(true))))"
         )
     assert view.locator("thead .lk-cell").first.inner_text().strip() == "1"

@@ -1,4 +1,6 @@
-"""The view of rates: messages by type, lost and doubled, and percentiles of latencies, as the trace has them."""
+"""The view of rates: messages by type, lost and doubled, and percentiles of latencies, as the trace
+has them.
+"""
 
 from collections import Counter
 
@@ -15,7 +17,9 @@ pytestmark = pytest.mark.slow
 
 def show(page: Page, tmp_path, document, at):
     page.goto(Replay(document, at=at, views=["rates"]).save(tmp_path / "run.html").as_uri())
-    page.wait_for_selector("[data-view=rates] .lk-note:visible, [data-view=rates] .lk-empty:visible")
+    page.wait_for_selector(
+        "[data-view=rates] .lk-note:visible, [data-view=rates] .lk-empty:visible"
+    )
     return page.locator("[data-view=rates]")
 
 
@@ -27,8 +31,14 @@ def milliseconds(view, what: str) -> list[float]:
 
 def test_before_a_message_is_sent_the_view_waits_for_one(page: Page, tmp_path):
     document = eventful_run()
-    empty = document | {"events": {name: [] for name in document["events"]}, "now": 0.0, "marks": []}
-    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text("No message has been sent yet")
+    empty = document | {
+        "events": {name: [] for name in document["events"]},
+        "now": 0.0,
+        "marks": [],
+    }
+    expect(show(page, tmp_path, empty, 0.0).locator(".lk-empty")).to_contain_text(
+        "No message has been sent yet"
+    )
 
 
 @pytest.mark.parametrize("at", [0.65, 1.683])
@@ -37,17 +47,25 @@ def test_counts_and_rates_by_type_are_those_of_the_trace(page: Page, tmp_path, a
     view = show(page, tmp_path, document, at)
     rows = readings.events(document, at)
     sent = Counter(data["$"] for _, _, kind, _, _, _, data in rows if kind == "send")
-    recently = Counter(data["$"] for _, time, kind, _, _, _, data in rows if kind == "send" and time > at - 0.1)
+    recently = Counter(
+        data["$"] for _, time, kind, _, _, _, data in rows if kind == "send" and time > at - 0.1
+    )
     for name, count in sent.items():
         rate = recently[name] * 10
-        expect(view.locator(f"[data-line={name}] .lk-line-words")).to_have_text(f"{count} · {rate}/s")
+        expect(view.locator(f"[data-line={name}] .lk-line-words")).to_have_text(
+            f"{count} · {rate}/s"
+        )
     kinds = Counter(kind for _, _, kind, *_ in rows)
     why = Counter(data for _, _, kind, _, _, _, data in rows if kind == "drop")
     lost = view.locator("[data-line$=lost] .lk-line-words")
     expect(lost).to_have_text(
-        " · ".join([str(kinds["drop"]), *[", ".join(f"{k} {n}" for k, n in why.most_common())] * bool(why)])
+        " · ".join(
+            [str(kinds["drop"]), *[", ".join(f"{k} {n}" for k, n in why.most_common())] * bool(why)]
+        )
     )
-    expect(view.locator("[data-line$=duplicated] .lk-line-words")).to_have_text(str(kinds["duplicate"]))
+    expect(view.locator("[data-line$=duplicated] .lk-line-words")).to_have_text(
+        str(kinds["duplicate"])
+    )
     assert sum(sent.values()) > 50
 
 
@@ -55,7 +73,10 @@ def test_counts_and_rates_by_type_are_those_of_the_trace(page: Page, tmp_path, a
 def test_percentiles_are_those_of_all_that_ended_by_the_cursor(page: Page, tmp_path, at):
     document = lossy_run()
     view = show(page, tmp_path, document, at)
-    for what, took in [("flights", readings.flights(document, at)), ("operations", readings.operations(document, at))]:
+    for what, took in [
+        ("flights", readings.flights(document, at)),
+        ("operations", readings.operations(document, at)),
+    ]:
         wanted = [1000 * readings.percentile(took, percent) for percent in (50, 95, 99)]
         assert milliseconds(view, what) == [pytest.approx(value, rel=0.005) for value in wanted]
         expect(view.locator(f"[data-line={what}] small")).to_contain_text(f"{len(took)} so far")
@@ -68,7 +89,9 @@ def test_the_windows_hold_every_message_and_the_highest_one_fills_the_strip(page
     while document["now"] / width >= 80:
         width *= 2
     windows = Counter(
-        (data["$"], int(time / width)) for _, time, kind, _, _, _, data in readings.events(document) if kind == "send"
+        (data["$"], int(time / width))
+        for _, time, kind, _, _, _, data in readings.events(document)
+        if kind == "send"
     )
     rate = int(max(windows.values()) / width + 0.5)  # as JavaScript rounds
     expect(view.locator(".lk-note").first).to_contain_text(

@@ -13,7 +13,9 @@ pytestmark = pytest.mark.slow
 
 
 def test_a_message_on_the_diagram_tells_its_name_and_fields(page: Page, tmp_path):
-    page.goto(Replay(eventful_run(), at=0.5, views=["spacetime"]).save(tmp_path / "replay.html").as_uri())
+    page.goto(
+        Replay(eventful_run(), at=0.5, views=["spacetime"]).save(tmp_path / "replay.html").as_uri()
+    )
     page.wait_for_selector(".lk-spacetime canvas")
     page.click("text=Step through")
     page.locator(".lk-chip").first.click()

@@ -1,4 +1,6 @@
-"""The view of a hash ring: shares, keys at their owners, and what changed owner when a node joined or crashed."""
+"""The view of a hash ring: shares, keys at their owners, and what changed owner when a node joined
+or crashed.
+"""
 
 import re
 
@@ -20,7 +22,9 @@ def show(page: Page, tmp_path, document, at):
 
 
 def test_without_tokens_the_view_says_which_attributes_it_wants(page: Page, tmp_path):
-    expect(show(page, tmp_path, eventful_run(), 0.5).locator(".lk-empty")).to_contain_text("a public attribute tokens")
+    expect(show(page, tmp_path, eventful_run(), 0.5).locator(".lk-empty")).to_contain_text(
+        "a public attribute tokens"
+    )
 
 
 def test_every_node_has_its_share_of_the_ring_and_its_keys(page: Page, tmp_path):
@@ -30,7 +34,9 @@ def test_every_node_has_its_share_of_the_ring_and_its_keys(page: Page, tmp_path)
     keys = readings.attribute(document, "keys", 0.9)
     assert len(tokens) == 4
     for id, share in readings.shares(tokens, SIZE).items():
-        expect(view.locator(f".lk-share[data-node={id}]")).to_contain_text(f"{100 * share:.1f} % · {len(keys[id])} key")
+        expect(view.locator(f".lk-share[data-node={id}]")).to_contain_text(
+            f"{100 * share:.1f} % · {len(keys[id])} key"
+        )
     expect(view.locator(".lk-share[data-node=n5]")).to_contain_text("not on the ring")
     expect(view.locator(".lk-token")).to_have_count(sum(map(len, tokens.values())))
     expect(view.locator(".lk-key-dot")).to_have_count(16)
@@ -43,7 +49,9 @@ def test_when_a_node_has_joined_its_arcs_and_the_keys_that_moved_are_marked(page
     before = {id: mine for id, mine in readings.attribute(document, "tokens", 0.9).items() if mine}
     after = readings.attribute(document, "tokens", 1.2)
     changed = [at for at in range(SIZE) if readings.owner(before, at) != readings.owner(after, at)]
-    keys = [at for mine in readings.attribute(document, "keys", 0.9).values() for at in mine.values()]
+    keys = [
+        at for mine in readings.attribute(document, "keys", 0.9).values() for at in mine.values()
+    ]
     moved = sum(at in changed for at in keys)
     assert moved
     assert {readings.owner(after, at) for at in changed} == {"n5"}
@@ -58,13 +66,21 @@ def test_when_a_node_has_joined_its_arcs_and_the_keys_that_moved_are_marked(page
 def test_a_key_that_its_owner_has_not_got_is_a_cross(page: Page, tmp_path):
     document = ring_run()
     joined = next(
-        time for _, time, kind, node, _, _, data in readings.events(document)
+        time
+        for _, time, kind, node, _, _, data in readings.events(document)
         if kind == "state" and node == "n5" and data.get("tokens")
-    )  # fmt: skip
+    )
     view = show(page, tmp_path, document, joined)
-    tokens = {id: mine for id, mine in readings.attribute(document, "tokens", joined).items() if mine}
+    tokens = {
+        id: mine for id, mine in readings.attribute(document, "tokens", joined).items() if mine
+    }
     held = readings.attribute(document, "keys", joined)
-    wrong = [key for id, mine in held.items() for key, at in mine.items() if readings.owner(tokens, at) != id]
+    wrong = [
+        key
+        for id, mine in held.items()
+        for key, at in mine.items()
+        if readings.owner(tokens, at) != id
+    ]
     assert wrong
     expect(view.locator(".lk-key-wrong")).to_have_count(len(wrong))
     expect(view.locator(".lk-said")).to_contain_text(f"{len(wrong)} not at their owner")
@@ -75,7 +91,9 @@ def test_the_keys_of_a_crashed_node_are_stored_nowhere(page: Page, tmp_path):
     view = show(page, tmp_path, document, document["now"])
     lost = readings.attribute(document, "keys", 1.29)["n2"]
     expect(view.locator(".lk-summary-button")).to_contain_text("n2 left at 1.300 s")
-    expect(view.locator(".lk-summary-button")).to_contain_text(f"{len(lost)} of them stored nowhere now")
+    expect(view.locator(".lk-summary-button")).to_contain_text(
+        f"{len(lost)} of them stored nowhere now"
+    )
     expect(view.locator(".lk-share[data-node=n2]")).to_contain_text("✕ crashed")
     view.locator(".lk-summary-button").click()
     expect(page.locator(".lk-clock")).to_contain_text("1.300")

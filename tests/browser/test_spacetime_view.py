@@ -1,4 +1,6 @@
-"""The space-time diagram: what an event could know and what could know of it, and painting that keeps up with a run."""
+"""The space-time diagram: what an event could know and what could know of it, and painting that
+keeps up with a run.
+"""
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -11,15 +13,30 @@ from tests.view.runs import big_run, eventful_run
 
 pytestmark = pytest.mark.slow
 
-NO_EVENT = {"set", "cancel", "retime", "duplicate", "corrupt", "wait", "drop", "partition", "heal", "link"}
+NO_EVENT = {
+    "set",
+    "cancel",
+    "retime",
+    "duplicate",
+    "corrupt",
+    "wait",
+    "drop",
+    "partition",
+    "heal",
+    "link",
+}
 
 
 def happened_before(document: dict) -> tuple[list[int], dict[int, set[int]]]:
-    """The events, and for each all that happened before it: by the definition, one step after the other."""
+    """The events, and for each all that happened before it: by the definition, one step after the
+    other.
+    """
     events = document["events"]
     seqs = [
         seq
-        for seq, (kind, node, data) in enumerate(zip(events["kind"], events["node"], events["data"], strict=True))
+        for seq, (kind, node, data) in enumerate(
+            zip(events["kind"], events["node"], events["data"], strict=True)
+        )
         if kind not in NO_EVENT and node is not None and (kind != "state" or data)
     ]
     past: dict[int, set[int]] = {}
@@ -44,7 +61,9 @@ def test_past_future_and_vector_clock_are_those_of_the_definition(page: Page, ru
     node = document["events"]["node"]
     joined = assets.script("widget.js").replace("export default {", "window.labkitWidget = {")
     page.set_content("<!DOCTYPE html><body></body>")
-    page.add_script_tag(content=f"{joined}\nwindow.light = {{ ...$trace, ...$causality }};", type="module")
+    page.add_script_tag(
+        content=f"{joined}\nwindow.light = {{ ...$trace, ...$causality }};", type="module"
+    )
     page.wait_for_function("window.light")
     chosen = seqs[:: max(1, len(seqs) // 40)]
     found = page.evaluate(
@@ -61,17 +80,28 @@ def test_past_future_and_vector_clock_are_those_of_the_definition(page: Page, ru
     )
     for seq, lit in zip(chosen, found, strict=True):
         stands = [
-            "here" if other == seq else "past" if other in past[seq] else "future" if seq in past[other] else "apart"
+            "here"
+            if other == seq
+            else "past"
+            if other in past[seq]
+            else "future"
+            if seq in past[other]
+            else "apart"
             for other in seqs
         ]
         assert lit["stands"] == stands
         assert lit["counts"] == {name: stands.count(name) for name in ("past", "future", "apart")}
-        clock = {id: sum(node[other] == id for other in past[seq]) for id in {node[other] for other in past[seq]}}
+        clock = {
+            id: sum(node[other] == id for other in past[seq])
+            for id in {node[other] for other in past[seq]}
+        }
         assert lit["clock"] == clock
 
 
 def test_c_lights_up_the_event_at_the_cursor_and_follows_the_steps(page: Page, tmp_path):
-    page.goto(Replay(eventful_run(), at=0.6, views=["spacetime"]).save(tmp_path / "run.html").as_uri())
+    page.goto(
+        Replay(eventful_run(), at=0.6, views=["spacetime"]).save(tmp_path / "run.html").as_uri()
+    )
     page.focus(".lk-timeline")
     page.keyboard.press("c")
     words = page.locator(".lk-causes")
@@ -90,13 +120,19 @@ def test_c_lights_up_the_event_at_the_cursor_and_follows_the_steps(page: Page, t
 
 
 def test_on_a_phone_the_buttons_of_the_diagram_are_seen_and_cover_nothing(browser, guard, tmp_path):
-    context = browser.new_context(viewport={"width": 390, "height": 800}, has_touch=True, is_mobile=True)
+    context = browser.new_context(
+        viewport={"width": 390, "height": 800}, has_touch=True, is_mobile=True
+    )
     guard.watch(context)
     page = context.new_page()
-    page.goto(Replay(eventful_run(), at=0.6, views=["spacetime"]).save(tmp_path / "run.html").as_uri())
+    page.goto(
+        Replay(eventful_run(), at=0.6, views=["spacetime"]).save(tmp_path / "run.html").as_uri()
+    )
     page.tap(".lk-zoom >> text=Causes")
     expect(page.locator(".lk-causes")).to_contain_text("in its past")
-    canvas, zoom = (page.locator(f".lk-spacetime {part}").bounding_box() for part in ("canvas", ".lk-zoom"))
+    canvas, zoom = (
+        page.locator(f".lk-spacetime {part}").bounding_box() for part in ("canvas", ".lk-zoom")
+    )
     assert zoom["y"] >= canvas["y"] + canvas["height"] - 1
     context.close()
 

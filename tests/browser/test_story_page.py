@@ -1,4 +1,6 @@
-"""The picture tells what happens: a sentence, chapters, what messages say, and answers to what one would ask."""
+"""The picture tells what happens: a sentence, chapters, what messages say, and answers to what one
+would ask.
+"""
 
 import re
 from typing import Any
@@ -67,11 +69,15 @@ def test_a_sentence_says_what_happens_and_one_line_why(raft: Page):
     assert 22 <= size <= 25
     place = raft.locator(".lk-words").bounding_box()
     seek_to(raft, "n4 becomes leader")
-    assert raft.locator(".lk-words").bounding_box()["y"] == place["y"], "the sentence stays in its place"
+    assert raft.locator(".lk-words").bounding_box()["y"] == place["y"], (
+        "the sentence stays in its place"
+    )
 
 
 def test_play_shows_each_vote_long_enough_and_the_whole_run_in_twenty_seconds(raft: Page):
-    """The test makes the frames itself, fifty to a second, so the speed of the machine doesn't matter."""
+    """The test makes the frames itself, fifty to a second, so the speed of the machine doesn't
+    matter.
+    """
     watch = """async () => {
       const labels = {}, words = [], due = [], play = document.querySelector('.lk-play');
       const last = new Promise(requestAnimationFrame);
@@ -94,7 +100,8 @@ def test_play_shows_each_vote_long_enough_and_the_whole_run_in_twenty_seconds(ra
     }"""
     seen = raft.evaluate(watch)
     votes = [last - first for name, (first, last) in seen["labels"].items() if "yes, n" in name]
-    assert len(votes) >= 4 and min(votes) > 700, votes  # and 100 ms on the way into the node, where it is only a sign
+    # and 100 ms on the way into the node, where it is only a sign
+    assert len(votes) >= 4 and min(votes) > 700, votes
     assert all(last - first > 1100 for _, first, last in seen["words"][:-1]), seen["words"]
     assert seen["whole"] < 20_500
 
@@ -115,7 +122,13 @@ def test_the_play_button_changes_in_the_next_frame(raft: Page):
 def test_a_violation_is_the_caption_though_a_recording_rounds_its_time_down(page: Page, tmp_path):
     trace = raft_run().trace
     event = next(one for one in trace.select("deliver") if 0.5 < round(one.time, 9) < one.time)
-    mark = {"kind": "violation", "seq": event.seq, "time": event.time, "nodes": [], "label": "Ann waits"}
+    mark = {
+        "kind": "violation",
+        "seq": event.seq,
+        "time": event.time,
+        "nodes": [],
+        "label": "Ann waits",
+    }
     page.goto(Replay(trace, marks=[mark]).save(tmp_path / "raft.html").as_uri())
     page.wait_for_selector(".lk-words")
     drawn(page)
@@ -139,7 +152,9 @@ def test_entries_stand_under_their_node_and_are_dashed_until_they_are_committed(
 def test_a_chapter_is_a_click_away(raft: Page):
     raft.locator(".lk-chapter", has_text="x = 7 is committed").click()
     expect(raft.locator(".lk-words")).to_contain_text("asks n4 to store x = 7")
-    expect(raft.locator(".lk-timeline")).to_have_attribute("aria-valuetext", re.compile("^x = 7 .*0.600 s of"))
+    expect(raft.locator(".lk-timeline")).to_have_attribute(
+        "aria-valuetext", re.compile("^x = 7 .*0.600 s of")
+    )
 
 
 def test_why_now_lights_up_the_causes_in_their_order(raft: Page):
@@ -167,11 +182,15 @@ def test_what_if_a_message_is_lost_plays_both_runs(page: Page):
     page.set_viewport_size({"width": 1440, "height": 900})
     seek_to(page, "n4 needs one more vote")
     page.click("text=What if n5's “yes, n4” is lost?")
-    said: list[dict[str, Any]] = page.evaluate("view.model.said.filter(({ type }) => type === 'fork')")
+    said: list[dict[str, Any]] = page.evaluate(
+        "view.model.said.filter(({ type }) => type === 'fork')"
+    )
     assert said[0]["action"] == "drop" and len(said[0]["args"]) == 1
     expect(page.locator(".lk-twin .lk-picture")).to_have_count(2)
     expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
-    page.wait_for_function("view.model.said.some(({ type, run, to }) => type === 'advance' && run === 0 && to > 0.2)")
+    page.wait_for_function(
+        "view.model.said.some(({ type, run, to }) => type === 'advance' && run === 0 && to > 0.2)"
+    )
 
 
 @pytest.mark.parametrize("size", [(1440, 700), (390, 760)])
@@ -210,7 +229,13 @@ OVERLAPS = """() => {
 
 
 def test_what_a_bank_has_promised_is_dashed(page: Page, tmp_path):
-    cluster = Cluster(nodes={"coordinator": banks.Coordinator, "oslo": banks.Participant, "rome": banks.Participant})
+    cluster = Cluster(
+        nodes={
+            "coordinator": banks.Coordinator,
+            "oslo": banks.Participant,
+            "rome": banks.Participant,
+        }
+    )
     changes = {"oslo": {"ann": -20}, "rome": {"bob": 20}}
     cluster.client("ann").invoke("coordinator", banks.Transfer(changes=changes))
     cluster.run(until=lambda cluster: cluster.nodes["oslo"].in_doubt)
@@ -254,4 +279,6 @@ def test_an_error_in_a_narrator_is_shown_below_the_caption(page: Page, tmp_path,
     else:
         page.goto(Replay(trace).save(tmp_path / "run.html").as_uri())
     expect(page.locator(".lk-problems")).to_be_visible()
-    expect(page.locator(".lk-problems")).to_contain_text("TokenNarrator failed at 0.100 s with ZeroDivisionError")
+    expect(page.locator(".lk-problems")).to_contain_text(
+        "TokenNarrator failed at 0.100 s with ZeroDivisionError"
+    )

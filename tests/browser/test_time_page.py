@@ -1,4 +1,6 @@
-"""Time in the player: steps by a unit, bookmarks, links to a moment, forks, and two runs side by side."""
+"""Time in the player: steps by a unit, bookmarks, links to a moment, forks, and two runs side by
+side.
+"""
 
 from typing import Any
 
@@ -74,7 +76,10 @@ def test_a_variable_of_one_node_steps_by_its_own_changes_and_keeps_the_focus(see
 
 
 def test_a_step_that_has_not_happened_yet_makes_the_cluster_run_on(widget: Page):
-    widget.evaluate("() => { view.model.known[0] = 0.01; view.model.tell({ type: 'more', now: 0.01, length: 1 }); }")
+    widget.evaluate(
+        "() => { view.model.known[0] = 0.01; view.model.tell({ type: 'more', now: 0.01, length: "
+        "1 }); }"
+    )
     expect(widget.locator(".lk-clock")).to_have_text("0.010 s")
     widget.click("text=Step through")
     widget.select_option(".lk-unit", label="messages")
@@ -102,7 +107,9 @@ def test_a_bookmark_has_a_name_a_flag_and_a_place_in_the_recording(seen: Page):
     seen.keyboard.press("Enter")
     expect(seen.locator(".lk-flags i")).to_have_count(1)
     kept = said(seen, "bookmarks")[-1]["bookmarks"]
-    assert [one["name"] for one in kept] == ["the first leader"] and kept[0]["time"] == pytest.approx(at, abs=0.001)
+    assert [one["name"] for one in kept] == ["the first leader"] and kept[0][
+        "time"
+    ] == pytest.approx(at, abs=0.001)
     home(seen)
     seen.keyboard.press("]")
     assert clock(seen) == at
@@ -163,7 +170,9 @@ def forked(page: Page) -> Page:
     """A live view in which the reader went back to the first leader and crashed n1 there."""
     events = eventful_run()["events"]
     count = next(
-        i for i, data in enumerate(events["data"]) if events["kind"][i] == "state" and data.get("role") == "leader"
+        i
+        for i, data in enumerate(events["data"])
+        if events["kind"][i] == "state" and data.get("role") == "leader"
     )
     while events["time"][count] == events["time"][count - 1]:
         count += 1
@@ -205,14 +214,18 @@ def test_two_runs_stand_side_by_side_from_their_first_difference(forked: Page):
     expect(words).to_contain_text("The runs differ from event")
     expect(words).to_contain_text("left: n1 crashes")
     forked.click(".lk-versus >> text=Show")
-    expect(forked.locator(".lk-twin:not(.lk-other) .lk-node.lk-down[data-node=n1]")).to_have_count(1)
+    expect(forked.locator(".lk-twin:not(.lk-other) .lk-node.lk-down[data-node=n1]")).to_have_count(
+        1
+    )
     expect(forked.locator(".lk-other .lk-node.lk-down")).to_have_count(0)
     forked.click("text=End comparison")
     expect(forked.locator(".lk-other")).to_have_count(0)
 
 
 @pytest.mark.parametrize("shown", [0, 2])
-def test_the_runs_of_a_recording_are_walked_and_compared_without_a_kernel(page: Page, tmp_path, shown):
+def test_the_runs_of_a_recording_are_walked_and_compared_without_a_kernel(
+    page: Page, tmp_path, shown
+):
     runs = grown_tree()
     document = runs[shown].cluster.trace.document() | runs.recorded(shown, 10_000)
     page.goto(Replay(document, at=0.7).save(tmp_path / "tree.html").as_uri())
@@ -251,7 +264,9 @@ FORMS = [
 
 
 @pytest.mark.parametrize(("fold", "fields", "deed"), FORMS)
-def test_what_can_be_done_to_a_node_has_a_form(seen: Page, fold: str, fields: dict[str, str], deed: tuple):
+def test_what_can_be_done_to_a_node_has_a_form(
+    seen: Page, fold: str, fields: dict[str, str], deed: tuple
+):
     seen.click(".lk-node[data-node=n2] .lk-ring")
     form = seen.locator(f'[data-fold="{fold}"]')
     form.locator("summary").click()
@@ -272,7 +287,11 @@ def test_a_link_is_cut_one_way_and_made_lossy(seen: Page):
     seen.select_option("[aria-label=Direction]", "both")
     seen.click("[data-fold=Link] button")
     cut, loss = said(seen, "fault")[:2]
-    assert (cut["action"], cut["args"], cut["options"]) == ("link", ["n2", "n4"], {"cut": True, "one_way": True})
+    assert (cut["action"], cut["args"], cut["options"]) == (
+        "link",
+        ["n2", "n4"],
+        {"cut": True, "one_way": True},
+    )
     assert (loss["args"], loss["options"]) == (["n2", "n4"], {"loss": 0.5})
 
 
@@ -281,7 +300,9 @@ def test_a_click_on_a_line_chooses_the_link(seen: Page):
     expect(seen.locator(".lk-inspector header b")).to_have_text("n1 – n2")
     seen.click("[data-name=links]")
     seen.click(".lk-inspector >> text=Clog")
-    assert said(seen, "fault")[0]["options"] == {"clog": True} and said(seen, "fault")[0]["args"] == []
+    assert (
+        said(seen, "fault")[0]["options"] == {"clog": True} and said(seen, "fault")[0]["args"] == []
+    )
 
 
 def test_a_message_in_flight_is_dropped_delayed_delivered_or_doubled(seen: Page):

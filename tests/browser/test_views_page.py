@@ -1,4 +1,6 @@
-"""Views are composed on one cursor; the reader adds and removes them, by keys too, and the kernel hears of it."""
+"""Views are composed on one cursor; the reader adds and removes them, by keys too, and the kernel
+hears of it.
+"""
 
 import re
 
@@ -17,7 +19,11 @@ def shown(page: Page) -> list[str]:
 
 
 def test_a_page_shows_the_views_in_the_order_asked_for(page: Page, tmp_path):
-    page.goto(Replay(eventful_run(), at=0.5, views=["spacetime", "table"]).save(tmp_path / "run.html").as_uri())
+    page.goto(
+        Replay(eventful_run(), at=0.5, views=["spacetime", "table"])
+        .save(tmp_path / "run.html")
+        .as_uri()
+    )
     page.wait_for_selector(".lk-view-table td")
     assert shown(page) == ["spacetime", "table"]
     expect(page.locator(".lk-words")).to_be_visible()
@@ -26,7 +32,8 @@ def test_a_page_shows_the_views_in_the_order_asked_for(page: Page, tmp_path):
 
 def test_the_menu_adds_and_removes_views_by_keys_alone(seen: Page):
     seen.evaluate(
-        "() => { window.leaked = []; document.addEventListener('keydown', event => leaked.push(event.key)); }"
+        "() => { window.leaked = []; document.addEventListener('keydown', event => "
+        "leaked.push(event.key)); }"
     )
     seen.focus(".lk-menu-holder > button")
     seen.keyboard.press("Enter")

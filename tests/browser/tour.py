@@ -1,4 +1,6 @@
-"""A walk past everything that the view can show: each stop is a state of the page that a test may look at."""
+"""A walk past everything that the view can show: each stop is a state of the page that a test may
+look at.
+"""
 
 from collections.abc import Iterator
 from typing import Any
@@ -98,7 +100,9 @@ def beginnings(page: Page, **options: Any) -> Iterator[str]:
 
 def controls(page: Page, **options: Any) -> Iterator[str]:
     """What can be opened and chosen in a live view."""
-    open_widget(page, eventful_run(), known=1.2, openAt=1.2, fork=eventful_run() | {"now": 2.0}, **options)
+    open_widget(
+        page, eventful_run(), known=1.2, openAt=1.2, fork=eventful_run() | {"now": 2.0}, **options
+    )
     press(page, "End")
     yield "now"
     page.locator(".lk-doors > .lk-plain").click()

@@ -11,9 +11,15 @@ ASKED = {
     "cas-register": lambda rng: rng.choice(
         [("read", None), ("write", rng.randrange(3)), ("cas", [rng.randrange(3), rng.randrange(3)])]
     ),
-    "kv": lambda rng: rng.choice([("get", None), ("put", "a"), ("append", rng.choice("ab")), ("delete", None)]),
-    "set": lambda rng: rng.choice([("read", None), (rng.choice(["add", "remove", "contains"]), rng.randrange(2))]),
-    "queue": lambda rng: rng.choice([("dequeue", None), ("dequeue", None), ("enqueue", rng.randrange(3))]),
+    "kv": lambda rng: rng.choice(
+        [("get", None), ("put", "a"), ("append", rng.choice("ab")), ("delete", None)]
+    ),
+    "set": lambda rng: rng.choice(
+        [("read", None), (rng.choice(["add", "remove", "contains"]), rng.randrange(2))]
+    ),
+    "queue": lambda rng: rng.choice(
+        [("dequeue", None), ("dequeue", None), ("enqueue", rng.randrange(3))]
+    ),
     "lock": lambda rng: (rng.choice(["acquire", "release"]), None),
     "mutex": lambda rng: (rng.choice(["acquire", "release"]), None),
 }
@@ -23,7 +29,10 @@ class TrueObject:
     """An object that answers each request at one instant, as its model says."""
 
     def __init__(self):
-        self.values, self.items, self.queue, self.owner = None, set(), [], None
+        self.values = None
+        self.items = set()
+        self.queue = []
+        self.owner = None
 
     def apply(self, f, value, process):
         """What the request gets back; False says that it is refused."""
@@ -60,11 +69,16 @@ class TrueObject:
         return None
 
 
-def events_of(model, rng: Random, operations: int, clients: int = 3, keys: int = 1, lost: float = 0.2):
-    """The events of clients that use a true object for each key, with answers that come late, or never."""
+def events_of(
+    model, rng: Random, operations: int, clients: int = 3, keys: int = 1, lost: float = 0.2
+):
+    """The events of clients that use a true object for each key, with answers that come late, or
+    never.
+    """
     objects = [TrueObject() for _ in range(keys)]
     waiting: dict[int, list] = {}
-    events, asked = [], 0
+    events = []
+    asked = 0
     while asked < operations or waiting:
         process = rng.randrange(clients)
         if process not in waiting:
@@ -73,7 +87,9 @@ def events_of(model, rng: Random, operations: int, clients: int = 3, keys: int =
                 key = rng.randrange(keys)
                 asked += 1
                 waiting[process] = [f, key, value, "sent", None]
-                events.append({"process": process, "type": "invoke", "f": f, "key": key, "value": value})
+                events.append(
+                    {"process": process, "type": "invoke", "f": f, "key": key, "value": value}
+                )
             continue
         f, key, value, stage, _ = waiting[process]
         thing = objects[key]
@@ -83,7 +99,8 @@ def events_of(model, rng: Random, operations: int, clients: int = 3, keys: int =
             else:
                 result = thing.apply(f, "set" if model == "set" and f == "read" else value, process)
             waiting[process][3:] = ["done", result] if rng.random() > lost / 2 else ["lost", None]
-            if rng.random() < lost / 4:  # it never took effect, as far as anybody knows: try again, as another process
+            # it never took effect, as far as anybody knows: try again, as another process
+            if rng.random() < lost / 4:
                 waiting[process][3:] = ["lost", None]
         else:
             del waiting[process]
@@ -108,13 +125,19 @@ def spoilt(events, rng: Random):
     n = rng.choice(answers)
     change = rng.randrange(3)
     if change == 0:
-        others = [event for event in events if event["type"] == "ok" and event["f"] == events[n]["f"]]
+        others = [
+            event for event in events if event["type"] == "ok" and event["f"] == events[n]["f"]
+        ]
         other = rng.choice(others)
-        events[n] |= {name: other[name] for name in ("value", "result") if name in other and name in events[n]}
+        events[n] |= {
+            name: other[name] for name in ("value", "result") if name in other and name in events[n]
+        }
         if "result" in events[n] and rng.random() < 0.5:
             events[n]["result"] = not events[n]["result"]
     elif change == 1:
-        events[n] = {key: events[n][key] for key in ("process", "f", "key")} | {"type": rng.choice(["info", "fail"])}
+        events[n] = {key: events[n][key] for key in ("process", "f", "key")} | {
+            "type": rng.choice(["info", "fail"])
+        }
     else:
         start = max(i for i in range(n) if events[i]["process"] == events[n]["process"])
         events.insert(rng.randrange(start + 1, n + 1), events.pop(n))  # its answer came earlier

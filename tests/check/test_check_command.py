@@ -36,20 +36,23 @@ def test_status_0_says_that_it_holds(stale, skewed):
         0,
         "sequential (kv): holds. There is an order that explains the results.\n",
     )
-    assert run(skewed, "--model", "list-append", "--consistency", "snapshot-isolation").exit_code == 0
+    assert (
+        run(skewed, "--model", "list-append", "--consistency", "snapshot-isolation").exit_code == 0
+    )
 
 
 def test_status_1_says_that_it_does_not_and_why(stale, skewed):
     result = run(stale, "--model", "kv")
     assert result.exit_code == 1
     assert (
-        "b: get(x) -> nil cannot take effect before it returns: at that point, the only possible value of x is 1"
-        in result.stdout
+        "b: get(x) -> nil cannot take effect before it returns: at that point, the only possible "
+        "value of x is 1" in result.stdout
     )
     result = run(skewed, "--model", "list-append")
     assert result.exit_code == 1
     assert (
-        "Write skew (G2-item)" in result.stdout and "1. T1 read y = [], and did not see the 2 that T2" in result.stdout
+        "Write skew (G2-item)" in result.stdout
+        and "1. T1 read y = [], and did not see the 2 that T2" in result.stdout
     )
 
 
@@ -64,7 +67,11 @@ def test_status_2_says_that_it_is_unknown(tmp_path):
     [
         ("nonsense", ["--model", "kv"], "h.jsonl, line 1: this is not JSON or EDN"),
         ("", ["--model", "kv"], "has no operations"),
-        ('{"process": 1, "type": "invoke", "f": "jump"}', ["--model", "kv"], "the model kv has no operation 'jump'"),
+        (
+            '{"process": 1, "type": "invoke", "f": "jump"}',
+            ["--model", "kv"],
+            "the model kv has no operation 'jump'",
+        ),
         (READ, ["--model", "list-append"], "is not a transaction"),
         (READ, ["--model", "kv", "--consistency", "serializable"], "is for transactions"),
         (READ, ["--model", "kv", "--consistency", "casual"], "'casual' is not one of"),
@@ -72,7 +79,7 @@ def test_status_2_says_that_it_is_unknown(tmp_path):
         (READ, ["--model", "set", "--initial", "3"], "must be a list"),
         (READ, ["--model", "kv", "--initial", "x"], "a string needs double quotes"),
     ],
-)  # fmt: skip
+)
 def test_status_3_says_what_is_wrong_with_the_input(tmp_path, text, options, complaint):
     (tmp_path / "h.jsonl").write_text(text)
     result = run(tmp_path / "h.jsonl", *options)
@@ -97,7 +104,10 @@ def test_an_answer_that_the_model_cannot_read_is_bad_input(tmp_path):
     answer = READ.replace("invoke", "ok").replace("}", ', "value": 5}')
     (tmp_path / "h.jsonl").write_text(f"{READ}\n{answer}")
     result = run(tmp_path / "h.jsonl", "--model", "set")
-    assert result.exit_code == 3 and "h.jsonl, line 1: a read of a set must return a list" in result.stderr
+    assert (
+        result.exit_code == 3
+        and "h.jsonl, line 1: a read of a set must return a list" in result.stderr
+    )
 
 
 def test_the_json_says_what_python_says(stale, skewed):

@@ -38,12 +38,17 @@ TEXTBOOK = {
         "a:wx=1 b:rx=1 b:wy=2 c:ry=2 c:rx=nil",
         STRONG - {"pram"} | {"writes-follow-reads"},
     ),
-    # Ahamad and others 1995, Figure 3 in spirit: two readers see two unrelated writes in different orders.
-    "two readers disagree": ("a:wx=1 b:wx=2 c:rx=1 c:rx=2 d:rx=2 d:rx=1", {"linearizable", "sequential"}),
+    # Ahamad and others 1995, Figure 3 in spirit: two readers see two unrelated writes in different
+    # orders.
+    "two readers disagree": (
+        "a:wx=1 b:wx=2 c:rx=1 c:rx=2 d:rx=2 d:rx=1",
+        {"linearizable", "sequential"},
+    ),
     # Lipton and Sandberg 1988: an effect of a write is seen in another order than the write.
     "an effect before its cause": (
         "a:wx=1 b:rx=1 b:wx=2 c:rx=2 c:rx=1",
-        {"linearizable", "sequential", "causal"},  # writes-follow-reads says that 2 is newer, but only to who goes back
+        # writes-follow-reads says that 2 is newer, but only to who goes back
+        {"linearizable", "sequential", "causal"},
     ),
     "stale, but in order": ("a:wx=1 b:rx=nil b:rx=1", {"linearizable"}),
     # Dekker's: both processes read the other's flag before it is set.
@@ -66,8 +71,11 @@ def random_history(seed, operations):
     """Writes of different values, and reads of anything that was or will be written."""
     rng = Random(seed)
     plan = [(rng.choice("abc"), rng.choice("xy"), rng.random() < 0.5) for _ in range(operations)]
-    values = {key: [n for n, (_, k, writes) in enumerate(plan) if writes and k == key] for key in "xy"}
-    events, waiting = [], {}
+    values = {
+        key: [n for n, (_, k, writes) in enumerate(plan) if writes and k == key] for key in "xy"
+    }
+    events = []
+    waiting = {}
     for n, (process, key, writes) in enumerate(plan):
         events += waiting.pop(process, [])
         value = n if writes else rng.choice([None, *values[key], *values[key]])
@@ -83,8 +91,18 @@ def by_trying(history, model):
     ops = list(history)
     known = {op: op.type == "ok" for op in ops}
     read = {op: op.f == "get" for op in ops}
-    program = {(a, b) for a in ops for b in ops if a.process == b.process and a.invoked < b.invoked and known[a]}
-    shows = {(w, r) for w in ops for r in ops if not read[w] and read[r] and w.key == r.key and w.value == r.result}
+    program = {
+        (a, b)
+        for a in ops
+        for b in ops
+        if a.process == b.process and a.invoked < b.invoked and known[a]
+    }
+    shows = {
+        (w, r)
+        for w in ops
+        for r in ops
+        if not read[w] and read[r] and w.key == r.key and w.value == r.result
+    }
     causes = program | shows
     while more := {(a, d) for a, b in causes for c, d in causes if b is c} - causes:
         causes |= more
@@ -99,7 +117,9 @@ def by_trying(history, model):
             for some in combinations(spare, size):
                 for order in permutations([*needed, *some]):
                     place = {op: n for n, op in enumerate(order)}
-                    if all(place[a] < place[b] for a, b in must if a in place and b in place) and legal(order):
+                    if all(
+                        place[a] < place[b] for a, b in must if a in place and b in place
+                    ) and legal(order):
                         return True
         return False
 
@@ -128,12 +148,22 @@ def by_trying_versions(history, guarantee):
     """Straight from the definitions: every order of the writes that a reader may have in mind."""
     ops = [op for op in history if op.type == "ok" or op.f == "put"]
     writes = [op for op in ops if op.f == "put"]
-    before = {(a, b) for a in ops for b in ops if a.process == b.process and a.invoked < b.invoked and a.type == "ok"}
-    shown = {r: w for r in ops for w in writes if r.f == "get" and (r.key, r.result) == (w.key, w.value)}
+    before = {
+        (a, b)
+        for a in ops
+        for b in ops
+        if a.process == b.process and a.invoked < b.invoked and a.type == "ok"
+    }
+    shown = {
+        r: w for r in ops for w in writes if r.f == "get" and (r.key, r.result) == (w.key, w.value)
+    }
     newer = {(a, b) for a, b in before if a in writes and b in writes and a.key == b.key}
     if guarantee == "writes-follow-reads":
-        newer |= {(shown[a], b) for a, b in before if a in shown and b in writes and a.key == b.key
-                  and shown[a].invoked < b.invoked}  # fmt: skip
+        newer |= {
+            (shown[a], b)
+            for a, b in before
+            if a in shown and b in writes and a.key == b.key and shown[a].invoked < b.invoked
+        }
 
     def known(read):
         earlier = [a for a, b in before if b is read]
@@ -156,8 +186,13 @@ def by_trying_versions(history, guarantee):
             if write.key == read.key
         )
 
-    readers = {op.process: [one for one in ops if one.f == "get" and one.process == op.process] for op in ops}
-    return all(any(keeps(order, reads) for order in permutations(writes)) for reads in readers.values())
+    readers = {
+        op.process: [one for one in ops if one.f == "get" and one.process == op.process]
+        for op in ops
+    }
+    return all(
+        any(keeps(order, reads) for order in permutations(writes)) for reads in readers.values()
+    )
 
 
 WEAKER = ["sequential", "causal", "pram", *GUARANTEES]
@@ -169,10 +204,14 @@ def test_a_small_history_is_judged_as_by_trying_every_order(seed, size, model):
     history = random_history(seed, size)
     verdict = consistent(history, "kv", model)
     judge = by_trying_versions if model in GUARANTEES else by_trying
-    assert verdict.outcome == ("holds" if judge(history, model) else "violated"), (list(history), verdict)
+    assert verdict.outcome == ("holds" if judge(history, model) else "violated"), (
+        list(history),
+        verdict,
+    )
 
 
-@example(seed=822, model="cas-register")  # a compare-and-set of unknown outcome shows what it found, too
+# a compare-and-set of unknown outcome shows what it found, too
+@example(seed=822, model="cas-register")
 @given(st.integers(0, 2**32), st.sampled_from(["kv", "set", "queue", "cas-register", "mutex"]))
 @settings(max_examples=40)
 def test_what_is_linearizable_keeps_to_every_model(seed, model):
@@ -194,10 +233,18 @@ def test_what_a_stronger_model_admits_a_weaker_one_admits(seed, size):
 def test_the_core_has_what_is_needed_to_see_the_violation_and_no_more():
     noise = " ".join(f"d:wz={n} e:rz={n}" for n in range(20))
     verdict = consistent(
-        told(f"{noise} a:wx=1 b:rx=1 b:wy=2 {noise.replace('z', 'u')} c:ry=2 c:rx=nil"), "kv", "causal"
+        told(f"{noise} a:wx=1 b:rx=1 b:wy=2 {noise.replace('z', 'u')} c:ry=2 c:rx=nil"),
+        "kv",
+        "causal",
     )
     told_core = [str(op) for op in verdict.core]
-    assert told_core == ["a: put(x, 1)", "b: get(x) -> 1", "b: put(y, 2)", "c: get(y) -> 2", "c: get(x) -> nil"]
+    assert told_core == [
+        "a: put(x, 1)",
+        "b: get(x) -> 1",
+        "b: put(y, 2)",
+        "c: get(y) -> 2",
+        "c: get(x) -> nil",
+    ]
 
 
 def test_the_same_value_written_twice_leaves_causes_unknown():
@@ -205,10 +252,17 @@ def test_the_same_value_written_twice_leaves_causes_unknown():
 
 
 def test_no_disagreement_breaks_a_promise_about_the_end():
-    assert "a and b do not agree about x yet" in consistent(told("a:wx=1 b:wx=2 a:rx=1 b:rx=2"), "kv", "eventual").why
-    assert consistent(told("a:wx=1 b:wx=2 a:rx=1 b:rx=2 a:rx=2"), "kv", "eventual").outcome == "holds"
+    assert (
+        "a and b do not agree about x yet"
+        in consistent(told("a:wx=1 b:wx=2 a:rx=1 b:rx=2"), "kv", "eventual").why
+    )
+    assert (
+        consistent(told("a:wx=1 b:wx=2 a:rx=1 b:rx=2 a:rx=2"), "kv", "eventual").outcome == "holds"
+    )
     assert consistent(told("a:rx=nil a:wx=1 b:rx=nil"), "kv", "eventual").outcome == "unknown"
-    assert "read 7, which was never written" in consistent(told("a:wx=1 a:rx=7"), "kv", "eventual").why
+    assert (
+        "read 7, which was never written" in consistent(told("a:wx=1 a:rx=7"), "kv", "eventual").why
+    )
 
 
 def test_reads_of_the_same_appends_agree_on_their_order():
@@ -223,7 +277,9 @@ def test_reads_of_the_same_appends_agree_on_their_order():
 
 def test_the_table_shows_itself():
     table = consistency(told("a:wx=1 b:rx=nil b:rx=1"), "kv")
-    assert [line.split()[1] for line in repr(table).splitlines() if "lin" in line or "seq" in line] == [
+    assert [
+        line.split()[1] for line in repr(table).splitlines() if "lin" in line or "seq" in line
+    ] == [
         "violated",
         "holds",
     ]
@@ -238,5 +294,9 @@ def test_an_unknown_model_is_refused():
 
 def test_no_budget_gives_no_guess():
     rng = Random(3)
-    history = told(" ".join(f"{rng.choice('abcdef')}:{rng.choice('rw')}x={rng.randrange(3)}" for _ in range(300)))
+    history = told(
+        " ".join(
+            f"{rng.choice('abcdef')}:{rng.choice('rw')}x={rng.randrange(3)}" for _ in range(300)
+        )
+    )
     assert consistent(history, "kv", "sequential", max_steps=0).outcome != "holds"

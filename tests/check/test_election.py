@@ -20,7 +20,8 @@ class Story:
 
     def __init__(self, *nodes):
         self.trace = Trace(nodes=nodes)
-        self.time, self.ids = 0.0, 0
+        self.time = 0.0
+        self.ids = 0
         for node in nodes:
             self.add("start", node, id=1)
             self.state(node, role="follower", term=0)
@@ -39,7 +40,9 @@ class Story:
 
     def vote(self, voter, candidate, term, granted=True, delivered=True):
         self.ids += 1
-        self.add("send", voter, candidate, self.ids, {"$": "Vote", "term": term, "granted": granted})
+        self.add(
+            "send", voter, candidate, self.ids, {"$": "Vote", "term": term, "granted": granted}
+        )
         return self.add("deliver", candidate, voter, self.ids) if delivered else self
 
 
@@ -53,16 +56,31 @@ def test_two_leaders_in_one_term_are_a_violation_and_in_two_terms_are_not():
     story.at(2.0).state("n3", role="leader", term=1)
     violation = election_safety(story.trace)
     assert violation.message == "two leaders in term 1: n1 and n3"
-    assert (violation.time, violation.seq, violation.nodes) == (2.0, len(story.trace) - 1, ("n1", "n3"))
+    assert (violation.time, violation.seq, violation.nodes) == (
+        2.0,
+        len(story.trace) - 1,
+        ("n1", "n3"),
+    )
 
 
 def test_a_restarted_leader_of_the_same_term_is_still_one_leader():
-    story = three().state("n1", role="leader", term=1).add("crash", "n1", data="fault").add("start", "n1", id=2)
+    story = (
+        three()
+        .state("n1", role="leader", term=1)
+        .add("crash", "n1", data="fault")
+        .add("start", "n1", id=2)
+    )
     assert election_safety(story.state("n1", role="leader", term=1).trace) is None
 
 
 def test_a_server_votes_for_one_candidate_in_a_term():
-    story = three().vote("n3", "n1", 1).vote("n3", "n1", 1).vote("n3", "n2", 2).vote("n3", "n1", 2, granted=False)
+    story = (
+        three()
+        .vote("n3", "n1", 1)
+        .vote("n3", "n1", 1)
+        .vote("n3", "n2", 2)
+        .vote("n3", "n1", 2, granted=False)
+    )
     assert one_vote_per_term(story.trace) is None
     story.add("crash", "n3", data="fault").add("start", "n3", id=2).vote("n3", "n2", 1)
     assert one_vote_per_term(story.trace).message == "n3 voted for both n1 and n2 in term 1"
@@ -78,7 +96,10 @@ def test_a_leader_needs_votes_that_have_arrived_in_its_own_term():
     story = three().vote("n2", "n1", 1).state("n1", role="leader", term=1)
     assert elected_by_majority(story.trace) is None
     story = three().vote("n2", "n1", 1, delivered=False).state("n1", role="leader", term=1)
-    assert "n1 is the leader of term 1 with only 1 of 3 votes (n1)" in elected_by_majority(story.trace).message
+    assert (
+        "n1 is the leader of term 1 with only 1 of 3 votes (n1)"
+        in elected_by_majority(story.trace).message
+    )
     story = three().vote("n2", "n1", 1).state("n1", role="leader", term=2)
     assert elected_by_majority(story.trace) is not None
     story = three().vote("n2", "n1", 1, granted=False).state("n1", role="leader", term=1)
@@ -88,7 +109,10 @@ def test_a_leader_needs_votes_that_have_arrived_in_its_own_term():
 def test_terms_never_go_back_not_even_over_a_crash():
     story = three().state("n1", term=3).add("crash", "n1", data="fault").add("start", "n1", id=2)
     assert terms_only_grow(story.trace) is None
-    assert "n1 went back from term 3 to term 2" in terms_only_grow(story.state("n1", term=2).trace).message
+    assert (
+        "n1 went back from term 3 to term 2"
+        in terms_only_grow(story.state("n1", term=2).trace).message
+    )
 
 
 @pytest.mark.parametrize("leaders", [0, 1, 2])
@@ -110,7 +134,12 @@ def test_only_a_stable_period_that_lasts_is_judged_and_one_that_a_majority_has()
 
 
 def test_a_leader_of_the_minority_does_not_count_and_lossy_links_are_not_stable():
-    story = three().state("n1", role="leader", term=1).add("partition", data=[["n1"], ["n2", "n3"]]).at(1.5)
+    story = (
+        three()
+        .state("n1", role="leader", term=1)
+        .add("partition", data=[["n1"], ["n2", "n3"]])
+        .at(1.5)
+    )
     assert stable_leader(story.trace).nodes == ("n2", "n3")
     story = three().add("link", data={"loss": 0.5}).at(3.0)
     assert stable_leader(story.trace) is None

@@ -13,7 +13,9 @@ from tests.check.oracle import ASKED, Random, events_of
 
 
 def lines(path, *events):
-    path.write_text("\n".join(event if isinstance(event, str) else json.dumps(event) for event in events))
+    path.write_text(
+        "\n".join(event if isinstance(event, str) else json.dumps(event) for event in events)
+    )
     return path
 
 
@@ -34,12 +36,24 @@ def test_a_history_survives_its_file(tmp_path_factory, model, seed):
 def test_operations_have_what_was_asked_and_what_came_back():
     cas = event(1, "invoke", "cas", key="x", value=[1, 2])
     read = event(2, "invoke", key="x")
-    history = History([cas, read, event(2, "ok", value=[7]), {**cas, "type": "ok", "result": False}, read])
+    history = History(
+        [cas, read, event(2, "ok", value=[7]), {**cas, "type": "ok", "result": False}, read]
+    )
     first, second, third = history
-    assert (first.f, first.key, first.value, first.result, first.type) == ("cas", "x", (1, 2), False, "ok")
+    assert (first.f, first.key, first.value, first.result, first.type) == (
+        "cas",
+        "x",
+        (1, 2),
+        False,
+        "ok",
+    )
     assert (second.invoked, second.completed, second.result) == (1, 2, (7,))
     assert (third.type, third.completed, third.result is UNKNOWN) == ("info", None, True)
-    assert [op.call for op in history] == ["cas(x, [1, 2]) -> False", "read(x) -> [7]", "read(x) -> ?"]
+    assert [op.call for op in history] == [
+        "cas(x, [1, 2]) -> False",
+        "read(x) -> [7]",
+        "read(x) -> ?",
+    ]
 
 
 def test_an_unknown_result_equals_everything_but_has_no_truth():
@@ -69,13 +83,19 @@ def test_an_unknown_result_equals_everything_but_has_no_truth():
         (["[" * 100_000], "line 1: the lists are nested too deeply"),
         ([event(1, "invoke"), "", "{"], "line 3: invalid JSON"),
         ([event(1, "ok")], "line 1: the 'ok' event of process 1 has no matching invocation"),
-        ([event(1, "invoke"), event(1, "ok", "write")], "line 2: process 1 invoked 'read', but 'write' completes"),
+        (
+            [event(1, "invoke"), event(1, "ok", "write")],
+            "line 2: process 1 invoked 'read', but 'write' completes",
+        ),
         (
             [event(1, "invoke", key="x"), event(1, "ok", key="y")],
             "line 2: the invocation has key 'x', but the completion has key 'y'",
         ),
         ([event(1.5, "invoke")], "line 1: process 1.5 is neither"),
-        ([event(1, "invoke", "txn", value=[["r", "x"]])], r"line 1: \['r', 'x'\] is not a valid step of a transaction"),
+        (
+            [event(1, "invoke", "txn", value=[["r", "x"]])],
+            r"line 1: \['r', 'x'\] is not a valid step of a transaction",
+        ),
         ([event(1, "invoke", "txn", value=3)], "line 1: a transaction's value must be a list"),
     ],
 )
@@ -110,8 +130,22 @@ def test_what_is_no_text_is_named_by_its_line(tmp_path):
 
 
 def test_the_nemesis_makes_no_operations():
-    assert len(History([{"process": ":nemesis", "type": ":info", "value": {}}, event(1, "invoke")])) == 1
-    assert len(History([event("nemesis", "info", "kill"), event("nemesis", "info", "kill"), event(1, "invoke")])) == 1
+    assert (
+        len(History([{"process": ":nemesis", "type": ":info", "value": {}}, event(1, "invoke")]))
+        == 1
+    )
+    assert (
+        len(
+            History(
+                [
+                    event("nemesis", "info", "kill"),
+                    event("nemesis", "info", "kill"),
+                    event(1, "invoke"),
+                ]
+            )
+        )
+        == 1
+    )
 
 
 class Put(Message):
@@ -160,7 +194,8 @@ class Store(Node):
 
 def used():
     cluster = Cluster(Store, size=2, seed=1)
-    client, other = cluster.client("c1"), cluster.client("c2")
+    client = cluster.client("c1")
+    other = cluster.client("c2")
     client.call("n1", Put(key="x", value=1))
     other.call("n1", Cas(key="x", old=1, new=2))
     other.call("n1", Cas(key="x", old=1, new=3))
@@ -227,7 +262,9 @@ class Bank(Node):
 def test_names_that_tell_nothing_are_refused_with_what_to_do():
     cluster = Cluster(Bank, size=1)
     cluster.client("c1").call("n1", Move(account="a", amount=3))
-    with pytest.raises(LabkitError, match=r"Move\(account, amount\): which field is the value\?.*meaning"):
+    with pytest.raises(
+        LabkitError, match=r"Move\(account, amount\): which field is the value\?.*meaning"
+    ):
         History.of(cluster)
 
 
@@ -251,9 +288,11 @@ def test_a_history_can_be_drawn_as_text():
         Bob:    R(x)nil  R(x)1  W(y)ready?
     """)
     assert [(str(op), op.completed is None) for op in history] == [
-        ("Ann: write(x, 1)", False), ("Bob: read(x) -> nil", False), ("Bob: read(x) -> 1", False),
+        ("Ann: write(x, 1)", False),
+        ("Bob: read(x) -> nil", False),
+        ("Bob: read(x) -> 1", False),
         ("Bob: write(y, ready) -> ?", True),
-    ]  # fmt: skip
+    ]
     write, early, late, _ = history
     assert early.invoked < write.completed < late.invoked
 
@@ -279,9 +318,14 @@ def test_a_drawing_keeps_what_was_asked_and_what_overlapped(seed):
         for op in history:
             names[op] = (str(op.process), sum(str(one.process) == str(op.process) for one in names))
         before = {
-            (names[a], names[b]) for a in names for b in names if a.completed is not None and a.completed < b.invoked
+            (names[a], names[b])
+            for a in names
+            for b in names
+            if a.completed is not None and a.completed < b.invoked
         }
-        return sorted((name, op.f, str(op.key), op.value, str(op.result)) for op, name in names.items()), before
+        return sorted(
+            (name, op.f, str(op.key), op.value, str(op.result)) for op, name in names.items()
+        ), before
 
     history = History(events_of("register", Random(seed), 12, keys=2))
     assert facts(History(history.drawing())) == facts(history), history.drawing()

@@ -18,17 +18,24 @@ MAPS = [
     "{:type :ok, :f :read, :value -4, :process 0, :time 7000000000}",
 ]
 LINES = [
-    "0\t:invoke\t:write\t3", "1   :invoke :cas    [3 -4]", ":nemesis\t:info\t:start\tnil",
-    ":nemesis\t:info\t:start\tCut off {n1", "0\t:ok\t:write\t3", "1\t:info\t:cas\t[3 -4]\ttimed out (",
-    ":nemesis\t:info\t:stop\tnil", "0\t:invoke\t:read\tnil", "0\t:ok\t:read\t-4",
-]  # fmt: skip
+    "0\t:invoke\t:write\t3",
+    "1   :invoke :cas    [3 -4]",
+    ":nemesis\t:info\t:start\tnil",
+    ":nemesis\t:info\t:start\tCut off {n1",
+    "0\t:ok\t:write\t3",
+    "1\t:info\t:cas\t[3 -4]\ttimed out (",
+    ":nemesis\t:info\t:stop\tnil",
+    "0\t:invoke\t:read\tnil",
+    "0\t:ok\t:read\t-4",
+]
 FILES = {
     "a map a line": "\r\n".join(MAPS),
     "vector": "; a comment with {\n[" + "\n ; another ]\n".join(MAPS) + "]",
     "list": "(" + ", ".join(MAPS) + ")",
     "records": "\n".join(f"#jepsen.history.Op{event}" for event in MAPS),
     "history.txt": "\r\n".join(LINES),
-    "jepsen.log": "INFO jepsen.db - Setting up\n" + "\n".join(f"INFO [worker 7] jepsen.util - {x}" for x in LINES),
+    "jepsen.log": "INFO jepsen.db - Setting up\n"
+    + "\n".join(f"INFO [worker 7] jepsen.util - {x}" for x in LINES),
 }
 
 
@@ -49,7 +56,10 @@ def test_each_format_gives_the_same_history(file, name):
 
 
 def test_nanoseconds_are_shown_as_seconds(file):
-    assert "at 7.00 s" in timeline(History.open(file(FILES["list"].replace(":value -4", ":value 9")))).sentence
+    assert (
+        "at 7.00 s"
+        in timeline(History.open(file(FILES["list"].replace(":value -4", ":value 9")))).sentence
+    )
 
 
 def test_a_transaction_needs_no_f_and_may_have_initial_values(file):
@@ -62,11 +72,17 @@ def test_a_transaction_needs_no_f_and_may_have_initial_values(file):
 def test_faults_and_initial_values_survive_a_compressed_file(file, tmp_path):
     History.open(file(FILES["vector"]), initial={7: 0}).save(tmp_path / "h.jsonl.gz")
     again = History.open(tmp_path / "h.jsonl.gz")
-    assert (len(again), len(again.faults), again.initial_value(7), again.initial_value(8)) == (3, 1, 0, None)
+    assert (len(again), len(again.faults), again.initial_value(7), again.initial_value(8)) == (
+        3,
+        1,
+        0,
+        None,
+    )
 
 
 @pytest.mark.parametrize(
-    ("options", "status"), [([], 2), (["--nil", "value"], 1), (["--nil", "unknown"], 0), (["--initial", "0"], 0)]
+    ("options", "status"),
+    [([], 2), (["--nil", "value"], 1), (["--nil", "unknown"], 0), (["--initial", "0"], 0)],
 )
 def test_a_verdict_that_depends_on_the_meaning_of_nil_says_so(file, options, status):
     path = file("0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :read nil\n0 :ok :read nil")
@@ -75,15 +91,25 @@ def test_a_verdict_that_depends_on_the_meaning_of_nil_says_so(file, options, sta
 
 
 def test_jepsens_mutex_has_no_owner_and_independent_keys_are_separate(file):
-    released = "0 :invoke :acquire nil\n0 :ok :acquire nil\n1 :invoke :release nil\n1 :ok :release nil"
+    released = (
+        "0 :invoke :acquire nil\n0 :ok :acquire nil\n1 :invoke :release nil\n1 :ok :release nil"
+    )
     assert run(file(released), "--model", "mutex").exit_code == 0
-    two = "0 :invoke :acquire [:a nil]\n0 :ok :acquire [:a nil]\n1 :invoke :acquire [:b nil]\n1 :ok :acquire [:b nil]"
+    two = (
+        "0 :invoke :acquire [:a nil]\n0 :ok :acquire [:a nil]\n1 :invoke :acquire [:b nil]\n1 "
+        ":ok :acquire [:b nil]"
+    )
     assert run(file(two), "--model", "mutex").exit_code == 0
     assert run(file(two.replace(":b", ":a")), "--model", "mutex").exit_code == 1
 
 
 def test_the_command_writes_the_picture(file, tmp_path):
-    assert run(file(FILES["vector"]), "--model", "cas-register", "--picture", tmp_path / "h.html").exit_code == 0
+    assert (
+        run(
+            file(FILES["vector"]), "--model", "cas-register", "--picture", tmp_path / "h.html"
+        ).exit_code
+        == 0
+    )
     assert "data:image/svg+xml" in (tmp_path / "h.html").read_text(encoding="utf-8")
 
 

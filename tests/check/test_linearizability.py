@@ -17,7 +17,8 @@ from tests.check.oracle import ASKED, events_of, linearizable_by_trying, spoilt
 
 def told(text):
     """A history from lines such as `A write 1` (asks), `A ok`, `B ok 3`, `A ?`, `A fail`."""
-    events, asked = [], {}
+    events = []
+    asked = {}
     for line in filter(None, map(str.strip, text.splitlines())):
         process, word, *rest = line.split()
         values = [None if word == "nil" else int(word) for word in rest]
@@ -25,7 +26,9 @@ def told(text):
         if word in ("ok", "fail", "?"):
             f, old = asked.pop(process)
             kind = {"?": "info"}.get(word, word)
-            events.append({"process": process, "type": kind, "f": f, "value": value if rest else old})
+            events.append(
+                {"process": process, "type": kind, "f": f, "value": value if rest else old}
+            )
         else:
             asked[process] = (word, value)
             events.append({"process": process, "type": "invoke", "f": word, "value": value})
@@ -34,17 +37,30 @@ def told(text):
 
 # Herlihy and Wing 1990, Figure 1: four histories of a FIFO queue.
 QUEUES = {
-    "a": ("A enqueue 1\nB enqueue 2\nA ok\nB ok\nB dequeue\nB ok 1\nA dequeue\nA ok 2\nA enqueue 3\nA ok", True),
+    "a": (
+        "A enqueue 1\nB enqueue 2\nA ok\nB ok\nB dequeue\nB ok 1\nA dequeue\nA ok 2\nA enqueue "
+        "3\nA ok",
+        True,
+    ),
     "b": ("A enqueue 1\nA ok\nB enqueue 2\nA dequeue\nB ok\nA ok 2", False),
     "c": ("A enqueue 1\nB dequeue\nB ok 1", True),
     "d": ("A enqueue 1\nB enqueue 2\nA ok\nB ok\nA dequeue\nC dequeue\nA ok 2\nC ok 2", False),
 }
 # The same, section 1 (Figure 2): register histories.
 REGISTERS = {
-    "a": ("A write 0\nA ok\nB write 1\nA read\nA ok 1\nC write 0\nC ok\nB ok\nB read\nB ok 0", True),
+    "a": (
+        "A write 0\nA ok\nB write 1\nA read\nA ok 1\nC write 0\nC ok\nB ok\nB read\nB ok 0",
+        True,
+    ),
     "b": ("A write 0\nA ok\nA write 1\nB read\nB ok 1\nC read\nC ok 0\nA ok", False),
-    "lost answer": ("A write 0\nA ok\nA write 1\nA ?\nB read\nB ok 0\nB read\nB ok 1\nB read\nB ok 1", True),
-    "lost answer, taken back": ("A write 0\nA ok\nA write 1\nA ?\nB read\nB ok 1\nB read\nB ok 0", False),
+    "lost answer": (
+        "A write 0\nA ok\nA write 1\nA ?\nB read\nB ok 0\nB read\nB ok 1\nB read\nB ok 1",
+        True,
+    ),
+    "lost answer, taken back": (
+        "A write 0\nA ok\nA write 1\nA ?\nB read\nB ok 1\nB read\nB ok 0",
+        False,
+    ),
     "it failed": ("A write 0\nA ok\nA write 1\nA fail\nB read\nB ok 1", False),
     "it failed, and nobody saw it": ("A write 0\nA ok\nA write 1\nA fail\nB read\nB ok 0", True),
 }
@@ -76,24 +92,35 @@ def check_order(order, operations):
     """The order keeps what really came before, and has every operation with an answer."""
     for n, op in enumerate(order):
         assert all(later.completed is None or later.completed > op.invoked for later in order[n:])
-    assert {op for op in operations if op.type == "ok" and op.f not in ("read", "get", "contains")} <= set(order)
+    assert {
+        op for op in operations if op.type == "ok" and op.f not in ("read", "get", "contains")
+    } <= set(order)
 
 
 @pytest.mark.slow
 def test_ten_thousand_corrupted_histories_are_judged_as_by_trying_everything():
-    outcomes, types = Counter(), Counter()
+    outcomes = Counter()
+    types = Counter()
     models = list(ASKED)
     for seed in range(10_000):
-        rng, model = Random(seed), models[seed % len(models)]
-        history = History(spoilt(events_of(model, rng, rng.randint(2, 8), clients=4, keys=1 + seed % 2), rng))
+        rng = Random(seed)
+        model = models[seed % len(models)]
+        history = History(
+            spoilt(events_of(model, rng, rng.randint(2, 8), clients=4, keys=1 + seed % 2), rng)
+        )
         verdict = linearizable(history, model)
-        assert (verdict.outcome == "holds") is linearizable_by_trying(history, model), (seed, verdict)
+        assert (verdict.outcome == "holds") is linearizable_by_trying(history, model), (
+            seed,
+            verdict,
+        )
         outcomes[verdict.outcome] += 1
         types.update(op.type for op in history)
     assert outcomes["violated"] > 500 and types["info"] > 5_000 and types["fail"] > 1_000
 
 
-@given(st.integers(0, 2**32), st.integers(3, 8), st.integers(2, 5), st.sampled_from([0.0, 0.2, 0.5]))
+@given(
+    st.integers(0, 2**32), st.integers(3, 8), st.integers(2, 5), st.sampled_from([0.0, 0.2, 0.5])
+)
 @settings(max_examples=300)
 def test_appends_of_different_words_are_judged_as_by_trying_everything(seed, size, clients, lost):
     rng = Random(seed)
@@ -113,7 +140,9 @@ def test_appends_of_different_words_are_judged_as_by_trying_everything(seed, siz
 
 def test_what_nobody_wrote_is_seen_at_once_however_much_is_open():
     writes = "".join(f"{n} write {n}\n" for n in range(200))
-    verdict = linearizable(told(writes + "R read\nR ok 999\n" + "".join(f"{n} ok\n" for n in range(200))), "register")
+    verdict = linearizable(
+        told(writes + "R read\nR ok 999\n" + "".join(f"{n} ok\n" for n in range(200))), "register"
+    )
     assert verdict.outcome == "violated" and str(verdict.operation) == "R: read() -> 999"
     assert "no client had tried to write 999 before it returned" in verdict.why
     failed = told("A read\nB write 3\nB fail\nA ok 3")
@@ -148,7 +177,9 @@ def test_a_search_keeps_to_its_budget_however_many_outcomes_are_unknown():
 
     model = Bag()
     events = [{"process": n, "type": "invoke", "f": "add", "value": n} for n in range(1_000)]
-    events += [{"process": "r", "type": kind, "f": "read", "value": [-1]} for kind in ("invoke", "ok")]
+    events += [
+        {"process": "r", "type": kind, "f": "read", "value": [-1]} for kind in ("invoke", "ok")
+    ]
     assert linearizable(events, model, max_steps=0).outcome == "unknown"
     assert model.steps < 30_000
 
@@ -157,7 +188,11 @@ def test_many_keys_leave_each_enough_memory():
     hard = "".join(f"{n} enqueue {n}\n" for n in range(7)) + "".join(f"{n} ok\n" for n in range(7))
     hard += "".join(f"R dequeue\nR ok {n}\n" for n in (6, 4, 5, 1, 3, 9)) + "R peek\nR ok 0"
     events = [event | {"key": "hard"} for event in told(hard).events]
-    easy = [event | {"key": n, "process": "e"} for n in range(3_000) for event in told("e peek\ne ok nil").events]
+    easy = [
+        event | {"key": n, "process": "e"}
+        for n in range(3_000)
+        for event in told("e peek\ne ok nil").events
+    ]
     verdict = linearizable(events + easy, "queue")
     assert verdict.outcome == "violated" and verdict.key == "hard"
 
@@ -165,8 +200,14 @@ def test_many_keys_leave_each_enough_memory():
 @pytest.mark.parametrize(
     ("step", "complaint"),
     [
-        (lambda self, state, op, value, result: 1 // 0, "raised ZeroDivisionError.*at event 0: A: write.3.*in state 0"),
-        (lambda self, state, op, value, result: [value], "a state must be hashable: use tuples, not lists"),
+        (
+            lambda self, state, op, value, result: 1 // 0,
+            "raised ZeroDivisionError.*at event 0: A: write.3.*in state 0",
+        ),
+        (
+            lambda self, state, op, value, result: [value],
+            "a state must be hashable: use tuples, not lists",
+        ),
         (lambda self, state: state, "raised TypeError"),
     ],
 )
@@ -192,17 +233,28 @@ def test_the_prefix_before_a_violation_can_be_explained_and_no_more(model, seed,
 
 
 def before(end, events):
-    """What had been asked by then; who has no answer yet may or may not have taken effect, with the answer to come."""
+    """What had been asked by then; who has no answer yet may or may not have taken effect, with the
+    answer to come.
+    """
     asked = [op for op in History(events) if op.invoked < end]
-    return [replace(op, completed=None) if op.completed is None or op.completed >= end else op for op in asked]
+    return [
+        replace(op, completed=None) if op.completed is None or op.completed >= end else op
+        for op in asked
+    ]
 
 
 def test_a_violation_tells_what_was_possible_and_shows_it():
-    verdict = linearizable(told("A write 1\nA ok\nA write 2\nB read\nB ok 2\nA ok\nC read\nC ok 1"), "register")
+    verdict = linearizable(
+        told("A write 1\nA ok\nA write 2\nB read\nB ok 2\nA ok\nC read\nC ok 1"), "register"
+    )
     assert str(verdict.operation) == "C: read() -> 1"
     assert verdict.states == ("2",)
     assert "C: read() -> 1 cannot take effect" in repr(verdict)
-    assert [str(op) for op in verdict.linearization] == ["A: write(1)", "A: write(2)", "B: read() -> 2"]
+    assert [str(op) for op in verdict.linearization] == [
+        "A: write(1)",
+        "A: write(2)",
+        "B: read() -> 2",
+    ]
     assert (
         "<svg" not in verdict._repr_mimebundle_()["text/html"]
         and "data:image/svg+xml" in verdict._repr_mimebundle_()["text/html"]
@@ -244,10 +296,19 @@ def test_no_budget_gives_no_guess():
 @pytest.mark.parametrize(
     ("history", "said"),
     [
-        ("A write 3\nA ok\nA write 5\nA ok\nB read\nB ok 3", "B read 3 after A had finished writing 5"),
+        (
+            "A write 3\nA ok\nA write 5\nA ok\nB read\nB ok 3",
+            "B read 3 after A had finished writing 5",
+        ),
         ("A write 5\nA ok\nB read\nB ok nil", "B read nothing after A had finished writing 5"),
-        ("A write 3\nA ok\nA write 5\nB read\nB ok 5\nC read\nC ok 3", "C read 3 after B had read 5"),
-        ("A write 3\nA ok\nA write 5\nB read\nB ok 5\nB read\nB ok 3", "B read 3 after it had read 5"),
+        (
+            "A write 3\nA ok\nA write 5\nB read\nB ok 5\nC read\nC ok 3",
+            "C read 3 after B had read 5",
+        ),
+        (
+            "A write 3\nA ok\nA write 5\nB read\nB ok 5\nB read\nB ok 3",
+            "B read 3 after it had read 5",
+        ),
         ("A write 3\nA ok\nB read\nB ok 4", "B read 4, which no client had written"),
         (
             "A write 3\nB write 5\nA ok\nB ok\nC read\nC ok 3\nD read\nD ok 5",

@@ -6,8 +6,16 @@ from labkit import Cluster, Message, Node, on
 from labkit.check import History
 from labkit.check.client_properties import answers_linearizable, session_history
 from labkit.engine.trace import Trace
-from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy, strong_accuracy
-from labkit.protocols.lease_lock.invariants import mutual_exclusion, tokens_are_unique, tokens_only_grow
+from labkit.protocols.failure_detector.invariants import (
+    completeness,
+    eventual_accuracy,
+    strong_accuracy,
+)
+from labkit.protocols.lease_lock.invariants import (
+    mutual_exclusion,
+    tokens_are_unique,
+    tokens_only_grow,
+)
 from labkit.protocols.paxos.invariants import agreement, validity
 from labkit.protocols.raft.invariants import (
     at_most_once,
@@ -44,19 +52,37 @@ A1, B1, A2, B2 = ({"term": term, "command": command} for term in (1, 2) for comm
 
 BROKEN = [
     (log_matching, [("n1", {"log": [A1, A2]}), ("n2", {"log": [B2, A2]})], "n1 and n2"),
-    (state_machine_safety, [("n1", {"log": [A1], "last_applied": 1}), ("n2", {"log": [B2], "last_applied": 1})], "n2"),
-    (committed_entries_stay, [("n1", {"log": [A1], "commit_index": 1}), ("n1", {"log": [B2]})], "n1 knew"),
+    (
+        state_machine_safety,
+        [("n1", {"log": [A1], "last_applied": 1}), ("n2", {"log": [B2], "last_applied": 1})],
+        "n2",
+    ),
+    (
+        committed_entries_stay,
+        [("n1", {"log": [A1], "commit_index": 1}), ("n1", {"log": [B2]})],
+        "n1 knew",
+    ),
     (
         leader_completeness,
-        [("n1", {"term": 1, "log": [A1], "commit_index": 1}), ("n2", {"term": 2, "log": [B2], "role": "leader"})],
+        [
+            ("n1", {"term": 1, "log": [A1], "commit_index": 1}),
+            ("n2", {"term": 2, "log": [B2], "role": "leader"}),
+        ],
         "n2 was elected leader of term 2 although its log is missing that entry",
     ),
     (
         leader_completeness,
-        [("n2", {"term": 2, "log": [B2], "role": "leader"}), ("n1", {"term": 1, "log": [A1], "commit_index": 1})],
+        [
+            ("n2", {"term": 2, "log": [B2], "role": "leader"}),
+            ("n1", {"term": 1, "log": [A1], "commit_index": 1}),
+        ],
         "n2 was elected",
     ),
-    (agreement, [("n1", {"chosen": "a"}), ("n2", {"chosen": "b"})], "n1 decided 'a', and n2 decided 'b'"),
+    (
+        agreement,
+        [("n1", {"chosen": "a"}), ("n2", {"chosen": "b"})],
+        "n1 decided 'a', and n2 decided 'b'",
+    ),
     (agreement, [("n1", {"decision": "a"}), ("n1", {"decision": "b"})], "later"),
     (validity, [("n1", {"chosen": "a"})], "nobody proposed"),
     (
@@ -64,9 +90,17 @@ BROKEN = [
         [("n1", {"decision": {"1": "commit"}}), ("n2", {"decision": {"1": "abort"}})],
         "n1 decided to commit",
     ),
-    (decisions_stand, [("n1", {"decision": {"1": "commit"}}), ("n1", {"decision": {"1": "abort"}})], "then to abort"),
+    (
+        decisions_stand,
+        [("n1", {"decision": {"1": "commit"}}), ("n1", {"decision": {"1": "abort"}})],
+        "then to abort",
+    ),
     (no_trivial_abort, [("n1", {"decision": {"1": "abort"}})], "nobody voted No"),
-    (mutual_exclusion, [("n1", {"holding": True}), ("n2", {"holding": True})], "n1 and n2 both hold"),
+    (
+        mutual_exclusion,
+        [("n1", {"holding": True}), ("n2", {"holding": True})],
+        "n1 and n2 both hold",
+    ),
     (tokens_only_grow, [("n1", {"accepted": 2}), ("n1", {"accepted": 1})], "token 1 after token 2"),
     (strong_accuracy, [("n1", {"suspects": ["n2"]})], "n1 suspects n2"),
     (eventual_accuracy(), [("n1", {"suspects": ["n2"]})], "n1 suspects n2"),
@@ -88,7 +122,10 @@ def test_logs_that_agree_keep_to_all_of_figure_3() -> None:
         ("n1", {"term": 1, "role": "leader", "log": [A1], "commit_index": 1, "last_applied": 1}),
         ("n2", {"term": 1, "role": "follower", "log": [A1]}),
         ("n2", {"term": 2, "role": "leader", "log": [A1, B2]}),
-        ("n1", {"term": 2, "role": "follower", "log": [A1, B2], "commit_index": 2, "last_applied": 2}),
+        (
+            "n1",
+            {"term": 2, "role": "follower", "log": [A1, B2], "commit_index": 2, "last_applied": 2},
+        ),
     )
     rules = [log_matching, leader_completeness, state_machine_safety, committed_entries_stay]
     assert not any(rule(trace) for rule in rules)
@@ -104,7 +141,10 @@ class Granted(Message):
 
 
 def test_a_commit_needs_the_yes_of_everybody() -> None:
-    yes = [("send", node, "n1", number, Vote(transaction=1, yes=True)) for number, node in enumerate(["n2", "n3"])]
+    yes = [
+        ("send", node, "n1", number, Vote(transaction=1, yes=True))
+        for number, node in enumerate(["n2", "n3"])
+    ]
     commit = ("state", "n1", {"decision": {"1": "commit"}})
     starts = [("start", node, None) for node in ("n1", "n2", "n3")]
 
@@ -114,15 +154,20 @@ def test_a_commit_needs_the_yes_of_everybody() -> None:
 
 
 def test_tokens_are_given_once() -> None:
-    grants = [("send", "n1", node, number, Granted(token=1)) for number, node in enumerate(["n2", "n3"])]
+    grants = [
+        ("send", "n1", node, number, Granted(token=1)) for number, node in enumerate(["n2", "n3"])
+    ]
     assert "token 1" in tokens_are_unique(trace_of(*grants)).message
 
 
 def test_who_is_down_has_to_be_suspected() -> None:
     trace = trace_of(
-        ("start", "n1", None), ("start", "n2", None), ("state", "n1", {"suspects": []}), ("crash", "n2", "fault"),
+        ("start", "n1", None),
+        ("start", "n2", None),
+        ("state", "n1", {"suspects": []}),
+        ("crash", "n2", "fault"),
         nodes=("n1", "n2"),
-    )  # fmt: skip
+    )
     assert "n1 does not suspect n2" in completeness()(trace).message
     assert completeness(20.0)(trace) is None, "it may still come to that"
 
@@ -172,7 +217,10 @@ def test_attempts_at_one_command_are_one_operation_that_may_take_effect_once() -
     client.call("n1", Append(key="x", value="a", serial=1))
     client.call("n1", Get(key="x"))
     assert len(History.of(cluster)) == 3
-    assert [str(op) for op in session_history(cluster.trace)] == ["c1: append(x, a)", "c1: get(x) -> [a, a]"]
+    assert [str(op) for op in session_history(cluster.trace)] == [
+        "c1: append(x, a)",
+        "c1: get(x) -> [a, a]",
+    ]
     assert "appended once, but c1 reads it 2 times" in at_most_once(cluster.trace).message
     violation = answers_linearizable("kv")(cluster.trace)
     assert violation.property == "Linearizability" and cluster.trace[violation.seq].kind == "ok"

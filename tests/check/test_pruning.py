@@ -1,4 +1,6 @@
-"""Pruning and the greedy algorithms decide large histories, and agree with a search that tries everything."""
+"""Pruning and the greedy algorithms decide large histories, and agree with a search that tries
+everything.
+"""
 
 from collections import Counter
 from itertools import count
@@ -50,22 +52,37 @@ def apply(model, state, f, value):
 
 
 def simulate(workload, rng, size, lost, clients=4, delay=3):
-    """A linearizable history. The operations whose numbers are in `lost` time out, and take effect late or never."""
+    """A linearizable history.
+
+    The operations whose numbers are in `lost` time out, and take effect late or never.
+    """
     name, kinds, values = WORKLOADS[workload]
-    model, words = find(name, []), (f"ann{n} " for n in count())
-    free, calls = [0.0] * clients, []
+    model = find(name, [])
+    words = (f"ann{n} " for n in count())
+    free = [0.0] * clients
+    calls = []
     for number in range(size):
-        process, f = free.index(min(free)), rng.choice(kinds.split())
+        process = free.index(min(free))
+        f = rng.choice(kinds.split())
         while number in lost and size > 50 and f in model.reads:
             f = rng.choice(kinds.split())
         value = rng.choice(values) if values else next(words)
-        value = (value, rng.choice(values)) if f == "cas" else None if f in ("read", "get", "dequeue") else value
+        value = (
+            (value, rng.choice(values))
+            if f == "cas"
+            else None
+            if f in ("read", "get", "dequeue")
+            else value
+        )
         start = free[process] + rng.expovariate(3)
         effect = start + rng.expovariate(1)
         free[process] = effect + rng.expovariate(1)
         effect += rng.expovariate(1 / delay) if number in lost else 0
-        calls.append((effect, start, free[process], number, {"process": process, "f": f, "value": value}))
-    state, events = start_of(model), []
+        calls.append(
+            (effect, start, free[process], number, {"process": process, "f": f, "value": value})
+        )
+    state = start_of(model)
+    events = []
     for _, start, end, number, event in sorted(calls):
         after, result = apply(model, state, event["f"], event["value"])
         state = state if number in lost and rng.random() < 0.3 else after
@@ -77,25 +94,35 @@ def simulate(workload, rng, size, lost, clients=4, delay=3):
 def swap_answers(events, rng):
     """Exchange the results of two operations of one kind, or copy one to the other."""
     answers = [event for event in events if event["type"] == "ok"]
-    if answers := [event for event in answers if event["result"] is not None or event["f"] == "dequeue"]:
+    if answers := [
+        event for event in answers if event["result"] is not None or event["f"] == "dequeue"
+    ]:
         one = rng.choice(answers)
         other = rng.choice([event for event in answers if event["f"] == one["f"]])
         one["result"], other["result"] = other["result"], rng.choice([one, other])["result"]
 
 
 @pytest.mark.parametrize("workload", WORKLOADS)
-@pytest.mark.parametrize("seeds", [range(300), pytest.param(range(300, 3_000), marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "seeds", [range(300), pytest.param(range(300, 3_000), marks=pytest.mark.slow)]
+)
 def test_small_histories_are_judged_as_by_trying_everything(workload, seeds):
-    model, outcomes = WORKLOADS[workload][0], Counter()
+    model = WORKLOADS[workload][0]
+    outcomes = Counter()
     for seed in seeds:
         rng = Random(seed)
-        size, share = rng.randint(4, 10), rng.choice([0.1, 0.3, 0.5])
-        events = simulate(workload, rng, size, {n for n in range(size) if rng.random() < share}, rng.randint(1, 4))
+        size = rng.randint(4, 10)
+        share = rng.choice([0.1, 0.3, 0.5])
+        events = simulate(
+            workload, rng, size, {n for n in range(size) if rng.random() < share}, rng.randint(1, 4)
+        )
         for _ in range(rng.randrange(4)):
             swap_answers(events, rng)
         history = History(events, independent=False)
         verdict = linearizable(history, model)
-        assert verdict.outcome == ("holds" if linearizable_by_trying(history, model) else "violated"), seed
+        assert verdict.outcome == (
+            "holds" if linearizable_by_trying(history, model) else "violated"
+        ), seed
         if verdict:
             check_order(verdict.linearization, history)
         outcomes[verdict.outcome] += 1
@@ -115,7 +142,9 @@ def test_a_store_with_thirty_timed_out_writes_is_decided_in_few_steps(seed, dela
 
 def test_timed_out_writes_that_nobody_saw_do_not_hide_a_stale_read():
     lost = "".join(f"L write {100 + n}\nL ?\n" for n in range(100))
-    verdict = linearizable(told(lost + "A write 1\nA ok\nA write 2\nA ok\nA read\nA ok 1"), "register", max_steps=1_000)
+    verdict = linearizable(
+        told(lost + "A write 1\nA ok\nA write 2\nA ok\nA read\nA ok 1"), "register", max_steps=1_000
+    )
     assert verdict.outcome == "violated" and verdict.states == ("2", "a value that no client saw")
     assert explain_violation(verdict) == "A read 1 after it had finished writing 2"
 
@@ -132,12 +161,18 @@ def recorded(name):
 
 
 def test_the_stale_read_of_etcd_is_found():
-    assert linearizable(recorded("etcd-stale-read"), "register", max_steps=50_000).outcome == "violated"
+    assert (
+        linearizable(recorded("etcd-stale-read"), "register", max_steps=50_000).outcome
+        == "violated"
+    )
 
 
 def test_postgres_keeps_to_read_committed_and_no_more():
     levels = serializable(recorded("postgres-read-committed")).levels
-    assert [level for level in levels if levels[level] != "violated"] == ["read-uncommitted", "read-committed"]
+    assert [level for level in levels if levels[level] != "violated"] == [
+        "read-uncommitted",
+        "read-committed",
+    ]
     assert levels["read-committed"] == "holds"
 
 
@@ -148,9 +183,11 @@ def test_the_adds_that_valkey_lost_are_found():
 
 @pytest.mark.parametrize("workload", ["unique set", "unique queue"])
 def test_sets_and_queues_of_unique_values_need_no_budget(workload):
-    rng, model = Random(1), WORKLOADS[workload][0]
+    rng = Random(1)
+    model = WORKLOADS[workload][0]
     events = simulate(workload, rng, 600, rng.sample(range(600), 60), clients=30)
     assert linearizable(events, model, max_steps=0)
     answers = [event for event in events if event["type"] == "ok" and event["result"]]
-    answers[0]["result"], answers[-1]["result"] = answers[-1]["result"], answers[0]["result"]
+    answers[0]["result"] = answers[-1]["result"]
+    answers[-1]["result"] = answers[0]["result"]
     assert linearizable(events, model, max_steps=0).outcome == "violated"

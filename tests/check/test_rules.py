@@ -1,4 +1,6 @@
-"""Reading a trace as steps, and checking rules in one pass: causes, order, deadlines and the stable period."""
+"""Reading a trace as steps, and checking rules in one pass: causes, order, deadlines and the stable
+period.
+"""
 
 import pytest
 
@@ -82,7 +84,11 @@ def test_a_step_holds_its_cause_and_all_of_its_effects():
         None,
     )
     assert (step.before["value"], step.after["value"], step.written) == (0, 5, {"value": 5})
-    assert [(one.kind, one.receiver) for one in step.sent] == [("Copy", "n2"), ("Copy", "n3"), ("Done", "c1")]
+    assert [(one.kind, one.receiver) for one in step.sent] == [
+        ("Copy", "n2"),
+        ("Copy", "n3"),
+        ("Done", "c1"),
+    ]
     assert (cluster.trace[step.first].kind, cluster.trace[step.seq].kind) == ("deliver", "state")
     assert past.received("n2")[0].cause is step.message and step.message.step is None
     assert past.disk["n1"] == {"value": 5}
@@ -94,8 +100,10 @@ def test_timers_and_wakeups_are_causes_of_their_own():
     cluster.run(0.5)
     steps = Past.of(cluster.trace).steps("n1", since=1.0)
     assert [(step.cause, step.timer, step.notes, step.changed) for step in steps] == [
-        ("message", "", [], {}), ("timer", "ring", ["ring"], {}), ("wakeup", "", [], {"value": -1}),
-    ]  # fmt: skip
+        ("message", "", [], {}),
+        ("timer", "ring", ["ring"], {}),
+        ("wakeup", "", [], {"value": -1}),
+    ]
 
 
 def test_a_call_has_its_reply_or_none_after_a_timeout():
@@ -103,7 +111,11 @@ def test_a_call_has_its_reply_or_none_after_a_timeout():
     put(cluster)
     cluster.crash("n1")
     answered, timed_out = put(cluster).calls
-    assert (answered.reply["$"], answered.answer.sender, answered.ended) == ("Done", "n1", pytest.approx(1.02))
+    assert (answered.reply["$"], answered.answer.sender, answered.ended) == (
+        "Done",
+        "n1",
+        pytest.approx(1.02),
+    )
     assert (timed_out.reply, timed_out.ended) == (None, 2.5)
 
 
@@ -130,7 +142,9 @@ def test_a_duplicate_copies_the_message_in_flight_and_not_an_equal_one_that_has_
     assert copy.original is past.sent("n1", to="n2")[0]
 
 
-@pytest.mark.parametrize(("event", "sent", "disk"), [("send", 1, {"value": 5}), ("write", 0, {"value": 5})])
+@pytest.mark.parametrize(
+    ("event", "sent", "disk"), [("send", 1, {"value": 5}), ("write", 0, {"value": 5})]
+)
 def test_a_crash_in_the_middle_of_a_step_keeps_its_effects_so_far(event, sent, disk):
     cluster = replicas(Fault(0.5, "crash", "n1", when=(event, "n1", 1)))
     past = put(cluster)
@@ -150,7 +164,11 @@ def test_a_boot_follows_the_attributes_at_the_crash():
     cluster.restart("n2")
     past = Past.of(cluster.trace)
     assert not past.steps("n2")[-2].interrupted
-    assert (past.boots("n2")[-1].before["value"], past.state["n2"]["value"], past.up["n2"]) == (20, 0, 2.0)
+    assert (past.boots("n2")[-1].before["value"], past.state["n2"]["value"], past.up["n2"]) == (
+        20,
+        0,
+        2.0,
+    )
 
 
 def test_a_faulty_disk_splits_neither_a_write_nor_a_boot():
@@ -166,7 +184,9 @@ def test_a_faulty_disk_splits_neither_a_write_nor_a_boot():
 
 def test_a_trace_may_lack_the_sending_of_a_message():
     trace = Trace(nodes=("n1",))
-    for number, (kind, node) in enumerate([("deliver", "n1"), ("deliver", "c1"), ("drop", "n1"), ("duplicate", "n2")]):
+    for number, (kind, node) in enumerate(
+        [("deliver", "n1"), ("deliver", "c1"), ("drop", "n1"), ("duplicate", "n2")]
+    ):
         trace.record((float(number), kind, node, "n3", number, None, None))
     assert [one.sender for one in Past.of(trace).received()] == ["n3"]
 
@@ -174,7 +194,8 @@ def test_a_trace_may_lack_the_sending_of_a_message():
 def test_a_saved_trace_is_read_like_the_original():
     cluster = replicas()
     cluster.link(duplicate=1.0)
-    past, saved = put(cluster), Past.of(Trace.from_document(cluster.trace.document()))
+    past = put(cluster)
+    saved = Past.of(Trace.from_document(cluster.trace.document()))
     assert [one.fields for one in saved.received()] == [one.fields for one in past.received()]
     assert (saved.state, saved.calls[0].reply) == (past.state, past.calls[0].reply)
 
@@ -183,7 +204,8 @@ def test_a_saved_trace_is_read_like_the_original():
 
 
 def test_each_trigger_sees_only_what_it_names():
-    watcher, seen = rule(), []
+    watcher = rule()
+    seen = []
     watcher.on_boot(lambda past, step: seen.append(f"boot {step.node}"))
     watcher.on_request("Put")(lambda past, call: seen.append("request"))
     watcher.on_write(lambda past, step: seen.append("write"))
@@ -195,23 +217,41 @@ def test_each_trigger_sees_only_what_it_names():
     watcher.on_end(lambda past: seen.append("end"))
     cluster = replicas(Fault(1.5, "pause", "n1"), Fault(1.6, "crash", "n2"), size=2)
     assert watcher(put(cluster).trace) is None
-    assert seen == ["boot n1", "boot n2", "request", "write", "send", "receive", "reply", "crash", "end"]
+    assert seen == [
+        "boot n1",
+        "boot n2",
+        "request",
+        "write",
+        "send",
+        "receive",
+        "reply",
+        "crash",
+        "end",
+    ]
 
 
 def test_the_earliest_violation_wins_and_within_a_step_the_first_rule():
-    later, sends, writes = rule("Later"), rule("Sends"), rule("Writes", kind="cost")
+    later = rule("Later")
+    sends = rule("Sends")
+    writes = rule("Writes", kind="cost")
     later.on_receive("Copy")(lambda past, step: Finding("received"))
     sends.on_send()(lambda past, message: Finding("sent"))
     writes.on_write(lambda past, step: Finding("wrote", ["n1", "n1"], "a hint", "why"))
     trace = put(replicas()).trace
     assert first_violation(trace, [later, sends, writes]).property == "Sends"
     found = first_violation(trace, [later, writes, sends])
-    assert (found.cause, found.nodes, found.hint, found.kind) == (("Writes", "why"), ("n1",), "a hint", "cost")
+    assert (found.cause, found.nodes, found.hint, found.kind) == (
+        ("Writes", "why"),
+        ("n1",),
+        "a hint",
+        "cost",
+    )
     assert first_violation(trace, [later, writes], before=found.seq) is None
 
 
 def test_each_rule_has_its_own_memory_in_each_run():
-    rules, trace = [rule(memory=list), rule(memory=list)], replicas().trace
+    rules = [rule(memory=list), rule(memory=list)]
+    trace = replicas().trace
     for one in rules:
         one.on_boot(lambda past, step: past.memory.append(step.node))
         one.on_end(lambda past: None if len(past.memory) == 3 else Finding("shared"))
@@ -219,7 +259,9 @@ def test_each_rule_has_its_own_memory_in_each_run():
 
 
 def test_after_a_violation_the_history_is_checked_but_not_the_end():
-    late, history, end = rule("Late"), rule("History"), rule("End")
+    late = rule("Late")
+    history = rule("History")
+    end = rule("End")
     late.on_fault()(lambda past, event: Finding("a fault"))
     history.on_history(lambda past: Finding("a wrong reply", at=past.calls[0]))
     end.on_end(lambda past: Finding("too early", at=past.steps()[0]))
@@ -234,7 +276,10 @@ def undecided(*_):
 
 
 def test_an_undecided_history_counts_only_if_no_rule_is_violated():
-    hard, step, end, trace = rule("Hard"), rule("Step"), rule("End"), replicas().trace
+    hard = rule("Hard")
+    step = rule("Step")
+    end = rule("End")
+    trace = replicas().trace
     hard.on_history(undecided)
     step.on_boot(lambda past, step: Finding("booted"))
     end.on_end(lambda past: Finding("ended"))
@@ -245,7 +290,8 @@ def test_an_undecided_history_counts_only_if_no_rule_is_violated():
 
 
 def test_nothing_is_judged_after_a_run_has_left_the_model():
-    model, end = rule(), rule()
+    model = rule()
+    end = rule()
     model.on_fault()(undecided)
     end.on_end(lambda past: Finding("ended"))
     with pytest.raises(Undecided):
@@ -277,7 +323,8 @@ def test_a_deadline_expires_in_real_or_in_stable_time(defer, seconds, faults, ti
 
 
 def test_a_handler_of_stable_periods_runs_once_in_each_that_is_long_enough():
-    watcher, times = rule(), []
+    watcher = rule()
+    times = []
     watcher.on_stable(0.15)(lambda past: times.append(past.now))
     watcher(replicas(*LOSSY, Fault(0.5, "restart", "n1")).trace)
     assert times == pytest.approx([0.15, 0.65])
@@ -300,7 +347,11 @@ def test_clients_must_be_served_although_a_node_was_removed():
         *(
             (Fault(0.2, "link", *ends, **{name: bad}), Fault(0.6, "link", *ends, **{name: good}))
             for ends in [(), ("n1",), ("n1", "n2")]
-            for name, bad, good in [("loss", 0.1, 0.0), ("latency", (0.01, 0.5), None), ("clog", True, False)]
+            for name, bad, good in [
+                ("loss", 0.1, 0.0),
+                ("latency", (0.01, 0.5), None),
+                ("clog", True, False),
+            ]
         ),
         (Fault(0.2, "link", corrupt=0.1), Fault(0.6, "link", corrupt=0.0)),
         (Fault(0.2, "link", reorder=0.1, clients=False), Fault(0.6, "link", reorder=0.0)),
@@ -393,4 +444,6 @@ def test_a_majority_is_running_connected_and_not_bridged_to_the_rest(groups, dow
     split = [Fault(0.2, "partition", *map(ids, groups))] if groups else []
     past = Past.of(replicas(*split, *(Fault(0.3, "crash", id) for id in ids(down)), size=5).trace)
     assert past.majority() == ids(majority)
-    assert past.connected(*ids(majority)) and past.connected(*past.nodes) == (not groups and not down)
+    assert past.connected(*ids(majority)) and past.connected(*past.nodes) == (
+        not groups and not down
+    )

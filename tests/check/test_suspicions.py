@@ -1,4 +1,6 @@
-"""What a failure detector is worth: detection time, mistakes, messages; and what a learner is told about them."""
+"""What a failure detector is worth: detection time, mistakes, messages; and what a learner is told
+about them.
+"""
 
 import math
 
@@ -35,7 +37,9 @@ class Scripted(Node):
 def trace(*script, crash=None, restart=None, seconds=10.0):
     program = type("Program", (Scripted,), {"SCRIPT": script})
     cluster = Cluster(program, size=2, seed=1)
-    for time, do in sorted((time, do) for do, time in (("crash", crash), ("restart", restart)) if time is not None):
+    for time, do in sorted(
+        (time, do) for do, time in (("crash", crash), ("restart", restart)) if time is not None
+    ):
         cluster.run(time - cluster.now)
         getattr(cluster, do)("n2")
     cluster.run(seconds - cluster.now)

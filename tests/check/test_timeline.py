@@ -1,4 +1,6 @@
-"""A history over time: what it counts is true, its faults are where they were, and anomalies have their names."""
+"""A history over time: what it counts is true, its faults are where they were, and anomalies have
+their names.
+"""
 
 from random import Random
 from xml.etree import ElementTree
@@ -13,12 +15,17 @@ from tests.check.test_transactions import random_history, told
 
 
 def in_turn(*steps):
-    """One operation after the other, a second each: (process, f, value[, outcome]), or ("nemesis", f, value)."""
+    """One operation after the other, a second each: (process, f, value[, outcome]), or ("nemesis",
+    f, value).
+    """
     events = []
     for second, (process, f, value, *outcome) in enumerate(steps):
         event = {"process": process, "f": f, "value": value}
         if process != "nemesis":
-            events.append(event | {"type": "invoke", "time": float(second), "value": None if f == "read" else value})
+            events.append(
+                event
+                | {"type": "invoke", "time": float(second), "value": None if f == "read" else value}
+            )
         kind = outcome[0] if outcome else "info" if process == "nemesis" else "ok"
         events.append(event | {"type": kind, "time": second + 0.5})
     return History(events)
@@ -37,16 +44,24 @@ def test_a_simulated_run_tells_which_writes_a_crash_has_lost():
     for n in range(5):
         client.call("n1", GetRequest(key=f"k{n}"))
     found = timeline(History.of(cluster))
-    assert [op.key for op in found.lost] == ["k0", "k1"] and (found.acknowledged, found.outcome) == (5, "violated")
+    assert [op.key for op in found.lost] == ["k0", "k1"] and (
+        found.acknowledged,
+        found.outcome,
+    ) == (5, "violated")
     assert found.sentence.startswith("2 of 5 acknowledged writes are gone.")
     assert "Afterwards: n1 down, from 1.0" in found.sentence and ">n1 down<" in found.svg()
 
 
 def test_only_acknowledged_writes_are_lost_and_a_write_that_appears_later_was_late():
     history = in_turn(
-        ("a", "add", 1), ("a", "add", 2), ("a", "add", 3, "info"), ("a", "add", 4, "fail"), ("b", "read", []),
-        ("a", "add", 5), ("c", "read", [1, 5]),
-    )  # fmt: skip
+        ("a", "add", 1),
+        ("a", "add", 2),
+        ("a", "add", 3, "info"),
+        ("a", "add", 4, "fail"),
+        ("b", "read", []),
+        ("a", "add", 5),
+        ("c", "read", [1, 5]),
+    )
     found = timeline(history)
     assert [op.value for op in found.lost] == [2] and [op.process for op in found.stale] == ["b"]
     assert found.counts == {"ok": 3, "failed": 1, "unknown": 1, "stale": 1, "lost": 1, "anomaly": 0}
@@ -62,14 +77,22 @@ def test_only_acknowledged_writes_are_lost_and_a_write_that_appears_later_was_la
         [("a", "add", 1), ("b", "read", [1]), ("c", "read", [])],
         [("a", "add", 1), ("b", "read", []), ("a", "add", 2)],
     ],
-    ids=["no fault", "a lagging reader", "during a partition", "another reader has it", "no final read"],
+    ids=[
+        "no fault",
+        "a lagging reader",
+        "during a partition",
+        "another reader has it",
+        "no final read",
+    ],
 )
 def test_a_write_that_may_be_merely_late_is_not_called_lost(steps):
     history = in_turn(*steps)
     assert stale_reads(history) and not lost_writes(history)
 
 
-@pytest.mark.parametrize("workload", ["register", "cas", "strings", "mixed", "lists", "set", "unique set"])
+@pytest.mark.parametrize(
+    "workload", ["register", "cas", "strings", "mixed", "lists", "set", "unique set"]
+)
 def test_no_linearizable_history_has_a_lost_write_or_a_stale_read(workload):
     blamed = 0
     for rng in map(Random, range(200)):
@@ -78,7 +101,9 @@ def test_no_linearizable_history_has_a_lost_write_or_a_stale_read(workload):
         history = History(events, independent=False)
         if lost_writes(history) or stale_reads(history):
             blamed += 1
-            assert linearizable(history, WORKLOADS[workload][0]).outcome == "violated", list(map(str, history))
+            assert linearizable(history, WORKLOADS[workload][0]).outcome == "violated", list(
+                map(str, history)
+            )
     assert blamed
 
 
@@ -86,19 +111,28 @@ def test_a_violation_without_a_stale_read_is_marked_too():
     found = timeline(in_turn(("a", "acquire", None), ("b", "acquire", None)))
     assert found.outcome == "violated" and list(found.statuses.values()) == ["ok", "anomaly"]
     assert timeline(in_turn(("a", "write", 1), ("b", "read", 1))).outcome == "holds"
-    assert timeline(in_turn(("a", "add", 1), ("a", "add", 1), ("b", "read", 2))).outcome == "unknown"
+    assert (
+        timeline(in_turn(("a", "add", 1), ("a", "add", 1), ("b", "read", 2))).outcome == "unknown"
+    )
 
 
 def test_faults_last_until_their_own_repair():
     history = in_turn(
-        ("nemesis", "crash", "n1"), ("nemesis", "crash", "n2"), ("nemesis", "partition", [["n1"], ["n2", "n3"]]),
-        ("nemesis", "restart", "n2"), ("nemesis", "partition", ["n3"]), ("nemesis", "failover", None),
+        ("nemesis", "crash", "n1"),
+        ("nemesis", "crash", "n2"),
+        ("nemesis", "partition", [["n1"], ["n2", "n3"]]),
+        ("nemesis", "restart", "n2"),
+        ("nemesis", "partition", ["n3"]),
+        ("nemesis", "failover", None),
         ("nemesis", "heal", None),
-    )  # fmt: skip
+    )
     assert [(fault.label, fault.start, fault.end) for fault in history.faults] == [
-        ("n1 down", 0, None), ("n2 down", 1, 3), ("partition: n1 | n2 n3", 2, 4), ("n3 cut off", 4, 6),
+        ("n1 down", 0, None),
+        ("n2 down", 1, 3),
+        ("partition: n1 | n2 n3", 2, 4),
+        ("n3 cut off", 4, 6),
         ("failover", 5, 5),
-    ]  # fmt: skip
+    ]
 
 
 def test_the_picture_of_thousands_of_operations_and_processes_stays_small():
@@ -112,15 +146,23 @@ def test_the_verdict_on_lost_writes_is_short_and_counts_them():
     final = max((op for op in history if op.f == "read"), key=lambda op: op.invoked)
     added = [op.value for op in history if (op.f, op.type) == ("add", "ok")]
     text = linearizable(history, "set").text()
-    assert f"{len(set(added) - set(final.result))} of {len(added)} acknowledged writes are gone" in text
+    assert (
+        f"{len(set(added) - set(final.result))} of {len(added)} acknowledged writes are gone"
+        in text
+    )
     assert len(text) < 900
 
 
 def test_read_committed_gets_one_example_of_each_anomaly():
     found = timeline(recorded("postgres-read-committed"))
-    assert next(iter(found.examples)) == "lost update" and {"read skew", "write skew"} < set(found.examples)
+    assert next(iter(found.examples)) == "lost update" and {"read skew", "write skew"} < set(
+        found.examples
+    )
     assert "Allowed by read-committed" in found.examples["lost update"]
-    assert "internal inconsistency" not in found.examples and found.verdict.text().count("Lost update") == 1
+    assert (
+        "internal inconsistency" not in found.examples
+        and found.verdict.text().count("Lost update") == 1
+    )
 
 
 # The ten tests of Kleppmann's Hermitage. The rows x and y exist and hold 0; u and v do not exist.
@@ -140,7 +182,9 @@ HERMITAGE = {
 
 @pytest.mark.parametrize("code", HERMITAGE)
 def test_each_anomaly_of_hermitage_has_its_name(code):
-    verdict = serializable(History(told(HERMITAGE[code], lists=False).events, initial={"x": 0, "y": 0}))
+    verdict = serializable(
+        History(told(HERMITAGE[code], lists=False).events, initial={"x": 0, "y": 0})
+    )
     assert f"{code})" in next(iter(verdict.examples().values())).title, verdict
 
 
@@ -151,7 +195,10 @@ def test_initial_values_change_no_verdict(seed, lists):
         return [f, key, value if f != "r" else [-2, -1, *(value or ())] if lists else value or -1]
 
     history = random_history(Random(seed), 5, lists, spoil=seed % 3)
-    events = [e | {"value": [shifted(*s) for s in e["value"]]} if e["type"] == "ok" else e for e in history.events]
+    events = [
+        e | {"value": [shifted(*s) for s in e["value"]]} if e["type"] == "ok" else e
+        for e in history.events
+    ]
     model = "list-append" if lists else "rw-register"
     verdict = serializable(History(events, initial=[-2, -1] if lists else -1), model)
     assert verdict.levels == serializable(history, model).levels

@@ -14,16 +14,20 @@ from labkit.check.transactions import LEVELS, rules_out
 
 def step(word):
     """`ax1` appends 1 to x, `wx1` writes it, `rx1`, `rx12` and `rx-` read 1, [1, 2] and nothing."""
-    f, key, value = word[0], word[1], word[2:]
+    f = word[0]
+    key = word[1]
+    value = word[2:]
     if f == "r":
         return ["r", key, None if value == "-" else value]
     return [{"a": "append", "w": "w"}[f], key, int(value)]
 
 
 def told(text, lists=True):
-    """A history from lines such as `A ax1 rx1`, all at once; `A! …` aborts, `A? …` has no answer, and `then` lets all
-    before it end first."""
-    events, open_now = [], []
+    """A history from lines such as `A ax1 rx1`, all at once; `A! …` aborts, `A? …` has no answer,
+    and `then` lets all before it end first.
+    """
+    events = []
+    open_now = []
 
     def end():
         events.extend(open_now)
@@ -52,20 +56,55 @@ def told(text, lists=True):
 LISTS = {
     "write cycle": ("A ax1 ay1\nB ax2 ay2\nC rx12 ry21", "G0", "write cycle", None),
     "aborted read": ("A! ax1\nB rx1", "G1a", "aborted read", "read-uncommitted"),
-    "intermediate read": ("A ax1 ax2\nB rx1\nC rx12", "G1b", "intermediate read", "read-uncommitted"),
-    "circular information flow": ("A ax1 ry2\nB ay2 rx1", "G1c", "circular information flow", "read-uncommitted"),
+    "intermediate read": (
+        "A ax1 ax2\nB rx1\nC rx12",
+        "G1b",
+        "intermediate read",
+        "read-uncommitted",
+    ),
+    "circular information flow": (
+        "A ax1 ry2\nB ay2 rx1",
+        "G1c",
+        "circular information flow",
+        "read-uncommitted",
+    ),
     "read skew": ("A ax1 ay1\nB rx- ry1", "G-single", "read skew", "read-committed"),
     "lost update": ("A rx- ax1\nB rx- ax2\nC rx12", "G-single", "lost update", "read-committed"),
-    "long fork": ("A ax1\nB ay1\nC rx1 ry-\nD rx- ry1", "G-nonadjacent", "long fork", "read-committed"),
+    "long fork": (
+        "A ax1\nB ay1\nC rx1 ry-\nD rx- ry1",
+        "G-nonadjacent",
+        "long fork",
+        "read-committed",
+    ),
     "write skew": ("A rx- ry- ax1\nB rx- ry- ay1", "G2-item", "write skew", "snapshot-isolation"),
     "internal": ("A ax1 rx-", "internal", "internal inconsistency", "read-committed"),
-    "internal, read before": ("A rx- ax1 rx21\nB ax2", "internal", "non-repeatable read", "read-committed"),
+    "internal, read before": (
+        "A rx- ax1 rx21\nB ax2",
+        "internal",
+        "non-repeatable read",
+        "read-committed",
+    ),
     "duplicate elements": ("A ax1\nB rx11", "duplicate elements", "", None),
-    "incompatible order": ("A ax1\nB ax2\nC rx12\nD rx21", "incompatible order", "", "read-uncommitted"),
+    "incompatible order": (
+        "A ax1\nB ax2\nC rx12\nD rx21",
+        "incompatible order",
+        "",
+        "read-uncommitted",
+    ),
     "dirty update": ("A! ax1\nB ax2\nC rx12", "dirty update", "", "read-uncommitted"),
-    "dirty update through another": ("A! ax1\nB? ax2\nC ax3\nD rx123", "dirty update", "", "read-uncommitted"),
+    "dirty update through another": (
+        "A! ax1\nB? ax2\nC ax3\nD rx123",
+        "dirty update",
+        "",
+        "read-uncommitted",
+    ),
     "future read": ("A rx1 ax1", "future read", "", "read-uncommitted"),
-    "read skew by a read of one's own": ("A ax1 ay1\nB ax2 ry-\nC rx12", "G-single", "read skew", "read-committed"),
+    "read skew by a read of one's own": (
+        "A ax1 ay1\nB ax2 ry-\nC rx12",
+        "G-single",
+        "read skew",
+        "read-committed",
+    ),
     "long fork with two keys each": (
         "A ax1 at1\nB rx1 ry-\nC ay1 az2\nD rz2 rt-",
         "G-nonadjacent",
@@ -78,15 +117,30 @@ LISTS = {
         "",
         "serializable",
     ),
-    "two writers of a key that overlap": ("A rz- ax1\nB rx- az2 ax3", "no snapshots", "", "read-committed"),
+    "two writers of a key that overlap": (
+        "A rz- ax1\nB rx- az2 ax3",
+        "no snapshots",
+        "",
+        "read-committed",
+    ),
 }
 REGISTERS = {
     "aborted read": ("A! wx1\nB rx1", "G1a", "aborted read", "read-uncommitted"),
     "intermediate read": ("A wx1 wx2\nB rx1", "G1b", "intermediate read", "read-uncommitted"),
-    "circular information flow": ("A wx1 ry2\nB wy2 rx1", "G1c", "circular information flow", "read-uncommitted"),
+    "circular information flow": (
+        "A wx1 ry2\nB wy2 rx1",
+        "G1c",
+        "circular information flow",
+        "read-uncommitted",
+    ),
     "read skew": ("A wx1 wy1\nB rx- ry1", "G-single", "read skew", "read-committed"),
     "lost update": ("A wx1\nB rx1 wx2\nC rx1 wx3", "lost update", "", "read-committed"),
-    "long fork": ("A wx1\nB wy1\nC rx1 ry-\nD rx- ry1", "G-nonadjacent", "long fork", "read-committed"),
+    "long fork": (
+        "A wx1\nB wy1\nC rx1 ry-\nD rx- ry1",
+        "G-nonadjacent",
+        "long fork",
+        "read-committed",
+    ),
     "write skew": ("A rx- ry- wx1\nB rx- ry- wy1", "G2-item", "write skew", "snapshot-isolation"),
     "internal": ("A wx1 rx-", "internal", "internal inconsistency", "read-committed"),
     "cyclic versions": ("A rx1 wx2\nB rx2 wx1", "cyclic versions", "", None),
@@ -98,19 +152,32 @@ REGISTERS = {
         "read skew",
         "read-committed",
     ),
-    "stale read": ("A wx1\nthen\nB rx-", "G-single-realtime", "stale read", "strong-session-serializable"),
+    "stale read": (
+        "A wx1\nthen\nB rx-",
+        "G-single-realtime",
+        "stale read",
+        "strong-session-serializable",
+    ),
 }
 
 
 def check_planted(text, name, known_as, left, lists):
     verdict = serializable(told(text, lists), "list-append" if lists else "rw-register")
-    assert (name, known_as) in {(anomaly.name, anomaly.known_as) for anomaly in verdict.anomalies}, verdict
-    found = next(anomaly for anomaly in verdict.anomalies if (anomaly.name, anomaly.known_as) == (name, known_as))
+    assert (name, known_as) in {
+        (anomaly.name, anomaly.known_as) for anomaly in verdict.anomalies
+    }, verdict
+    found = next(
+        anomaly
+        for anomaly in verdict.anomalies
+        if (anomaly.name, anomaly.known_as) == (name, known_as)
+    )
     for one, next_one in zip(found.steps, (*found.steps[1:], *found.steps[:1]), strict=True):
         assert one.target == next_one.source
     levels = list(LEVELS)
     held = levels[: levels.index(left) + 1] if left else []
-    assert [level for level, outcome in verdict.levels.items() if outcome != "violated"] == held, verdict
+    assert [level for level, outcome in verdict.levels.items() if outcome != "violated"] == held, (
+        verdict
+    )
     for level, outcome in verdict.levels.items():
         assert (outcome == "violated") is (level not in held)
 
@@ -148,11 +215,16 @@ def test_the_cycle_shown_is_as_short_as_can_be():
 def test_an_unknown_transaction_that_was_seen_took_effect_and_another_may_not_have():
     assert serializable(told("A? ax1\nB rx1\nC rx1"))
     assert serializable(told("A? ax1\nB rx-\nthen\nC rx-"), consistency="strict-serializable")
-    assert serializable(told("A? ax1\nB rx1\nthen\nC rx-"), consistency="strict-serializable").outcome == "violated"
+    assert (
+        serializable(told("A? ax1\nB rx1\nthen\nC rx-"), consistency="strict-serializable").outcome
+        == "violated"
+    )
 
 
 def test_a_committed_append_that_nobody_sees_is_missed():
-    verdict = serializable(told("A ax1\nthen\nB ax2\nthen\nC rx1"), consistency="strict-serializable")
+    verdict = serializable(
+        told("A ax1\nthen\nB ax2\nthen\nC rx1"), consistency="strict-serializable"
+    )
     assert verdict.outcome == "violated"
     assert serializable(told("A ax1\nthen\nB ax2\nthen\nC rx1"))
 
@@ -175,10 +247,13 @@ def test_what_is_no_history_of_transactions_is_refused():
 
 
 def random_history(rng, size, lists=True, clients=4, keys="xy", spoil=0, lost=0.1):
-    """Transactions that take effect one after the other, somewhere between their request and their answer; of which
-    then `spoil` reads are changed."""
+    """Transactions that take effect one after the other, somewhere between their request and their
+    answer; of which then `spoil` reads are changed.
+    """
     state = {key: [] for key in keys}
-    value, events, waiting = 0, [], {}
+    value = 0
+    events = []
+    waiting = {}
     while size or waiting:
         process = rng.randrange(clients)
         if process not in waiting and size:
@@ -188,8 +263,19 @@ def random_history(rng, size, lists=True, clients=4, keys="xy", spoil=0, lost=0.
                 value += 1
                 f = rng.choice(["r", "append" if lists else "w"])
                 steps.append([f, rng.choice(keys), None if f == "r" else value])
-            events.append({"process": process, "type": "invoke", "f": "txn", "value": [list(s) for s in steps]})
-            waiting[process] = [steps, rng.choice(["ok"] * 8 + ["info", "fail"]) if lost else "ok", False]
+            events.append(
+                {
+                    "process": process,
+                    "type": "invoke",
+                    "f": "txn",
+                    "value": [list(s) for s in steps],
+                }
+            )
+            waiting[process] = [
+                steps,
+                rng.choice(["ok"] * 8 + ["info", "fail"]) if lost else "ok",
+                False,
+            ]
         elif process in waiting:
             steps, kind, done = waiting[process]
             if not done and kind != "fail" and (kind == "ok" or rng.random() < 0.5):
@@ -202,7 +288,14 @@ def random_history(rng, size, lists=True, clients=4, keys="xy", spoil=0, lost=0.
                 waiting[process][2] = True
             else:
                 del waiting[process]
-                events.append({"process": process, "type": kind, "f": "txn", "value": steps if kind == "ok" else None})
+                events.append(
+                    {
+                        "process": process,
+                        "type": kind,
+                        "f": "txn",
+                        "value": steps if kind == "ok" else None,
+                    }
+                )
     answers = [event for event in events if event["type"] == "ok"]
     reads = [part for event in answers for part in event["value"] if part[0] == "r"]
     for part in rng.sample(reads, min(spoil, len(reads))):
@@ -244,15 +337,20 @@ def by_trying(history, lists, realtime):
     for spare in range(1 << (len(ops) - known)):
         some = ops[:known] + [op for n, op in enumerate(ops[known:]) if spare >> n & 1]
         for order in permutations(some):
-            state, right = {}, True
+            state = {}
+            right = True
             for n, op in enumerate(order):
-                if realtime and any(x.completed is not None and x.completed < op.invoked for x in order[n + 1 :]):
+                if realtime and any(
+                    x.completed is not None and x.completed < op.invoked for x in order[n + 1 :]
+                ):
                     right = False
                 for f, key, value in op.result if op.type == "ok" else op.value:
                     now = state.get(key, ())
                     if f != "r":
                         state[key] = (*now, value)
-                    elif op.type == "ok" and ((value or ()) != now if lists else value != (now[-1] if now else None)):
+                    elif op.type == "ok" and (
+                        (value or ()) != now if lists else value != (now[-1] if now else None)
+                    ):
                         right = False
                 if not right:
                     break
@@ -266,7 +364,9 @@ def by_trying_snapshots(history, lists):
     ops = [op for op in history if op.type == "ok"] + [op for op in history if op.type == "info"]
     known = sum(op.type == "ok" for op in ops)
     return any(
-        snapshots_explain(ops[:known] + [op for n, op in enumerate(ops[known:]) if spare >> n & 1], lists)
+        snapshots_explain(
+            ops[:known] + [op for n, op in enumerate(ops[known:]) if spare >> n & 1], lists
+        )
         for spare in range(1 << (len(ops) - known))
     )
 
@@ -282,7 +382,9 @@ def snapshots_explain(ops, lists):
             now = mine.get(key, ())
             if f != "r":
                 mine[key] = (*now, value)
-            elif ops[n].type == "ok" and ((value or ()) != now if lists else value != (now[-1] if now else None)):
+            elif ops[n].type == "ok" and (
+                (value or ()) != now if lists else value != (now[-1] if now else None)
+            ):
                 return False
         return True
 
@@ -297,7 +399,9 @@ def snapshots_explain(ops, lists):
             if n not in done and snapshot is None and explains(state, n):
                 if go_on(running | {(n, state)}, done, state):
                     return True
-            elif snapshot is not None and all(dict(state).get(k) == dict(snapshot).get(k) for k in writes[n]):
+            elif snapshot is not None and all(
+                dict(state).get(k) == dict(snapshot).get(k) for k in writes[n]
+            ):
                 new = dict(state)
                 for f, key, value in steps[n]:
                     if f != "r":
@@ -309,7 +413,13 @@ def snapshots_explain(ops, lists):
     return go_on(frozenset(), frozenset(), ())
 
 
-@given(st.integers(0, 2**32), st.integers(2, 5), st.booleans(), st.integers(1, 3), st.sampled_from(["xy", "xyz"]))
+@given(
+    st.integers(0, 2**32),
+    st.integers(2, 5),
+    st.booleans(),
+    st.integers(1, 3),
+    st.sampled_from(["xy", "xyz"]),
+)
 @example(12, 4, True, 1, "xyz")
 @settings(max_examples=400)
 def test_small_histories_are_judged_as_by_trying_every_execution(seed, size, lists, spoil, keys):
@@ -321,15 +431,25 @@ def test_small_histories_are_judged_as_by_trying_every_execution(seed, size, lis
         "snapshot-isolation": by_trying_snapshots(history, lists),
     }
     for level, holds in expected.items():
-        assert verdict.levels[level] == ("holds" if holds else "violated"), (level, verdict, list(map(str, history)))
+        assert verdict.levels[level] == ("holds" if holds else "violated"), (
+            level,
+            verdict,
+            list(map(str, history)),
+        )
 
 
 def test_a_write_skew_of_registers_keeps_to_snapshot_isolation():
-    verdict = serializable(told("A rx- ry- wx1\nB rx- ry- wy1", lists=False), consistency="snapshot-isolation")
+    verdict = serializable(
+        told("A rx- ry- wx1\nB rx- ry- wy1", lists=False), consistency="snapshot-isolation"
+    )
     assert verdict.outcome == "holds" and verdict.levels["serializable"] == "violated"
 
 
 def test_what_rules_out_what_goes_from_the_weakest_level_up():
     assert rules_out("G0") == list(LEVELS)
-    assert rules_out("G2-item") == ["serializable", "strong-session-serializable", "strict-serializable"]
+    assert rules_out("G2-item") == [
+        "serializable",
+        "strong-session-serializable",
+        "strict-serializable",
+    ]
     assert rules_out("G0-realtime") == ["strict-serializable"]

@@ -8,7 +8,14 @@ from labkit import LabkitError
 from labkit.check import History, RegisterModel, consistent, linearizable, serializable
 from labkit.maelstrom.protocol import canonical
 
-DIFFERENT = [(1, True), (False, 0), (1.0, True), ([[1]], [[True]]), ({"a": 0}, {"a": False}), ({1: "a"}, {True: "a"})]
+DIFFERENT = [
+    (1, True),
+    (False, 0),
+    (1.0, True),
+    ([[1]], [[True]]),
+    ({"a": 0}, {"a": False}),
+    ({1: "a"}, {True: "a"}),
+]
 SAME = [(1, 1.0), (True, True), ([{"a": 2.0}, False], [{"a": 2}, False])]
 PAIRS = [(*pair, "violated") for pair in DIFFERENT] + [(*pair, "holds") for pair in SAME]
 
@@ -21,21 +28,37 @@ def call(f, asked=None, key=None, **answer):
 @pytest.mark.parametrize(("written", "read", "outcome"), PAIRS)
 def test_every_checker_compares_values_as_json_does(written, read, outcome):
     register = call("write", written) + call("read", value=read)
-    assert linearizable(register, "register").outcome == linearizable(register, "kv").outcome == outcome
+    assert (
+        linearizable(register, "register").outcome
+        == linearizable(register, "kv").outcome
+        == outcome
+    )
     for level in ("sequential", "pram"):
         assert consistent(register, "kv", level).outcome == outcome
-    assert linearizable(call("write", written) + call("cas", [read, 5], result=True), "cas-register").outcome == outcome
+    assert (
+        linearizable(
+            call("write", written) + call("cas", [read, 5], result=True), "cas-register"
+        ).outcome
+        == outcome
+    )
     assert linearizable(call("read", value=read), RegisterModel(written)).outcome == outcome
     assert linearizable(call("add", written) + call("read", value=[read]), "set").outcome == outcome
-    assert linearizable(call("enqueue", written) + call("dequeue", value=read), "queue").outcome == outcome
+    assert (
+        linearizable(call("enqueue", written) + call("dequeue", value=read), "queue").outcome
+        == outcome
+    )
     for f, seen in (("w", read), ("append", [read])):
-        history = call("txn", [[f, "x", written]]) + call("txn", [["r", "x", None]], value=[["r", "x", seen]])
+        history = call("txn", [[f, "x", written]]) + call(
+            "txn", [["r", "x", None]], value=[["r", "x", seen]]
+        )
         assert serializable(history).outcome == outcome
 
 
 @pytest.mark.parametrize("level", ["causal", "monotonic-reads", "eventual"])
 def test_true_was_not_written_by_a_write_of_one(level):
-    assert consistent(call("write", 1) + call("read", value=True), "kv", level).outcome == "violated"
+    assert (
+        consistent(call("write", 1) + call("read", value=True), "kv", level).outcome == "violated"
+    )
 
 
 def test_true_and_one_are_different_keys():
@@ -45,7 +68,9 @@ def test_true_and_one_are_different_keys():
 
 @pytest.mark.parametrize("no", [False, 0, 0.0])
 def test_a_refusal_may_be_answered_with_zero(no):
-    assert linearizable(call("write", 1) + call("cas", [2, 3], result=no) + call("read", value=1), "cas-register")
+    assert linearizable(
+        call("write", 1) + call("cas", [2, 3], result=no) + call("read", value=1), "cas-register"
+    )
     assert not linearizable(call("write", 2) + call("cas", [2, 3], result=no), "cas-register")
     assert linearizable(call("acquire", result=1) + call("acquire", result=no), "lock")
     assert linearizable(call("contains", 7, result=no), "set")

@@ -18,12 +18,16 @@ from tests.harness.suites import lab_suite
 
 VOTE = "and self.voted_for in (None, msg.candidate)"
 RAFT = lab_suite("raft-election")
-TWICE = Mutant("votes twice", RAFT.solution.replace(VOTE, ""), {"memory": ("One vote per term", "votes-again")})
+TWICE = Mutant(
+    "votes twice", RAFT.solution.replace(VOTE, ""), {"memory": ("One vote per term", "votes-again")}
+)
 SILENT = "class Raft(Node):\n    def start(self):\n        pass"
 
 
 def audited(*mutants: Mutant, solution: str = RAFT.solution, **more: Any) -> Audit:
-    suite = MutationSuite(RAFT.only(["quiet", "memory"]), RAFT.given, solution, mutants=mutants, stub=SILENT, **more)
+    suite = MutationSuite(
+        RAFT.only(["quiet", "memory"]), RAFT.given, solution, mutants=mutants, stub=SILENT, **more
+    )
     return audit(suite, range(4))
 
 
@@ -38,16 +42,26 @@ def test_a_sound_lab_has_no_problems() -> None:
     [
         ({"program": RAFT.solution}, "passes memory"),
         ({"program": RAFT.solution, "loses": {}}, "gets full marks"),
-        ({"loses": {"memory": ("One vote per term", "moon")}}, "gets ('One vote per term', 'votes-again') in memory"),
+        (
+            {"loses": {"memory": ("One vote per term", "moon")}},
+            "gets ('One vote per term', 'votes-again') in memory",
+        ),
         ({"program": "class Raft(Nod): pass"}, "does not run: NameError"),
     ],
 )
-def test_a_mutant_that_is_not_caught_as_expected_is_named(changes: dict[str, Any], problem: str) -> None:
-    assert audited(replace(TWICE, **changes)).problems[0].startswith(f"mutant “votes twice” {problem}")
+def test_a_mutant_that_is_not_caught_as_expected_is_named(
+    changes: dict[str, Any], problem: str
+) -> None:
+    assert (
+        audited(replace(TWICE, **changes)).problems[0].startswith(f"mutant “votes twice” {problem}")
+    )
 
 
 def test_a_correct_program_that_loses_is_named_with_the_seed() -> None:
-    assert "correct solution “silent” fails quiet with seed 0: " in audited(correct={"silent": SILENT}).problems[0]
+    assert (
+        "correct solution “silent” fails quiet with seed 0: "
+        in audited(correct={"silent": SILENT}).problems[0]
+    )
 
 
 def test_the_runs_that_the_reference_fails_are_counted() -> None:
@@ -55,15 +69,25 @@ def test_the_runs_that_the_reference_fails_are_counted() -> None:
     assert found.row()[3] == "8 of 8" and "“reference” fails quiet" in found.problems[0]
 
 
-def test_a_counterexample_that_the_reference_fails_too_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_counterexample_that_the_reference_fails_too_is_reported(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     unfair = Rule("Silence", "No server asks for votes.")
     unfair.on_send("RequestVote")(lambda past, request: Finding(f"{request.sender} asks for votes"))
-    quiet, deaf = replace(RAFT.part("quiet"), properties=(unfair,)), replace(TWICE, loses={"quiet": "Silence"})
+    quiet = replace(RAFT.part("quiet"), properties=(unfair,))
+    deaf = replace(TWICE, loses={"quiet": "Silence"})
     suite = MutationSuite(
-        replace(RAFT.exercise, parts=(quiet,)), RAFT.given, RAFT.solution, mutants=[deaf], stub=SILENT
+        replace(RAFT.exercise, parts=(quiet,)),
+        RAFT.given,
+        RAFT.solution,
+        mutants=[deaf],
+        stub=SILENT,
     )
-    monkeypatch.setattr("labkit.course.load", lambda name: suite.exercise)  # the exported test loads the lab
-    assert any("that the reference also fails" in problem for problem in audit(suite, range(1)).problems)
+    # the exported test loads the lab
+    monkeypatch.setattr("labkit.course.load", lambda name: suite.exercise)
+    assert any(
+        "that the reference also fails" in problem for problem in audit(suite, range(1)).problems
+    )
 
 
 def test_a_scenario_with_a_fault_outside_the_system_model_is_reported() -> None:
@@ -78,15 +102,21 @@ def test_a_mutant_that_names_an_unknown_part_is_refused() -> None:
 
 
 def test_the_long_search_finds_the_grades_that_one_unlucky_run_spoils() -> None:
-    luck = Measure("cost", "coins", lambda trace: 3.0 if trace.seed == 5 else 1.0, reference=1.0, full=1.5)
+    luck = Measure(
+        "cost", "coins", lambda trace: 3.0 if trace.seed == 5 else 1.0, reference=1.0, full=1.5
+    )
     exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=luck, runs=2),))
     (outcome,) = outcomes(MutationSuite(exercise, RAFT.given, RAFT.solution), REFERENCE, range(10))
     assert set(outcome.failures) == {4, 5}
     assert "at worst 2.00 times" in outcome.margin
 
 
-def test_the_long_search_names_the_seed_under_which_a_scenario_raises_an_error_and_goes_on() -> None:
-    broken = replace(RAFT.part("quiet"), drive=lambda cluster: [1, 3].index(cluster.seed), properties=())
+def test_the_long_search_names_the_seed_under_which_a_scenario_raises_an_error_and_goes_on() -> (
+    None
+):
+    broken = replace(
+        RAFT.part("quiet"), drive=lambda cluster: [1, 3].index(cluster.seed), properties=()
+    )
     suite = MutationSuite(replace(RAFT.exercise, parts=(broken,)), RAFT.given, RAFT.solution)
     (outcome,) = outcomes(suite, REFERENCE, range(4))
     assert set(outcome.failures) == {0, 2}
@@ -95,13 +125,17 @@ def test_the_long_search_names_the_seed_under_which_a_scenario_raises_an_error_a
 
 def test_a_cheat_cannot_take_the_name_of_a_mistake() -> None:
     with pytest.raises(LabkitError, match="has the same name"):
-        MutationSuite(RAFT.exercise, RAFT.given, RAFT.solution, mutants=[TWICE], cheats=[replace(TWICE)])
+        MutationSuite(
+            RAFT.exercise, RAFT.given, RAFT.solution, mutants=[TWICE], cheats=[replace(TWICE)]
+        )
 
 
 def test_a_mistake_that_only_the_notebooks_seeds_catch_is_reported() -> None:
     luck = Measure("cost", "coins", lambda trace: 9.0 if trace.seed < 4 else 1.0, reference=1.0)
     exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=luck),))
-    trial = MutationSuite(exercise, RAFT.given, RAFT.solution, mutants=[Mutant("lucky", RAFT.solution, {"quiet": ""})])
+    trial = MutationSuite(
+        exercise, RAFT.given, RAFT.solution, mutants=[Mutant("lucky", RAFT.solution, {"quiet": ""})]
+    )
     assert trial.judge(trial.wrong("lucky")).score == 0
     assert list(false_negatives(trial, range(2))) == [
         ("raft-election: “lucky” gets full marks with the seeds of 2 of 2 classes", False),
@@ -121,7 +155,11 @@ def test_mutations_change_one_place_each_and_still_compile() -> None:
 def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
     suite = MutationSuite(RAFT.only(["quiet"]), RAFT.given, RAFT.solution)
     *survivors, (summary, good) = mutate.report(suite, sample=12)
-    assert 0 < len(survivors) < 12 and f"{len(survivors)} of 12 mutants survive" in summary and not good
+    assert (
+        0 < len(survivors) < 12
+        and f"{len(survivors)} of 12 mutants survive" in summary
+        and not good
+    )
     assert all("survivor at line" in line for line, _ in survivors)
 
 

@@ -16,17 +16,28 @@ def stub(text: str) -> str:
 
 
 def test_a_function_is_left_with_a_statement_that_says_so() -> None:
-    text = "def f(x):\n    '''Twice x.'''\n    # BEGIN SOLUTION\n    return 2 * x\n    # END SOLUTION\n"
-    assert stub(text) == "def f(x):\n    '''Twice x.'''\n    # YOUR CODE HERE\n    raise NotImplementedError"
+    text = (
+        "def f(x):\n    '''Twice x.'''\n    # BEGIN SOLUTION\n    return 2 * x\n    # END "
+        "SOLUTION\n"
+    )
+    assert (
+        stub(text)
+        == "def f(x):\n    '''Twice x.'''\n    # YOUR CODE HERE\n    raise NotImplementedError"
+    )
 
 
 def test_what_stands_around_a_solution_stays() -> None:
-    text = "def f(x):\n    y = x\n    # BEGIN SOLUTION\n    y += 1\n    # END SOLUTION\n    return y"
+    text = (
+        "def f(x):\n    y = x\n    # BEGIN SOLUTION\n    y += 1\n    # END SOLUTION\n    return y"
+    )
     assert stub(text).splitlines()[1::3] == ["    y = x", "    return y"]
 
 
 def test_between_methods_and_cells_a_comment_is_enough() -> None:
-    methods = "class A:\n    n = 1\n\n    # BEGIN SOLUTION\n    def f(self):\n        return 1\n    # END SOLUTION"
+    methods = (
+        "class A:\n    n = 1\n\n    # BEGIN SOLUTION\n    def f(self):\n        return 1\n    # "
+        "END SOLUTION"
+    )
     assert stub(methods) == "class A:\n    n = 1\n\n    # YOUR CODE HERE"
     assert stub("# BEGIN SOLUTION\nx = 1\n# END SOLUTION\ny = 2") == "# YOUR CODE HERE\ny = 2"
 
@@ -40,8 +51,8 @@ def test_a_block_that_would_be_empty_is_not() -> None:
 
 def test_a_method_inside_a_function_inside_a_class_counts_as_a_function() -> None:
     text = (
-        "class A:\n    async def f(self):\n        for _ in range(3):\n            # BEGIN SOLUTION\n            pass\n"
-        "            # END SOLUTION\n        return 1"
+        "class A:\n    async def f(self):\n        for _ in range(3):\n            # BEGIN "
+        "SOLUTION\n            pass\n            # END SOLUTION\n        return 1"
     )
     assert "            raise NotImplementedError" in stub(text)
 
@@ -73,7 +84,11 @@ def test_marks_that_do_not_fit_are_refused(text: str, why: str) -> None:
     ],
 )
 def test_checksums_are_those_of_nbgrader(marks: dict[str, Any], expected: str) -> None:
-    cell = {"source": "x = 1", "cell_type": "code", "metadata": {"nbgrader": {"grade_id": "a", "task": False, **marks}}}
+    cell = {
+        "source": "x = 1",
+        "cell_type": "code",
+        "metadata": {"nbgrader": {"grade_id": "a", "task": False, **marks}},
+    }
     assert cells.checksum(cell) == expected
 
 
@@ -82,8 +97,24 @@ def test_a_released_notebook_is_valid_clean_and_marked() -> None:
     nbformat.validate(notebook)
     assert notebook.metadata.labkit.exercise == EXERCISE
     roles = {cell.id: cells.role(cell) for cell in notebook.cells}
-    assert roles == {"title": None, "given": "given", "task": None, "raft": "solution", "play": None, "check": "check"}
-    allowed = {"schema_version", "grade", "locked", "solution", "task", "grade_id", "checksum", "cell_type"}
+    assert roles == {
+        "title": None,
+        "given": "given",
+        "task": None,
+        "raft": "solution",
+        "play": None,
+        "check": "check",
+    }
+    allowed = {
+        "schema_version",
+        "grade",
+        "locked",
+        "solution",
+        "task",
+        "grade_id",
+        "checksum",
+        "cell_type",
+    }
     for cell in notebook.cells:
         if cell.cell_type == "code":
             assert (cell.outputs, cell.execution_count) == ([], None)
@@ -105,8 +136,12 @@ def test_two_cells_with_one_grade_id_are_refused() -> None:
 
 
 @pytest.mark.parametrize("marker", ["### {} SOLUTION", "#{} SOLUTION", "# {} solution ###"])
-def test_other_spellings_of_the_markers_do_not_leak_the_solution(marker: str, tmp_path: Path) -> None:
+def test_other_spellings_of_the_markers_do_not_leak_the_solution(
+    marker: str, tmp_path: Path
+) -> None:
     notebook = solved()
     notebook.cells[4].source = f"{marker.format('BEGIN')}\nsecret = 1\n{marker.format('END')}"
     nbformat.write(notebook, tmp_path / "lab.ipynb")
-    assert "secret" not in nbformat.writes(cells.for_students(cells.read(tmp_path / "lab.ipynb"), Path("lab.ipynb")))
+    assert "secret" not in nbformat.writes(
+        cells.for_students(cells.read(tmp_path / "lab.ipynb"), Path("lab.ipynb"))
+    )

@@ -28,17 +28,24 @@ LAB = '[[labs]]\nname = "a"\nunit = 1\n'
         (LAB + LAB, "the lab 'a' is listed twice"),
         (LAB + 'builds_on = ["a"]', "builds on 'a', which is not listed before it"),
         (LAB.replace('"a"', '"../a"'), "not a valid lab name"),
-        ('units = [{number = 1, name = "a"}, {number = 1, name = "b"}]', "two units have the number 1"),
+        (
+            'units = [{number = 1, name = "a"}, {number = 1, name = "b"}]',
+            "two units have the number 1",
+        ),
     ],
 )
-def test_a_broken_course_file_gets_one_message_with_the_file_and_the_problem(text, problem, tmp_path: Path) -> None:
+def test_a_broken_course_file_gets_one_message_with_the_file_and_the_problem(
+    text, problem, tmp_path: Path
+) -> None:
     (tmp_path / "course.toml").write_text(text)
     result = labkit("release", "--course", tmp_path)
     assert result.exit_code == 2 and len(result.output.splitlines()) == 1
     assert str(tmp_path / "course.toml") in result.output and re.search(problem, result.output)
 
 
-def test_the_course_is_found_from_the_working_directory_or_the_notebook(course: Course, tmp_path, monkeypatch) -> None:
+def test_the_course_is_found_from_the_working_directory_or_the_notebook(
+    course: Course, tmp_path, monkeypatch
+) -> None:
     monkeypatch.delenv("LABKIT_COURSE")
     monkeypatch.chdir(course.lab("first").folder)
     assert current_course() == course
@@ -65,28 +72,42 @@ def test_an_unknown_lab_is_answered_with_the_nearest_name(course: Course) -> Non
         ("exercises = 1", r"checks\.py does not define `exercise`"),
     ],
 )
-def test_a_lab_that_fails_to_import_is_named_and_does_not_break_the_others(text, problem, course: Course) -> None:
+def test_a_lab_that_fails_to_import_is_named_and_does_not_break_the_others(
+    text, problem, course: Course
+) -> None:
     broken = course.lab("first").folder.with_name("02-broken")
     broken.mkdir()
     (broken / "checks.py").write_text(text)
     (broken / "rules.py").write_text("1 / 0")
     course.file.write_text(course.file.read_text() + '[[labs]]\nname = "broken"\nunit = 2\n')
     result = labkit("audit", "broken")
-    assert result.exit_code == 3 and re.search(problem, result.output) and "Traceback" not in result.output
+    assert (
+        result.exit_code == 3
+        and re.search(problem, result.output)
+        and "Traceback" not in result.output
+    )
     assert labkit("audit", "first", "--seeds", 1).exit_code == 0
 
 
-def test_the_audit_names_the_line_at_which_a_scenario_raises(course: Course, tmp_path: Path) -> None:
+def test_the_audit_names_the_line_at_which_a_scenario_raises(
+    course: Course, tmp_path: Path
+) -> None:
     replace_in(course.lab("first").folder / "checks.py", "s.wait(0.1)", "s.wiat(0.1)")
     use_course(COURSE.root)  # so that the edited file is imported anew
-    assert re.search(r"wiat.*checks\.py, line \d+", labkit("audit", "--course", course.root, "--seeds", 1).output)
+    assert re.search(
+        r"wiat.*checks\.py, line \d+", labkit("audit", "--course", course.root, "--seeds", 1).output
+    )
 
 
 def test_two_courses_with_a_lab_of_the_same_name_do_not_mix(course: Course, tmp_path: Path) -> None:
     assert labkit("course", "new", tmp_path / "copy", "--from", course.root).exit_code == 0
     use_course(course.root)
     assert load("first").title == "The largest number"
-    replace_in(read_course(tmp_path / "copy").lab("first").folder / "checks.py", "The largest number", "Another")
+    replace_in(
+        read_course(tmp_path / "copy").lab("first").folder / "checks.py",
+        "The largest number",
+        "Another",
+    )
     use_course(tmp_path / "copy")
     assert load("first").title == "Another"
 
@@ -107,7 +128,9 @@ def test_a_lab_has_another_version_when_any_of_its_files_changes(course: Course)
     assert version("first") != before
 
 
-def test_a_copy_of_a_course_has_its_solutions_but_no_learners_work(course: Course, tmp_path: Path) -> None:
+def test_a_copy_of_a_course_has_its_solutions_but_no_learners_work(
+    course: Course, tmp_path: Path
+) -> None:
     replace_in(course.lab("first").notebook, "# YOUR CODE HERE", "mine = 1")
     assert labkit("course", "new", tmp_path / "copy", "--from", course.root).exit_code == 0
     assert "mine = 1" not in current_course().lab("first").notebook.read_text()
@@ -119,9 +142,13 @@ def test_new_courses_and_labs_never_overwrite_a_file(course: Course) -> None:
     (course.root / "exercises" / "02-second").mkdir()
     before = snapshot(course.root)
     for arguments in (
-        ["course", "new", course.root], ["course", "new", course.root, "--from", course.root], ["lab", "new", "first"],
-        ["lab", "new", "second"], ["lab", "new", "Not a name"], ["lab", "new", "../outside"],
-    ):  # fmt: skip
+        ["course", "new", course.root],
+        ["course", "new", course.root, "--from", course.root],
+        ["lab", "new", "first"],
+        ["lab", "new", "second"],
+        ["lab", "new", "Not a name"],
+        ["lab", "new", "../outside"],
+    ):
         assert labkit(*arguments).exit_code == 2, arguments
     assert snapshot(course.root) == before
 
@@ -132,6 +159,11 @@ def test_a_hunk_applies_where_its_lines_have_moved_to() -> None:
 
 
 def test_a_diff_that_no_longer_matches_is_named(course: Course) -> None:
-    replace_in(course.lab("first").solved, "self.largest = msg.number", "self.largest = int(msg.number)")
+    replace_in(
+        course.lab("first").solved, "self.largest = msg.number", "self.largest = int(msg.number)"
+    )
     result = labkit("audit")
-    assert result.exit_code == 3 and "does-not-use-its-disk.diff: the hunk at line 10 does not match" in result.output
+    assert (
+        result.exit_code == 3
+        and "does-not-use-its-disk.diff: the hunk at line 10 does not match" in result.output
+    )

@@ -42,18 +42,24 @@ class Oracle(Node):
 def ask_often(cluster: Cluster) -> None:
     draw = random.Random(cluster.seed)
     for number in range(30):
-        cluster.client("c1").invoke("n1", request(cluster, "Ask", number=draw.randrange(100)), timeout=0.05)
+        cluster.client("c1").invoke(
+            "n1", request(cluster, "Ask", number=draw.randrange(100)), timeout=0.05
+        )
         cluster.run(0.1)
         if number == 20:
             cluster.restart("n1")
 
 
-EXERCISE = Exercise("An oracle", ("Oracle",), (Part("ask", "It answers", 1, ask_often, (), size=1),), name="oracle")
+EXERCISE = Exercise(
+    "An oracle", ("Oracle",), (Part("ask", "It answers", 1, ask_often, (), size=1),), name="oracle"
+)
 
 
 def asked(node: type[Node], count: int = 12, kind: str = "") -> list[DefenceQuestion]:
     """The first questions about a class that a notebook calls Oracle, whatever its own name is."""
-    found = itertools.islice(questions(EXERCISE, builder({"Oracle": node}.__getitem__, "Oracle"), "monday"), count)
+    found = itertools.islice(
+        questions(EXERCISE, builder({"Oracle": node}.__getitem__, "Oracle"), "monday"), count
+    )
     chosen = [one for one in found if kind in ("", one.kind)]
     assert chosen
     return chosen
@@ -72,10 +78,14 @@ def explained(question: DefenceQuestion) -> str:
     return text_of(revealed(question, question.answer).html)
 
 
-def test_the_answer_is_what_the_program_does_and_a_rare_outcome_is_right_as_often_as_a_common_one() -> None:
+def test_the_answer_is_what_the_program_does_and_a_rare_outcome_is_right_as_often_as_a_common_one() -> (
+    None
+):
     right: Counter[str] = Counter()
     for question in asked(Oracle, 90, "effects"):
-        sent = {1: "nothing", 2: "Reply(lucky=True)"}.get(number_in(question) % 10, "Reply(lucky=False)")
+        sent = {1: "nothing", 2: "Reply(lucky=True)"}.get(
+            number_in(question) % 10, "Reply(lucky=False)"
+        )
         assert question.answer == f"sends {sent}; changes asked"
         right[question.answer] += 1
     assert len(right) == 3
@@ -101,7 +111,9 @@ def test_a_value_question_has_the_value_that_the_step_computes_among_distinct_op
     found = [one for one in asked(Recorder, 30, "value") if "`highest`" in one.text]
     assert found
     for question in found:
-        assert question.answer == str(max(number_in(question), question.case.step.before["highest"]))
+        assert question.answer == str(
+            max(number_in(question), question.case.step.before["highest"])
+        )
         assert question.answer in question.options
         assert len(set(question.options)) == 4
 
@@ -109,8 +121,11 @@ def test_a_value_question_has_the_value_that_the_step_computes_among_distinct_op
 def test_an_explanation_shows_the_branch_that_was_taken_and_the_line_with_each_effect() -> None:
     found = {one.answer: one for one in asked(Recorder, kind="effects")}
     question = found["sends Reply(lucky=True); changes highest"]
-    text, first = explained(question), Recorder.ask.__code__.co_firstlineno
-    values = f"msg.number = {number_in(question)}, self.highest = {question.case.step.before['highest']}"
+    text = explained(question)
+    first = Recorder.ask.__code__.co_firstlineno
+    values = (
+        f"msg.number = {number_in(question)}, self.highest = {question.case.step.before['highest']}"
+    )
     assert f"higher = msg.number > self.highest Before this line, {values}." in text
     assert f"Recorder.ask, line {first + 3} if higher: The condition is true." in text
     assert 'self.disk["highest"] = msg.number Changes highest.' in text
@@ -142,11 +157,13 @@ def test_one_question_asks_what_survives_a_restart_and_is_explained_by_start() -
 
 class Doorman(Node):
     async def start(self):
-        self._door, guests = "green", 0
+        self._door = "green"
+        guests = 0
         while True:
             _, sender = await self.receive()
             guests += 1
-            if guests % 3: self.send(sender, Reply(lucky=True))  # fmt: skip  # noqa: E701
+            if guests % 3:
+                self.send(sender, Reply(lucky=True))  # noqa: E701
 
 
 def test_a_question_shows_private_attributes_and_the_variables_of_a_suspended_coroutine() -> None:
@@ -154,7 +171,9 @@ def test_a_question_shows_private_attributes_and_the_variables_of_a_suspended_co
         text = text_of(_asked(question, 1))
         assert "_door 'green'" in text
         assert "is suspended at: _, sender = await self.receive()" in text
-        assert ("Reply" in question.answer) == bool((int(re.findall(r"guests = (\d+)", text)[0]) + 1) % 3)
+        assert ("Reply" in question.answer) == bool(
+            (int(re.findall(r"guests = (\d+)", text)[0]) + 1) % 3
+        )
 
 
 def test_a_branch_on_one_line_is_not_said_to_be_true_or_false() -> None:
@@ -175,7 +194,11 @@ def test_random_values_that_decide_the_answer_are_part_of_the_question() -> None
     for question in asked(Gambler, 6):
         text = text_of(_asked(question, 1))
         silent = float(re.findall(r"random\(\) returns (0\.\d+)", text)[0]) < 0.5
-        sent = "nothing" if silent else f"Reply(lucky={re.findall('choice.…. returns (True|False)', text)[0]})"
+        sent = (
+            "nothing"
+            if silent
+            else f"Reply(lucky={re.findall('choice.…. returns (True|False)', text)[0]})"
+        )
         assert question.answer == f"sends {sent}; changes nothing"
 
 
@@ -196,7 +219,9 @@ def test_a_question_shows_the_arguments_of_its_timer_and_the_state_of_parts() ->
     for question in asked(Alarm, 4):
         text = text_of(_asked(question, 1))
         assert "alarms.asked 0" in text
-        assert ("Reply" in question.answer) == bool(int(re.findall(r"calls ring\((\d+), 'c1'\)", text)[0]) % 2)
+        assert ("Reply" in question.answer) == bool(
+            int(re.findall(r"calls ring\((\d+), 'c1'\)", text)[0]) % 2
+        )
 
 
 class Impatient(Node):
@@ -238,9 +263,13 @@ def test_a_program_that_is_not_written_yet_has_nothing_to_defend() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("lab", "handlers"), [("rpc", 4), ("raft-election", 5), ("two-phase-commit", 5)])
+@pytest.mark.parametrize(
+    ("lab", "handlers"), [("rpc", 4), ("raft-election", 5), ("two-phase-commit", 5)]
+)
 def test_the_five_questions_of_a_lab_are_about_different_handlers(lab: str, handlers: int) -> None:
     suite = lab_suite(lab)
-    found = list(itertools.islice(questions(suite.exercise, suite.build(suite.solution), "monday"), 5))
+    found = list(
+        itertools.islice(questions(suite.exercise, suite.build(suite.solution), "monday"), 5)
+    )
     assert len({one.text for one in found}) == 5
     assert len({one.about for one in found}) >= handlers

@@ -1,4 +1,6 @@
-"""A new instructor, with only the wheel and docs/write-a-course.md, goes from an empty folder to grades."""
+"""A new instructor, with only the wheel and docs/write-a-course.md, goes from an empty folder to
+grades.
+"""
 
 import json
 import os
@@ -56,14 +58,20 @@ def test_the_wheel_is_typed_and_names_no_lab(wheel: zipfile.ZipFile) -> None:
         "two-phase-commit",
     }
     pattern = re.compile("|".join(names).encode())
-    library = [name for name in wheel.namelist() if name.startswith("labkit/") and "/stock/" not in name]
+    library = [
+        name for name in wheel.namelist() if name.startswith("labkit/") and "/stock/" not in name
+    ]
     assert not [name for name in library if pattern.search(wheel.read(name))]
 
 
-def test_the_wheel_carries_the_solved_course_without_mutants_or_cheats(wheel: zipfile.ZipFile) -> None:
+def test_the_wheel_carries_the_solved_course_without_mutants_or_cheats(
+    wheel: zipfile.ZipFile,
+) -> None:
     stock = {name.removeprefix("labkit/stock/") for name in wheel.namelist() if "/stock/" in name}
     assert {entry.solved.relative_to(REPOSITORY).as_posix() for entry in COURSE.entries} <= stock
-    assert not [name for name in stock if {"mutants", "cheats", "passed", "course.key"} & {*name.split("/")}]
+    assert not [
+        name for name in stock if {"mutants", "cheats", "passed", "course.key"} & {*name.split("/")}
+    ]
 
 
 def test_the_tutorial_builds_the_checks_of_a_new_lab() -> None:
@@ -73,8 +81,11 @@ def test_the_tutorial_builds_the_checks_of_a_new_lab() -> None:
 
 
 def install(wheel: zipfile.ZipFile, folder: Path) -> tuple[Path, Path]:
-    """Make an environment with the wheel and this one's dependencies, but without its link to the repository. Returns
-    its interpreter and its site-packages."""
+    """Make an environment with the wheel and this one's dependencies, but without its link to the
+    repository.
+
+    Returns its interpreter and its site-packages.
+    """
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", folder], check=True)
     site = Path(sysconfig.get_path("purelib", vars={"base": str(folder)}))
     wheel.extractall(site)
@@ -84,7 +95,9 @@ def install(wheel: zipfile.ZipFile, folder: Path) -> tuple[Path, Path]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("where", SANDBOXES)
-def test_every_sandbox_works_from_the_wheel(where: str, wheel: zipfile.ZipFile, tmp_path: Path) -> None:
+def test_every_sandbox_works_from_the_wheel(
+    where: str, wheel: zipfile.ZipFile, tmp_path: Path
+) -> None:
     python, site = install(wheel, tmp_path / "env")
     code = f"from labkit.grade import sandbox; print(sandbox.LABKIT, sandbox.probe({where!r}).name)"
     done = subprocess.run([python, "-I", "-c", code], capture_output=True, text=True, check=False)
@@ -96,32 +109,52 @@ def test_the_wheel_starts_a_learner_and_an_instructor_and_hides_its_answers_from
     wheel: zipfile.ZipFile, tmp_path: Path
 ) -> None:
     python, site = install(wheel, tmp_path / "env")
-    environment = {name: value for name, value in os.environ.items() if name not in ("LABKIT_COURSE", "PYTHONPATH")}
+    environment = {
+        name: value
+        for name, value in os.environ.items()
+        if name not in ("LABKIT_COURSE", "PYTHONPATH")
+    }
 
     def run(*arguments: str, folder: str = ".") -> str:
-        done = subprocess.run([python, *arguments], cwd=tmp_path / folder, env=environment, capture_output=True)
+        done = subprocess.run(
+            [python, *arguments], cwd=tmp_path / folder, env=environment, capture_output=True
+        )
         assert done.returncode == 0, done.stderr.decode()
         return done.stdout.decode()
 
     run("-m", "labkit.cli", "start", "--no-lab")
-    run("-c", "from labkit.course import earlier; earlier('rpc', 'StoreNode')", folder="labkit-work/exercises")
+    run(
+        "-c",
+        "from labkit.course import earlier; earlier('rpc', 'StoreNode')",
+        folder="labkit-work/exercises",
+    )
     assert f"{len(LABS)} labs" in run("-m", "labkit.cli", "course", "new", "mine", "--stock")
     code = "from labkit.grade import sandbox as s; print(s._labkit_paths(s.find_course()))"
     code += "; from labkit.catalog.stock import library_files; print(library_files())"
     visible = run("-c", code, folder="mine")
-    assert str(site / "labkit" / "engine") in visible and str(site / "labkit" / "stock") not in visible
+    assert (
+        str(site / "labkit" / "engine") in visible and str(site / "labkit" / "stock") not in visible
+    )
 
 
 @pytest.mark.slow
-def test_an_instructor_writes_releases_and_grades_a_lab(wheel: zipfile.ZipFile, tmp_path: Path) -> None:
+def test_an_instructor_writes_releases_and_grades_a_lab(
+    wheel: zipfile.ZipFile, tmp_path: Path
+) -> None:
     python, site = install(wheel, tmp_path / "env")
     (python.parent / "labkit").write_text(f'#!/bin/sh\nexec "{python}" -m labkit.cli "$@"\n')
     (python.parent / "labkit").chmod(0o755)
-    environment = {name: value for name, value in os.environ.items() if name not in ("LABKIT_COURSE", "PYTHONPATH")}
+    environment = {
+        name: value
+        for name, value in os.environ.items()
+        if name not in ("LABKIT_COURSE", "PYTHONPATH")
+    }
     environment["PATH"] = f"{python.parent}{os.pathsep}{environment['PATH']}"
 
     def shell(commands: str, folder: Path) -> None:
-        done = subprocess.run(["sh", "-ec", commands], cwd=folder, env=environment, capture_output=True, text=True)
+        done = subprocess.run(
+            ["sh", "-ec", commands], cwd=folder, env=environment, capture_output=True, text=True
+        )
         assert done.returncode == 0, done.stdout + done.stderr
 
     start, audit, release, grade = re.findall(r"^```sh\n(.*?)^```", GUIDE, re.DOTALL | re.MULTILINE)
@@ -146,7 +179,9 @@ def test_an_instructor_writes_releases_and_grades_a_lab(wheel: zipfile.ZipFile, 
 
     (tmp_path / "submissions").mkdir()
     nbformat.write(work, tmp_path / "submissions" / "ann.ipynb")
-    (tmp_path / "submissions" / "bob.ipynb").write_text(json.dumps(work).replace('self.disk.get(\\"n\\", 0)', "0"))
+    (tmp_path / "submissions" / "bob.ipynb").write_text(
+        json.dumps(work).replace('self.disk.get(\\"n\\", 0)', "0")
+    )
     shell(grade, course)
     grades = json.loads((course / "grades" / "grades.json").read_text())["grades"]
     assert {one["student"]: one["score"] for one in grades} == {"ann": 12, "bob": 6.5}

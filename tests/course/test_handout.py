@@ -37,8 +37,16 @@ def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: C
 @pytest.mark.parametrize(
     ("old", "new", "problem"),
     [
-        ("from labkit.course import check", "from labkit.protocols.raft import Raft", "imports labkit.protocols.raft"),
-        ("from labkit.course import check", "Node = earlier('zero', 'Node')", "Add it to `builds_on`"),
+        (
+            "from labkit.course import check",
+            "from labkit.protocols.raft import Raft",
+            "imports labkit.protocols.raft",
+        ),
+        (
+            "from labkit.course import check",
+            "Node = earlier('zero', 'Node')",
+            "Add it to `builds_on`",
+        ),
         ("# END SOLUTION", "", "cell 'solution': line 11: # BEGIN SOLUTION inside"),
         ('"role": "given"', '"role": "givn"', "there is no role 'givn'"),
         ('check(\\"first', 'check(\\"other', "it checks the lab 'other'"),
@@ -46,20 +54,27 @@ def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: C
         ('"cells"', '"cells', "cannot be read as a notebook"),
     ],
 )
-def test_a_solved_notebook_that_cannot_be_released_is_named(old, new, problem, course: Course) -> None:
+def test_a_solved_notebook_that_cannot_be_released_is_named(
+    old, new, problem, course: Course
+) -> None:
     replace_in(course.lab("first").solved, old, new)
     result = labkit("release")
     assert result.exit_code == 2 and "first.ipynb" in result.output and problem in result.output
 
 
-def test_a_handout_grows_by_week_and_follows_what_is_released(course: Course, tmp_path: Path) -> None:
+def test_a_handout_grows_by_week_and_follows_what_is_released(
+    course: Course, tmp_path: Path
+) -> None:
     labkit("lab", "new", "second")
     course.file.write_text(course.file.read_text() + 'week = 2\nbuilds_on = ["first"]\n')
     out = tmp_path / "out"
     result = labkit("release", "--handout", out, "--week", 1)
     assert {path.name for path in out.rglob("*.ipynb")} == {"00-start.ipynb", "first.ipynb"}
     assert "Warning" not in result.output
-    assert "Warning: second builds on unreleased solutions (first)" in labkit("release", "--handout", out).output
+    assert (
+        "Warning: second builds on unreleased solutions (first)"
+        in labkit("release", "--handout", out).output
+    )
 
     replace_in(course.file, "\nreleased = false", "\nreleased = true")
     assert "Warning" not in labkit("release", "--handout", out).output
@@ -78,16 +93,27 @@ def test_a_handout_is_never_written_over_other_work(course: Course, tmp_path: Pa
     assert snapshot(tmp_path) == before
 
 
-def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(course: Course, tmp_path: Path) -> None:
-    lab, out = course.lab("first"), tmp_path / "out"
-    for name in ("first.ipynb", "first-Copy1.ipynb", ".ipynb_checkpoints/first.ipynb", "../passed/first.py"):
+def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
+    course: Course, tmp_path: Path
+) -> None:
+    lab = course.lab("first")
+    out = tmp_path / "out"
+    for name in (
+        "first.ipynb",
+        "first-Copy1.ipynb",
+        ".ipynb_checkpoints/first.ipynb",
+        "../passed/first.py",
+    ):
         (lab.folder / name).parent.mkdir(exist_ok=True)
         shutil.copy(lab.solved, lab.folder / name)
     labkit("release", "--handout", out)
     assert not any(b"self.broadcast(" in content for content in snapshot(out).values())
 
     (lab.folder / "link.py").symlink_to(lab.solved.parent / "correct" / "periodic.py")
-    assert "link.py would be handed out, but it contains a solution" in labkit("release", "--handout", out).output
+    assert (
+        "link.py would be handed out, but it contains a solution"
+        in labkit("release", "--handout", out).output
+    )
     (lab.folder / "link.py").unlink()
     replace_in(course.file, "include = []", 'include = ["./solutions/01-first"]')
     assert "`include` cannot name" in labkit("release", "--handout", out).output
@@ -97,10 +123,15 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(course: 
 def test_an_answer_that_contains_an_unreleased_one_is_refused(tmp_path: Path) -> None:
     labkit("course", "new", tmp_path / "copy", "--from", COURSE.root)
     replace_in(
-        tmp_path / "copy/course.toml", '["raft-election"]\nreleased = false', '["raft-election"]\nreleased = true'
+        tmp_path / "copy/course.toml",
+        '["raft-election"]\nreleased = false',
+        '["raft-election"]\nreleased = true',
     )
     result = labkit("release", "--handout", tmp_path / "out")
-    assert "builds on the solution to raft-election" in result.output and not (tmp_path / "out").exists()
+    assert (
+        "builds on the solution to raft-election" in result.output
+        and not (tmp_path / "out").exists()
+    )
 
 
 # --- the stock course, with no answer released
@@ -114,7 +145,9 @@ def stock(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def definitions(source: str) -> set[str]:
-    """The functions of three statements or more and the long assignments in Python source, without their layout."""
+    """The functions of three statements or more and the long assignments in Python source, without
+    their layout.
+    """
     return {
         ast.unparse(node)
         for node in ast.walk(ast.parse(source))
@@ -127,19 +160,25 @@ def test_the_stock_handout_contains_no_answer(stock: Path) -> None:
     assert not (stock / "solutions").exists()
     sources = [path.read_text("utf-8") for path in stock.rglob("*.py")]
     for path in stock.rglob("*.ipynb"):
-        code = [cell for cell in nbformat.read(path, as_version=4).cells if cell.cell_type == "code"]
+        code = [
+            cell for cell in nbformat.read(path, as_version=4).cells if cell.cell_type == "code"
+        ]
         assert not any(cell.outputs or cells.has_solution(cell.source) for cell in code)
         sources += [cells.python_only(cell.source) for cell in code]
     shipped = set().union(*map(definitions, sources))
     for name in LABS:
         suite = lab_suite(name)
         stub = cells.read_sources(COURSE.lab(name).notebook)[1]
-        answers = set().union(*(definitions(str(program)) for program in suite.correct.values())) - definitions(stub)
+        answers = set().union(
+            *(definitions(str(program)) for program in suite.correct.values())
+        ) - definitions(stub)
         assert answers and not answers & shipped, name
 
 
 @pytest.mark.parametrize("name", LABS)
-def test_in_the_stock_handout_check_works_or_names_the_lab_to_pass_first(name: str, stock: Path) -> None:
+def test_in_the_stock_handout_check_works_or_names_the_lab_to_pass_first(
+    name: str, stock: Path
+) -> None:
     lab = use_course(stock).lab(name)
     with notebook() as session:
         session.run("from labkit.course import check")
@@ -155,7 +194,9 @@ def test_in_the_stock_handout_check_works_or_names_the_lab_to_pass_first(name: s
 
 
 @pytest.mark.slow
-def test_a_student_can_pass_every_lab_of_the_stock_handout_in_order(stock: Path, tmp_path: Path) -> None:
+def test_a_student_can_pass_every_lab_of_the_stock_handout_in_order(
+    stock: Path, tmp_path: Path
+) -> None:
     answers = {name: lab_suite(name).solution for name in LABS}
     for lab in use_course(shutil.copytree(stock, tmp_path / "mine")).labs:
         with notebook() as session:
@@ -163,4 +204,6 @@ def test_a_student_can_pass_every_lab_of_the_stock_handout_in_order(stock: Path,
             session.run("from labkit.course import check")
             session.run(answers[lab.name])
             result = session.run(f"check({lab.name!r})")
-            assert result.score == result.max == lab.points and "is saved in" in result.notes[-1], lab.name
+            assert result.score == result.max == lab.points and "is saved in" in result.notes[-1], (
+                lab.name
+            )

@@ -35,14 +35,18 @@ class Store(Node):
     @on(Get, Put, Append)
     async def execute(self, msg: Any, sender: str) -> Reply:
         if not isinstance(msg, Get):
-            self.disk[msg.key] = (self.disk.get(msg.key, "") if isinstance(msg, Append) else "") + msg.value
+            self.disk[msg.key] = (
+                self.disk.get(msg.key, "") if isinstance(msg, Append) else ""
+            ) + msg.value
         reply = Reply(self.disk.get(msg.key, ""))
         await self.sleep(0.05)
         return reply
 
 
 def verdict(*history: tuple[Message, str | None], **options: Any) -> Any:
-    """The violation in a run in which one client makes these requests, and gets these answers (None: `Sorry`)."""
+    """The violation in a run in which one client makes these requests, and gets these answers
+    (None: `Sorry`).
+    """
     answers = iter(answer for _, answer in history)
 
     class Scripted(Node):
@@ -57,11 +61,16 @@ def verdict(*history: tuple[Message, str | None], **options: Any) -> Any:
     return key_value.linearizability(**options)(cluster.trace)
 
 
-GET, A, B, CLEAR = Get("x"), Append("x", "a "), Append("x", "b "), Put("x", "")
+GET = Get("x")
+A = Append("x", "a ")
+B = Append("x", "b ")
+CLEAR = Put("x", "")
 
 
 def test_a_sequential_history_is_linearizable() -> None:
-    assert verdict((GET, ""), (A, "a "), (A, "a a "), (CLEAR, ""), (B, "b "), (Get("y"), "")) is None
+    assert (
+        verdict((GET, ""), (A, "a "), (A, "a a "), (CLEAR, ""), (B, "b "), (Get("y"), "")) is None
+    )
 
 
 @pytest.mark.parametrize(
@@ -87,7 +96,11 @@ def test_an_anomaly_is_named_and_its_hint_is_a_question(diagnosis: str, history:
 
 
 def test_a_lab_can_explain_an_anomaly() -> None:
-    violation = verdict((A, "a "), (GET, ""), explain=lambda past, anomaly: ("mine", key_value.describe(anomaly.write)))
+    violation = verdict(
+        (A, "a "),
+        (GET, ""),
+        explain=lambda past, anomaly: ("mine", key_value.describe(anomaly.write)),
+    )
     assert (violation.diagnosis, violation.hint) == ("mine", "ann's Append(x, 'a ')")
 
 
@@ -97,17 +110,25 @@ def test_long_values_are_abbreviated() -> None:
 
 def test_clients_write_unique_words_and_the_empty_string() -> None:
     s = Scenario(Cluster(Store, size=1, seed=1), "test")
-    assert s.join(s.spawn(*(key_value.client(s, name, ["n1"], requests=60) for name in ("ann", "bob"))), 30.0)
+    assert s.join(
+        s.spawn(*(key_value.client(s, name, ["n1"], requests=60) for name in ("ann", "bob"))), 30.0
+    )
     assert s.join(s.spawn(key_value.read_all(s, "zoe", "n1", "xy")), 1.0)
     calls = Past.of(s.cluster.trace).calls
     values = [call.request["value"] for call in calls if call.kind != "Get"]
-    assert len(calls) == 122 and "" in values and len({*values} - {""}) == len(values) - values.count("")
+    assert (
+        len(calls) == 122
+        and "" in values
+        and len({*values} - {""}) == len(values) - values.count("")
+    )
     assert key_value.linearizability()(s.cluster.trace) is None
 
 
 def test_a_new_client_takes_over_when_the_node_crashes() -> None:
     s = Scenario(Cluster(Store, size=1, seed=1), "test")
-    clients = s.spawn(key_value.reconnecting(s, "ann", partial(key_value.client, s, to=["n1"]), until=2.0))
+    clients = s.spawn(
+        key_value.reconnecting(s, "ann", partial(key_value.client, s, to=["n1"]), until=2.0)
+    )
     s.wait_until(s.sends(), 1.0)
     s.crash("n1")
     s.wait(0.2)
@@ -115,4 +136,6 @@ def test_a_new_client_takes_over_when_the_node_crashes() -> None:
     assert s.join(clients, 3.0)
     first, *others = Past.of(s.cluster.trace).calls
     assert (first.client, first.ended) == ("ann", None)
-    assert others and all(call.client == "ann-b" and call.reply and call.time < 2.0 for call in others)
+    assert others and all(
+        call.client == "ann-b" and call.reply and call.time < 2.0 for call in others
+    )

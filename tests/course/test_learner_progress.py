@@ -31,7 +31,10 @@ def check_solution(course: Course, *calls: str) -> None:
 
 def test_the_points_of_each_part_are_recorded_unless_the_seeds_were_chosen(course: Course) -> None:
     check_solution(course, "check('first', seeds=1)")
-    assert "Start here → Lab: The largest number" in overview().text and "0 of 10 points" in overview().text
+    assert (
+        "Start here → Lab: The largest number" in overview().text
+        and "0 of 10 points" in overview().text
+    )
     check_solution(course, "check('first', part='quiet')")
     assert "Continue →" in overview().text and "4.5 of 10 points" in overview().text
     check_solution(course, "check('first')")
@@ -40,7 +43,9 @@ def test_the_points_of_each_part_are_recorded_unless_the_seeds_were_chosen(cours
     assert "0 of 1 labs complete · 0 of 10 points" in overview().text
 
 
-def test_audits_and_solved_notebooks_record_nothing(course: Course, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_audits_and_solved_notebooks_record_nothing(
+    course: Course, monkeypatch: pytest.MonkeyPatch
+) -> None:
     progress.record_step("task", True, {})
     monkeypatch.chdir(course.root / "solutions")
     progress.record_step("task", True, {"_ih"})
@@ -50,7 +55,9 @@ def test_audits_and_solved_notebooks_record_nothing(course: Course, monkeypatch:
     assert not Path(os.environ["LABKIT_PROGRESS"]).exists()
 
 
-def test_progress_is_in_the_course_folder_but_not_in_git_or_a_handout(course: Course, tmp_path, monkeypatch) -> None:
+def test_progress_is_in_the_course_folder_but_not_in_git_or_a_handout(
+    course: Course, tmp_path, monkeypatch
+) -> None:
     monkeypatch.delenv("LABKIT_PROGRESS")
     progress.save(PassedStep(name="secret-task"))
     assert (course.root / ".progress" / ".gitignore").read_text() == "*\n"
@@ -73,12 +80,17 @@ def test_a_damaged_file_loses_only_its_own_record(damage: bytes) -> None:
 
 def test_concurrent_writers_lose_no_record() -> None:
     with ThreadPoolExecutor(4) as pool:
-        assert not any(pool.map(progress.save, [PassedStep(name=str(number)) for number in range(40)]))
+        assert not any(
+            pool.map(progress.save, [PassedStep(name=str(number)) for number in range(40)])
+        )
     assert len(list(Path(os.environ["LABKIT_PROGRESS"]).glob("*.json"))) == 40
 
 
-def test_a_folder_that_cannot_be_written_is_reported_once(course: Course, monkeypatch, capsys) -> None:
-    monkeypatch.setenv("LABKIT_PROGRESS", str(course.file / "progress"))  # permissions would not stop root
+def test_a_folder_that_cannot_be_written_is_reported_once(
+    course: Course, monkeypatch, capsys
+) -> None:
+    # permissions would not stop root
+    monkeypatch.setenv("LABKIT_PROGRESS", str(course.file / "progress"))
     check_solution(course, "check('first', part='quiet')", "check('first', part='quiet')")
     assert capsys.readouterr().out.count("Your progress is not being saved") == 1
     assert "4.5 of 10 points" in overview().text
@@ -145,7 +157,9 @@ def defend(monkeypatch: pytest.MonkeyPatch) -> Iterator[Defend]:
 
 
 @pytest.mark.slow
-def test_a_defence_is_answered_with_letters_and_keeps_its_code_for_the_same_program(defend: Defend) -> None:
+def test_a_defence_is_answered_with_letters_and_keeps_its_code_for_the_same_program(
+    defend: Defend,
+) -> None:
     assert defend("monday", "AB").endswith('defend("oracle", "monday", answers="AB?")')
     assert defend("monday").endswith('answers="AB?")')
     finished = defend("monday", "ABABA")

@@ -24,18 +24,32 @@ def told(requests, *kills, model=None):
         for number, times in enumerate(requests)
         for kind, when in zip(("invoke", "ok"), times, strict=False)
     ]
-    events += [{"process": "nemesis", "type": "info", "f": f, "value": id, "time": when} for f, id, when in kills]
-    return LoadResult("a store", History(sorted(events, key=lambda event: event["time"])), 10, 10.0, model)
+    events += [
+        {"process": "nemesis", "type": "info", "f": f, "value": id, "time": when}
+        for f, id, when in kills
+    ]
+    return LoadResult(
+        "a store", History(sorted(events, key=lambda event: event["time"])), 10, 10.0, model
+    )
 
 
 def test_a_latency_counts_from_when_a_request_was_due():
     outage = [(n / 20, max(n / 20 + 0.01, 7.0 if n > 100 else 0)) for n in range(200)]
     result = told(outage, ("kill", "n2", 5.03), ("start", "n2", 6.9))
-    assert result.percentile(0.5) == pytest.approx(0.01) and result.percentile(0.99) == pytest.approx(1.85)
+    assert result.percentile(0.5) == pytest.approx(0.01) and result.percentile(
+        0.99
+    ) == pytest.approx(1.85)
     first, kill, waiting = result.sentences()
-    assert first == "200 requests, all of them answered. Latency: p50 10 ms, p99 1.85 s, maximum 1.95 s."
-    assert kill == "n2 was killed at 5.0 s and restarted at 6.9 s. The service was unavailable for 1.99 s."
-    assert "would have measured a p99 of 10 ms" in waiting  # one slow answer in 161: they asked once in the outage
+    assert (
+        first
+        == "200 requests, all of them answered. Latency: p50 10 ms, p99 1.85 s, maximum 1.95 s."
+    )
+    assert (
+        kill
+        == "n2 was killed at 5.0 s and restarted at 6.9 s. The service was unavailable for 1.99 s."
+    )
+    # one slow answer in 161: they asked once in the outage
+    assert "would have measured a p99 of 10 ms" in waiting
 
 
 def test_a_kill_that_nobody_notices_gets_no_blame():
@@ -43,35 +57,58 @@ def test_a_kill_that_nobody_notices_gets_no_blame():
     result = told([*steady, (9.95,)], ("kill", "n2", 5.05), ("kill", "n3", 9.97))
     first, quiet, last = result.sentences()
     assert "1 of them unanswered" in first
-    assert (
-        quiet == "n2 was killed at 5.0 s. The service stayed available: the longest gap between two replies was 100 ms."
+    assert quiet == (
+        "n2 was killed at 5.0 s. The service stayed available: the longest gap between two "
+        "replies was 100 ms."
     )
     assert last == "n3 was killed at 10.0 s. No request was served after that."
 
 
 @pytest.mark.slow
 def test_a_server_that_forgets_is_found_out_for_real(tmp_path):
-    """The learner's own classes, as processes: this server answers before it writes, so kill -9 loses its store."""
+    """The learner's own classes, as processes: this server answers before it writes, so kill -9
+    loses its store.
+    """
     text = inspect.getsource(solution)
     own = tmp_path / "mine.py"
     own.write_text(text.replace('self.disk["store"] = vars(self.store)', "pass"))
-    page, history = tmp_path / "page.html", tmp_path / "history.jsonl"
+    page = tmp_path / "page.html"
+    history = tmp_path / "history.jsonl"
     options = ["--seconds", "4", "--rate", "30", "--kill", "server@1.5", "--back", "0.2"]
     ran = CliRunner().invoke(
-        main, ["load-test", "rpc", str(own), *options, "--out", str(page), "--history", str(history)]
+        main,
+        ["load-test", "rpc", str(own), *options, "--out", str(page), "--history", str(history)],
     )
     assert ran.exit_code == 0, ran.output
-    assert "The server was killed at 1." in ran.output and "✗ The clients' history is not" in ran.output
+    assert (
+        "The server was killed at 1." in ran.output
+        and "✗ The clients' history is not" in ran.output
+    )
     assert "data:image/svg+xml" in page.read_text("utf-8")
     assert linearizable(History.open(history), KeyValueSpec()).outcome == "violated"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("service", "victim"), [("sharded-store", "leader"), ("file-system", "master")])
+@pytest.mark.parametrize(
+    ("service", "victim"), [("sharded-store", "leader"), ("file-system", "master")]
+)
 def test_a_service_serves_again_after_a_kill_and_has_lost_nothing(tmp_path, service, victim):
     history = tmp_path / "history.jsonl"
-    options = ["--seconds", "6", "--rate", "10", "--kill", f"{victim}@1.5", "--back", "0.2", "--history", str(history)]
-    ran = CliRunner().invoke(main, ["load-test", service, *options, "--out", str(tmp_path / "page.html")])
+    options = [
+        "--seconds",
+        "6",
+        "--rate",
+        "10",
+        "--kill",
+        f"{victim}@1.5",
+        "--back",
+        "0.2",
+        "--history",
+        str(history),
+    ]
+    ran = CliRunner().invoke(
+        main, ["load-test", service, *options, "--out", str(tmp_path / "page.html")]
+    )
     assert ran.exit_code == 0, ran.output
     assert "was killed at" in ran.output and "No request was served after that" not in ran.output
     assert linearizable(History.open(history), KeyValueSpec()).outcome == "holds"
@@ -89,7 +126,9 @@ def test_no_process_outlives_whoever_started_it():
         print(*(test.processes.pid(id) for id in ("server", "client", "load")), flush=True)
         input()
     """
-    notebook = subprocess.Popen([sys.executable, "-c", code], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    notebook = subprocess.Popen(
+        [sys.executable, "-c", code], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+    )
     pids = list(map(int, notebook.stdout.readline().split()))
     assert len(pids) == 3 and all(map(alive, pids))
     notebook.send_signal(signal.SIGKILL)
@@ -116,7 +155,10 @@ def alive(pid):
         (["rpc", "--kill", "server"], "specify a server and a time, such as leader@5"),
         (["rpc", "--rate", "0"], "a load test can run for at most 3600 seconds"),
         (["rpc", "nowhere.ipynb"], "nowhere.ipynb cannot be read: No such file"),
-        (["replicated-store", str(COURSE.lab("rpc").solved)], "has no class Clerk, which replicated-store needs"),
+        (
+            ["replicated-store", str(COURSE.lab("rpc").solved)],
+            "has no class Clerk, which replicated-store needs",
+        ),
     ],
 )
 def test_what_cannot_be_tested_is_said_in_a_sentence(arguments, why):

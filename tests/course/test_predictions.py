@@ -14,7 +14,11 @@ from labkit.errors import LabkitError
 def notebook(*sources: str):
     made = []
     for number, source in enumerate(sources):
-        kind = nbformat.v4.new_markdown_cell if source.startswith(("#", "<")) else nbformat.v4.new_code_cell
+        kind = (
+            nbformat.v4.new_markdown_cell
+            if source.startswith(("#", "<"))
+            else nbformat.v4.new_code_cell
+        )
         made.append(kind(source, id=f"cell-{number}"))
     return nbformat.v4.new_notebook(cells=made)
 
@@ -23,7 +27,12 @@ def notebook(*sources: str):
     ("options", "truth", "given", "said"),
     [
         ((100, 80, 65, 50), 66, "80", "You predicted 80. The answer is 66."),
-        ((100, 80, 65, 50), 66, "65", "You predicted 65. The answer is 66, so you chose the closest option."),
+        (
+            (100, 80, 65, 50),
+            66,
+            "65",
+            "You predicted 65. The answer is 66, so you chose the closest option.",
+        ),
         ((5, 10, 20), 20, "20", "Correct: 20."),
         ((), 300, "290", "You predicted 290. The answer is 300, so you were close."),
         ((), 300, "3", "You predicted 3. The answer is 300."),
@@ -63,7 +72,9 @@ def test_the_learners_copy_has_neither_explanations_nor_hints_nor_code():
     )
     held_back = json.loads(for_learners(solved))
     assert held_back["answers"] == {"How many?": "Two, because there are two."}
-    assert held_back["steps"] == {"double": {"hints": ["Multiply."], "code": "def double(x):\n    return 2 * x"}}
+    assert held_back["steps"] == {
+        "double": {"hints": ["Multiply."], "code": "def double(x):\n    return 2 * x"}
+    }
     assert [cell.id for cell in solved.cells] == ["cell-0", "cell-2", "cell-4"]
     assert solved.cells[1].source == "def double(x):\n    # YOUR CODE HERE\n    ..."
     assert cells.unwritten(solved.cells[1].source)

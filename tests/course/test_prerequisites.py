@@ -1,4 +1,6 @@
-"""Labs that build on earlier ones use the learner's own work, then an available answer, and nothing else."""
+"""Labs that build on earlier ones use the learner's own work, then an available answer, and nothing
+else.
+"""
 
 import shutil
 from collections.abc import Iterator
@@ -41,16 +43,30 @@ def hand_out(source: Course, *options: str) -> Course:
 
 
 def pass_first(source: Course) -> str:
-    """Pass the first lab, with cells that ran out of order. Returns what the learner is told about their code."""
-    answer = cells.read_sources(source.lab("first").solved)[1].replace("class Replica", "class Base")
+    """Pass the first lab, with cells that ran out of order.
+
+    Returns what the learner is told about their code.
+    """
+    answer = cells.read_sources(source.lab("first").solved)[1].replace(
+        "class Replica", "class Base"
+    )
     with notebook() as first:
         first.run_cells(source.lab("first").notebook, "given")
-        for cell in ("MARK = 1", answer, OWN, "print('this cell only plays')", "MARK = (\n    7  # seven\n)", OWN):
+        for cell in (
+            "MARK = 1",
+            answer,
+            OWN,
+            "print('this cell only plays')",
+            "MARK = (\n    7  # seven\n)",
+            OWN,
+        ):
             first.run(cell)
         return first.run("check('first')").notes[-1]
 
 
-def test_a_lab_builds_on_the_courses_answer_until_the_learners_own_has_passed(source, session, capsys) -> None:
+def test_a_lab_builds_on_the_courses_answer_until_the_learners_own_has_passed(
+    source, session, capsys
+) -> None:
     assert not hasattr(session.run("earlier('first', 'Replica')"), "mine")
     assert "builds on the reference solution to first" in capsys.readouterr().out
     assert "saved in exercises/passed/first.py" in pass_first(source)
@@ -77,7 +93,9 @@ def test_a_later_lab_continues_the_learners_own_text(source: Course, session: No
 
 
 @pytest.mark.parametrize("handout", [False, True], ids=["in the source", "in a self-study handout"])
-def test_in_self_study_an_answer_is_pasted_only_on_request(handout: bool, source: Course, session: Notebook) -> None:
+def test_in_self_study_an_answer_is_pasted_only_on_request(
+    handout: bool, source: Course, session: Notebook
+) -> None:
     if handout:
         hand_out(source, "--self-study")
     with pytest.raises(LabkitError, match=r"Pass the lab first first.*use_reference=True"):
@@ -87,8 +105,12 @@ def test_in_self_study_an_answer_is_pasted_only_on_request(handout: bool, source
     assert "self.broadcast(" in session.shell.rl_next_input
 
 
-@pytest.mark.parametrize("call", ["earlier({}, 'Replica')", "continue_from({}, 'Replica', use_reference=True)"])
-def test_an_answer_that_is_unreleased_or_not_an_earlier_one_is_never_used(call, source, session) -> None:
+@pytest.mark.parametrize(
+    "call", ["earlier({}, 'Replica')", "continue_from({}, 'Replica', use_reference=True)"]
+)
+def test_an_answer_that_is_unreleased_or_not_an_earlier_one_is_never_used(
+    call, source, session
+) -> None:
     with pytest.raises(LabkitError, match="Pass the lab second first"):
         session.run(call.format("'second'"))
     hand_out(source)
@@ -114,9 +136,11 @@ def test_check_still_gives_the_score_when_the_code_cannot_be_kept(source: Course
     [
         "from labkit.labs.second.reference import Replica",
         "from labkit.protocols.gossip import Gossip\nclass Replica(Gossip): pass",
-        "from labkit.protocols import raft\nclass Replica(Node):\n    def start(self): self.part('raft', raft.Raft)",
+        "from labkit.protocols import raft\nclass Replica(Node):\n    def start(self): "
+        "self.part('raft', raft.Raft)",
         "class Replica(Node):\n    def start(self):\n        import labkit.protocols.raft",
-        "from labkit.protocols.sessions import *\nclass Replica(Node):\n    def start(self): execute({}, None)",
+        "from labkit.protocols.sessions import *\nclass Replica(Node):\n    def start(self): "
+        "execute({}, None)",
     ],
 )
 def test_check_refuses_a_program_that_imports_a_reference(cell: str, session: Notebook) -> None:
@@ -125,7 +149,9 @@ def test_check_refuses_a_program_that_imports_a_reference(cell: str, session: No
         session.run("check('second')")
 
 
-def test_a_reference_protocol_may_be_tried_beside_the_learners_program(source: Course, session: Notebook) -> None:
+def test_a_reference_protocol_may_be_tried_beside_the_learners_program(
+    source: Course, session: Notebook
+) -> None:
     session.run("from labkit.protocols.gossip import Gossip\nother = Cluster(Gossip, size=3)")
     session.run_cells(source.lab("second").solved, "solution")
     assert session.run("check('second')").score == 10
@@ -139,7 +165,9 @@ def test_grading_needs_earlier_answers_but_not_the_labs_own(source: Course, tmp_
     hand_out(source)
     assert "second is graded on the course's answer to first" in labkit(*grade).output
     hand_out(source, "--self-study")
-    assert labkit(*grade).exit_code == 0 and ",10," in (tmp_path / "grades" / "grades.csv").read_text()
+    assert (
+        labkit(*grade).exit_code == 0 and ",10," in (tmp_path / "grades" / "grades.csv").read_text()
+    )
 
 
 def test_a_defence_in_class_builds_on_the_courses_answer_as_marking_does(source, session) -> None:

@@ -1,4 +1,6 @@
-"""From a notebook to a program: the answer is found however the cells are arranged, and nothing else runs."""
+"""From a notebook to a program: the answer is found however the cells are arranged, and nothing
+else runs.
+"""
 
 import json
 from typing import Any
@@ -11,18 +13,26 @@ from labkit.course.definitions import Cell
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 
 GOOD = "class Bully(Elector):\n    value = 1\n"
-STUB = "class Bully(Elector):\n    def start(self):\n        # YOUR CODE HERE\n        raise NotImplementedError\n"
+STUB = (
+    "class Bully(Elector):\n    def start(self):\n        # YOUR CODE HERE\n        raise "
+    "NotImplementedError\n"
+)
 TRIAL = "cluster = Cluster(Bully, size=3)\ncluster.view()\n"
 BOOM = "1 / 0\n"
 
 
 def uses(expression: str) -> str:
     """An answer that computes its value when it is asked for."""
-    return f"class Bully(Elector):\n    @classmethod\n    def value(cls):\n        return {expression}\n"
+    return (
+        "class Bully(Elector):\n    @classmethod\n    def value(cls):\n        return "
+        f"{expression}\n"
+    )
 
 
 def program(*sources: str | dict[str, Any]) -> Program:
-    cells = [{"cell_type": "code", "source": one} if isinstance(one, str) else one for one in sources]
+    cells = [
+        {"cell_type": "code", "source": one} if isinstance(one, str) else one for one in sources
+    ]
     return saved_program(current_course().lab("bully"), ["Bully"], {"cells": cells})
 
 
@@ -31,10 +41,14 @@ ARRANGEMENTS = {
     "above a backup of the stub": [GOOD, STUB],
     "below an older attempt": [GOOD.replace("1", "2"), GOOD],
     "with a trial run": [GOOD + TRIAL + "cluster.crash('n9')\nassert False"],
-    "with a trial run in a function": [GOOD + "def attempt():\n    Cluster(1 / 0)\nattempt()\nBully.x = attempt()"],
+    "with a trial run in a function": [
+        GOOD + "def attempt():\n    Cluster(1 / 0)\nattempt()\nBully.x = attempt()"
+    ],
     "with a guarded trial run": [GOOD + "if __name__ == '__main__':\n    Bully = Cluster(1 / 0)"],
     "with a call of check": [GOOD + "from labkit.course import check\nresult = check('nothing')"],
-    "with top-level await": [GOOD + "import asyncio\nx = await asyncio.sleep(0)\nasync with x: pass"],
+    "with top-level await": [
+        GOOD + "import asyncio\nx = await asyncio.sleep(0)\nasync with x: pass"
+    ],
     "with magics": ["%%time\n!pip install x\n%load_ext nothing\nfiles = !ls\nBully?\n" + GOOD],
     "with a timed line": ["%time ONE = 1", uses("ONE")],
     "with lines that start like magics": [uses("int(3\n!= 4) * (7\n% 6)") + "%who"],
@@ -42,37 +56,77 @@ ARRANGEMENTS = {
     "indented as a whole": ["".join(f"    {line}\n" for line in GOOD.splitlines())],
     "with Windows line ends": [GOOD.replace("\n", "\r\n")],
     "with a form feed": ["# a\x0cb\n" + BOOM + GOOD + BOOM],
-    "beside cells that do not compile": ["def (:", GOOD, "class Bully(:", "return 1", "\0", "(" * 500],
+    "beside cells that do not compile": [
+        "def (:",
+        GOOD,
+        "class Bully(:",
+        "return 1",
+        "\0",
+        "(" * 500,
+    ],
     "beside a shell cell": ["%%bash\nclass Bully", GOOD, "%%writefile x.py\nclass Bully: pass"],
     "with an import that is not needed": ["import no_such_module\n" + GOOD],
     "with a helper above": ["def one():\n    return 1\n" + BOOM, uses("one()")],
     "with a helper below": [uses("one()"), "def one():\n    return 2", "def one():\n    return 1"],
-    "with a base class below": ["class Bully(Base):\n    pass", "class Base(Elector):\n    value = 1"],
-    "extended in steps": [GOOD.replace("value", "first"), "class Bully(Bully):\n    value = Bully.first"],
-    "with a method added later": [GOOD.replace("1", "2"), "def one():\n    return 1\nBully.value = one"],
+    "with a base class below": [
+        "class Bully(Base):\n    pass",
+        "class Base(Elector):\n    value = 1",
+    ],
+    "extended in steps": [
+        GOOD.replace("value", "first"),
+        "class Bully(Bully):\n    value = Bully.first",
+    ],
+    "with a method added later": [
+        GOOD.replace("1", "2"),
+        "def one():\n    return 1\nBully.value = one",
+    ],
     "with a method added by a helper": [
         "def method(kind):\n    return lambda f: setattr(kind, f.__name__, f)",
         GOOD.replace("1", "2"),
         "@method(Bully)\ndef value():\n    return 1",
     ],
-    "with a table filled in a loop": ["TABLE = {}\nfor n in range(2):\n    TABLE[n] = n", uses("TABLE[1]")],
+    "with a table filled in a loop": [
+        "TABLE = {}\nfor n in range(2):\n    TABLE[n] = n",
+        uses("TABLE[1]"),
+    ],
     "with a list filled later": ["ALL = []", uses("len(ALL)"), "ALL.append(0)\nprint(ALL[5])"],
-    "with a registry": ["ALL = []\ndef add(f):\n    ALL.append(f)\n@add\ndef f(): pass", uses("len(ALL)")],
+    "with a registry": [
+        "ALL = []\ndef add(f):\n    ALL.append(f)\n@add\ndef f(): pass",
+        uses("len(ALL)"),
+    ],
     "with a constant from a function": ["A = 1\ndef f():\n    return A\nB = f()\nA = 5", uses("B")],
     "with an augmented constant": ["N = 0", "N += 1", uses("N")],
     "with a conditional import": [
         "try:\n    from nothing import floor\nexcept ImportError:\n    from math import floor",
         uses("floor(1.5)"),
     ],
-    "with a global that a function sets": ["def setup():\n    global ONE\n    ONE = 1\nsetup()", uses("ONE")],
-    "with a log that a trial empties": ["LOG = []", uses("LOG.append(0) or 1"), TRIAL, "print(LOG.pop())"],
+    "with a global that a function sets": [
+        "def setup():\n    global ONE\n    ONE = 1\nsetup()",
+        uses("ONE"),
+    ],
+    "with a log that a trial empties": [
+        "LOG = []",
+        uses("LOG.append(0) or 1"),
+        TRIAL,
+        "print(LOG.pop())",
+    ],
     "with one of two imports on a line": ["import no_such_module, math", uses("math.floor(1.5)")],
     "with a star import": ["from math import *", uses("floor(1.5)")],
-    "with two submodules": ["import xml.dom\nimport xml.sax", uses("int(bool(xml.dom and xml.sax))")],
+    "with two submodules": [
+        "import xml.dom\nimport xml.sax",
+        uses("int(bool(xml.dom and xml.sax))"),
+    ],
     "with statements on one line": ["import math; 1 / 0; ONE = math.floor(1.5)", uses("ONE")],
     "with a builtin's name reused below": [uses("max(0, 1)"), "max = 3"],
-    "with a loop variable reused in a trial": ["N = 1", uses("N"), "for N in (3, 5):\n    Cluster(Bully, size=N)"],
-    "with a quoted annotation": ["class A(Message):\n    b: 'B'\nclass B(Message):\n    pass", uses("len([A(B())])")],
+    "with a loop variable reused in a trial": [
+        "N = 1",
+        uses("N"),
+        "for N in (3, 5):\n    Cluster(Bully, size=N)",
+    ],
+    "with a quoted annotation": [
+        "class A(Message):\n    b: 'B'\nclass B(Message):\n    pass",
+        uses("len([A(B())])"),
+    ],
     "with postponed annotations": [
         "from __future__ import annotations",
         "def one() -> Nothing:\n    return 1",
@@ -80,7 +134,9 @@ ARRANGEMENTS = {
     ],
     "with a lookup by name": ["def one():\n    return 1", uses("globals()['one']()")],
     "under another name": ["class Mine(Elector):\n    value = 1", "Bully = Mine"],
-    "turned into Markdown": [{"cell_type": "markdown", "source": GOOD, "metadata": {"labkit": {"role": "solution"}}}],
+    "turned into Markdown": [
+        {"cell_type": "markdown", "source": GOOD, "metadata": {"labkit": {"role": "solution"}}}
+    ],
     "beside odd cells": [{}, {"cell_type": "code", "metadata": 3, "source": 4}, GOOD],
 }
 
@@ -105,11 +161,14 @@ def test_changes_to_given_code_are_noted_and_not_used() -> None:
 def test_an_edit_of_a_given_message_that_was_undone_is_forgotten() -> None:
     texts = ["class Ping(Message):\n    n: int", "class Ping(Message):\n    pass", uses("Ping")]
     executed = [Cell.parse(f"In [{number}]", text) for number, text in enumerate(texts)]
-    assert assemble(current_course().lab("bully"), ["Bully"], executed, saved=False)[0].own == [texts[2].rstrip()]
+    assert assemble(current_course().lab("bully"), ["Bully"], executed, saved=False)[0].own == [
+        texts[2].rstrip()
+    ]
 
 
 @pytest.mark.parametrize(
-    ("other", "note"), [(GOOD.replace("1", "2"), "more than once"), ("class Bully(:", "cell 1 does not compile")]
+    ("other", "note"),
+    [(GOOD.replace("1", "2"), "more than once"), ("class Bully(:", "cell 1 does not compile")],
 )
 def test_another_version_of_the_answer_is_noted(other: str, note: str) -> None:
     made = program(other, GOOD)
@@ -133,7 +192,8 @@ def test_a_notebook_is_read_in_any_usual_encoding(encoding: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "data", [b"", b"hello", b"[]", b'{"cells": 1}', b'{"cells": [', b"[" * 100_000, b"<html>", b"\xff"]
+    "data",
+    [b"", b"hello", b"[]", b'{"cells": 1}', b'{"cells": [', b"[" * 100_000, b"<html>", b"\xff"],
 )
 def test_what_is_not_a_notebook_is_refused(data: bytes) -> None:
     with pytest.raises(CourseError, match="the file is"):

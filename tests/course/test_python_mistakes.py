@@ -1,4 +1,6 @@
-"""Common Python mistakes get one sentence with the learner's line, and never break the cells that follow."""
+"""Common Python mistakes get one sentence with the learner's line, and never break the cells that
+follow.
+"""
 
 import ast
 import re
@@ -17,7 +19,10 @@ UNITS = COURSE.units
 
 
 def node(body: str, head: str = "", top: str = "") -> str:
-    return f"{top}\nclass A(Node):\n    {head}\n    @on(B)\n    async def b(self, msg, sender):\n        {body}\n"
+    return (
+        f"{top}\nclass A(Node):\n    {head}\n    @on(B)\n    async def b(self, msg, sender):\n    "
+        f"    {body}\n"
+    )
 
 
 @pytest.mark.parametrize(
@@ -29,11 +34,23 @@ def node(body: str, head: str = "", top: str = "") -> str:
         (node("return self.call(1)"), "is missing an `await`"),
         (node("self.retry()", "async def retry(self): pass"), "is missing an `await`"),
         (node("self.after(1, self.b())"), "calls the timer's method immediately"),
-        (node("self.seen.add(1 in self.seen)", "seen = set()"), "Line 3 of A (`seen = set()`) keeps state in a class"),
-        (node("mine = self.seen.setdefault(1, {})", "seen = {}"), "keeps state in a class attribute"),
-        (node("self.seen[1].add(len(self.seen))", "seen = defaultdict(set)"), "keeps state in a class attribute"),
+        (
+            node("self.seen.add(1 in self.seen)", "seen = set()"),
+            "Line 3 of A (`seen = set()`) keeps state in a class",
+        ),
+        (
+            node("mine = self.seen.setdefault(1, {})", "seen = {}"),
+            "keeps state in a class attribute",
+        ),
+        (
+            node("self.seen[1].add(len(self.seen))", "seen = defaultdict(set)"),
+            "keeps state in a class attribute",
+        ),
         (node("A.n += 1; return A.n", "n = 0"), "keeps state in a class attribute"),
-        (node("SEEN[1] = len(SEEN)", top="SEEN = {}"), "Line 1 (`SEEN = {}`) keeps state in a global"),
+        (
+            node("SEEN[1] = len(SEEN)", top="SEEN = {}"),
+            "Line 1 (`SEEN = {}`) keeps state in a global",
+        ),
         (node("global n; n += 1; return n", top="n = 0"), "keeps state in a global"),
     ],
 )
@@ -62,7 +79,11 @@ def test_correct_code_is_not_blamed(text: str) -> None:
 @pytest.mark.parametrize("lab", LABS)
 def test_no_correct_answer_is_blamed(lab: str) -> None:
     suite = lab_suite(lab)
-    assert {name: said for name, text in suite.correct.items() if (said := find_mistake([str(text)], ""))} == {}
+    assert {
+        name: said
+        for name, text in suite.correct.items()
+        if (said := find_mistake([str(text)], ""))
+    } == {}
 
 
 # -- in the course's own tasks and labs
@@ -82,15 +103,23 @@ def attempt(session: Notebook, source: str) -> None:
 
 
 def tasks(session: Notebook, unit: Unit) -> Iterator[tuple[str, str]]:
-    """Run the learner's notebook from the top, which must not raise. Yields the name and the stub of each task in place
-    of running them. Only the cells that define something run, because the others take time."""
+    """Run the learner's notebook from the top, which must not raise.
+
+    Yields the name and the stub of each task in place of running them. Only the cells that define
+    something run, because the others take time.
+    """
     steps = {one.name: one for one in import_file(unit, "steps").STEPS}
     code = [cell.source for cell in cells.read(unit.notebook).cells if cell.cell_type == "code"]
     for number, source in enumerate(code):
         if called := re.search(r'^step\("([^"]+)"\)', source, re.MULTILINE):
             session.run("from labkit.course import step")
             writes = steps.pop(called[1]).writes
-            yield called[1], next(cell for cell in code[number::-1] if re.search(rf"\b{writes[0]}\b.*[:=]", cell))
+            yield (
+                called[1],
+                next(
+                    cell for cell in code[number::-1] if re.search(rf"\b{writes[0]}\b.*[:=]", cell)
+                ),
+            )
         elif steps and not cells.unwritten(source):
             for statement in ast.parse(cells.python_only(source)).body:
                 if not isinstance(statement, ast.Expr | ast.For | ast.With | ast.Assert):
@@ -101,20 +130,29 @@ def tasks(session: Notebook, unit: Unit) -> Iterator[tuple[str, str]]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("unit", UNITS, ids=lambda unit: unit.name)
-def test_every_task_explains_a_stub_and_a_cell_that_does_not_compile(unit: Unit, session: Notebook) -> None:
+def test_every_task_explains_a_stub_and_a_cell_that_does_not_compile(
+    unit: Unit, session: Notebook
+) -> None:
     for name, stub in tasks(session, unit):
         session.run(stub)
         assert session.run(f"step({name!r})").text.startswith("Your turn"), name
         attempt(session, f"{stub}\n  x = (")
         card = session.run(f"step({name!r})")
-        assert "does not compile" in card.text and "the cells below use the reference" in card.html, name
+        assert (
+            "does not compile" in card.text and "the cells below use the reference" in card.html
+        ), name
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("lab", COURSE.labs, ids=LABS)
-def test_every_lab_explains_a_stub_and_a_cell_that_does_not_compile(lab: Lab, session: Notebook) -> None:
+def test_every_lab_explains_a_stub_and_a_cell_that_does_not_compile(
+    lab: Lab, session: Notebook
+) -> None:
     suite = lab_suite(lab.name)
-    call = f"from labkit.course import check\ncheck({lab.name!r}, part={suite.exercise.parts[0].name!r}, seed=0)"
+    call = (
+        f"from labkit.course import check\ncheck({lab.name!r}, "
+        f"part={suite.exercise.parts[0].name!r}, seed=0)"
+    )
     with pytest.raises(CourseError, match="This notebook has no"):
         session.run(call)
     session.run_cells(lab.notebook, "given")
@@ -124,7 +162,9 @@ def test_every_lab_explains_a_stub_and_a_cell_that_does_not_compile(lab: Lab, se
     session.run(suite.stub)
     result = session.run(call)
     assert result.score == 0 and "Traceback" not in result._repr_mimebundle_()["text/plain"]
-    assert ("is not written yet" in result.slip) == ("NotImplementedError" in result.parts[0].message)
+    assert ("is not written yet" in result.slip) == (
+        "NotImplementedError" in result.parts[0].message
+    )
 
 
 def with_mistake(code: str, kind: str, name: str) -> str:
@@ -134,7 +174,10 @@ def with_mistake(code: str, kind: str, name: str) -> str:
         "class attribute": ("seen = []", "self.seen.append(len(self.seen))"),
         "global": ("", "SEEN.append(len(SEEN))"),
     }[kind]
-    return f"{code}\nSEEN = []\nclass {name}({name}):\n    {head}\n    def start(self):\n        {body}\n        1 / 0"
+    return (
+        f"{code}\nSEEN = []\nclass {name}({name}):\n    {head}\n    def start(self):\n        "
+        f"{body}\n        1 / 0"
+    )
 
 
 @pytest.mark.slow
@@ -145,7 +188,8 @@ def test_tasks_explain_each_mistake_and_then_accept_a_correct_answer(
     unit = next(unit for unit in UNITS if unit.number == number)
     writes = {one.name: one.writes[0] for one in import_file(unit, "steps").STEPS}
     for (name, _), _ in zip(tasks(session, unit), range(tried), strict=False):
-        code, call = sealed.step(name).code, f"step({name!r})"
+        code = sealed.step(name).code
+        call = f"step({name!r})"
         for kind in ("await", "class attribute", "global"):
             session.run(with_mistake(code, kind, writes[name]))
             assert kind in session.run(call).text and kind in session.run(call).text, name
@@ -159,9 +203,12 @@ def test_tasks_explain_each_mistake_and_then_accept_a_correct_answer(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["bully", "vector-clocks"])
-def test_labs_explain_each_mistake_and_then_accept_a_correct_answer(name: str, session: Notebook) -> None:
+def test_labs_explain_each_mistake_and_then_accept_a_correct_answer(
+    name: str, session: Notebook
+) -> None:
     suite = lab_suite(name)
-    main, call = suite.exercise.nodes[0], f"check({name!r}, part={suite.exercise.parts[0].name!r}, seed=0)"
+    main = suite.exercise.nodes[0]
+    call = f"check({name!r}, part={suite.exercise.parts[0].name!r}, seed=0)"
     session.run(f"{suite.given}\nfrom labkit.course import check")
     for kind in ("await", "class attribute", "global"):
         session.run(with_mistake(suite.solution, kind, main))

@@ -9,20 +9,23 @@ RAFT = lab_suite("raft-election")
 ASKS = "self.broadcast(RequestVote(term=self.term, candidate=self.id))"
 PROGRAMS = {
     "a loop that waits for a message": (
-        ASKS, ASKS + "\n        while self.role == 'candidate':\n            pass",
+        ASKS,
+        ASKS + "\n        while self.role == 'candidate':\n            pass",
         "is stuck in an endless loop (line 39, in stand: `while self.role == 'candidate':`)",
     ),
     "a timer that is never cancelled": (
         "    def heartbeat(self):",
-        "    def look(self):\n        self.every(0.05, self.look)\n\n    def heartbeat(self):\n        self.look()",
+        "    def look(self):\n        self.every(0.05, self.look)\n\n    def "
+        "heartbeat(self):\n        self.look()",
         "has 10 timers `look`",
     ),
     "a forgotten await": (
         "    def heartbeat(self):",
-        "    async def heartbeat(self):\n        while True:\n            self.sleep(0.05)\n\n    def unused(self):",
+        "    async def heartbeat(self):\n        while True:\n            "
+        "self.sleep(0.05)\n\n    def unused(self):",
         "(`self.sleep(0.05)`) is missing an `await`",
     ),
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("name", PROGRAMS)

@@ -18,7 +18,8 @@ from labkit.course import handout, release, scaffold
 from labkit.course.prerequisites import is_available
 from tests.harness.lab import free_port
 
-NOTEBOOK, CHECKS = "exercises/01-first/first.ipynb", "exercises/01-first/checks.py"
+NOTEBOOK = "exercises/01-first/first.ipynb"
+CHECKS = "exercises/01-first/checks.py"
 
 
 def start(*arguments: object) -> Result:
@@ -45,11 +46,15 @@ def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_a_copy_hides_the_answers_that_later_labs_need_and_has_no_others(source: Path) -> None:
     assert "Copied the course" in start().output
     copy = read_course(source / "labkit-work")
-    assert [path for path, text in contents(copy.root).items() if b"BEGIN SOLUTION" in text] == [copy.labs[0].solved]
+    assert [path for path, text in contents(copy.root).items() if b"BEGIN SOLUTION" in text] == [
+        copy.labs[0].solved
+    ]
     assert is_available(copy.labs[0]) and not (copy.root / "solutions").exists()
 
 
-def test_a_second_start_updates_all_but_the_learners_work(source: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_second_start_updates_all_but_the_learners_work(
+    source: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     start()
     copy = source / "labkit-work"
     (copy / NOTEBOOK).write_text("my work")
@@ -60,12 +65,17 @@ def test_a_second_start_updates_all_but_the_learners_work(source: Path, monkeypa
     monkeypatch.chdir(copy / "exercises")
     said = start()
     assert said.exit_code == 0 and NOTEBOOK in said.output and "rename yours" in said.output
-    assert [(copy / name).read_text() for name in (NOTEBOOK, "notes.txt")] == ["my work", "my notes"]
+    assert [(copy / name).read_text() for name in (NOTEBOOK, "notes.txt")] == [
+        "my work",
+        "my notes",
+    ]
     assert "# corrected" in (copy / CHECKS).read_text()
     assert "greatest number" in (copy / "exercises/02-second/second.ipynb").read_text()
 
 
-def test_an_instructors_handout_is_opened_unchanged(source: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_instructors_handout_is_opened_unchanged(
+    source: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     handout.write(read_course(source), target := source.parent / "handout")
     (target / handout.MANIFEST).unlink()  # as some archivers do
     before = contents(target)
@@ -92,14 +102,21 @@ def test_a_folder_with_other_files_is_refused(source: Path) -> None:
 
 @pytest.mark.slow
 def test_jupyterlab_opens_on_the_start_page_of_the_copy(source: Path) -> None:
-    port, token = free_port(), secrets.token_hex(8)
+    port = free_port()
+    token = secrets.token_hex(8)
     options = ["--no-browser", f"--port={port}", f"--IdentityProvider.token={token}"]
-    environment = os.environ | {name: str(source / ".jupyter") for name in ("JUPYTER_CONFIG_DIR", "JUPYTER_DATA_DIR")}
-    server = subprocess.Popen([sys.executable, "-m", "labkit.cli", "start", *options], env=environment)
+    environment = os.environ | {
+        name: str(source / ".jupyter") for name in ("JUPYTER_CONFIG_DIR", "JUPYTER_DATA_DIR")
+    }
+    server = subprocess.Popen(
+        [sys.executable, "-m", "labkit.cli", "start", *options], env=environment
+    )
 
     def get(path: str):
         headers = {"Authorization": f"token {token}"}
-        return urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}{path}", headers=headers))
+        return urllib.request.urlopen(
+            urllib.request.Request(f"http://127.0.0.1:{port}{path}", headers=headers)
+        )
 
     try:
         while server.poll() is None:

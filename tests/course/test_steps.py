@@ -42,7 +42,11 @@ hears = Rule("Progress", "The asker hears the echo.", "liveness")
 
 @hears.on_end
 def _silent(past):
-    return None if past.state["asker"]["heard"] else Finding("nobody was asked", ["asker"], "Send a Ping first")
+    return (
+        None
+        if past.state["asker"]["heard"]
+        else Finding("nobody was asked", ["asker"], "Send a Ping first")
+    )
 
 
 def run(cluster: Cluster) -> None:
@@ -57,7 +61,15 @@ ASK = StepCheck("ask", ("Asker",), PART, lambda trace: "It heard the echo.")
 def notebook(monkeypatch):
     """The names of a notebook, and a way to run a cell in it."""
     monkeypatch.setattr(sealed, "step", lambda name: sealed.SealedStep(("Look at Echo.",), RIGHT))
-    names = {"Node": Node, "Message": Message, "Ping": Ping, "Echo": Echo, "on": on, "_ih": [], "__name__": "__main__"}
+    names = {
+        "Node": Node,
+        "Message": Message,
+        "Ping": Ping,
+        "Echo": Echo,
+        "on": on,
+        "_ih": [],
+        "__name__": "__main__",
+    }
 
     def cell(source):
         names["_ih"].append(source)
@@ -81,7 +93,10 @@ def test_a_failure_is_one_fact_then_hints_then_the_code(notebook):
     cell(SILENT)
     card = check_step(ASK, names)
     assert card.text == "Nobody was asked."
-    order = [card.html.index(text) for text in ("Send a Ping first", "Look at Echo", "Show the reference code")]
+    order = [
+        card.html.index(text)
+        for text in ("Send a Ping first", "Look at Echo", "Show the reference code")
+    ]
     assert order == sorted(order)
 
 
@@ -93,7 +108,9 @@ def test_the_cells_below_work_whatever_the_learner_did(notebook, source):
     cluster = Cluster(nodes={"echo": Echo, "asker": names["Asker"]}, seed=1)
     cluster.run(1.0)
     assert cluster.nodes["asker"].heard == 1
-    assert check_step(ASK, names).text == first.text, "the learner is not praised for the course's code"
+    assert check_step(ASK, names).text == first.text, (
+        "the learner is not praised for the course's code"
+    )
     cell(RIGHT)
     assert check_step(ASK, names).text == "It heard the echo."
 

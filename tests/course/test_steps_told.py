@@ -39,7 +39,9 @@ def test_every_crash_restart_and_partition_is_listed_in_order():
     never = Rule("Never", "No run is right.", "liveness")
     never.on_end(lambda past: Finding("no", ["n1"]))
     part = Part("all", "Nothing is right", 1, trouble, (never,), size=3)
-    result = part.judge(Judge(lambda **options: Cluster(Chatterbox, **options), ["Chatterbox"], shrinking=0), [0])
+    result = part.judge(
+        Judge(lambda **options: Cluster(Chatterbox, **options), ["Chatterbox"], shrinking=0), [0]
+    )
     told = [f"{where} {what}" for _, where, what, fault in result.failure.steps if fault]
     assert len(told) == 8, told
     assert [line.split()[0] for line in told[:6]] == ["n1", "n1", "n2", "n2", "n3", "n3"]

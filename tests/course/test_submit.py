@@ -26,7 +26,11 @@ def answer(course: Course) -> str:
     ("before", "after", "said"),
     [
         ("", "\n    def (:", "does not compile"),
-        ("", "\n    def f(self):\n        await g()", "does not compile: 'await' outside async function"),
+        (
+            "",
+            "\n    def f(self):\n        await g()",
+            "does not compile: 'await' outside async function",
+        ),
         ("1 / 0\n", "\n    def new(self): pass", "raised an error"),
         ("", "\n    x = nothing", "raised an error"),
     ],
@@ -40,20 +44,34 @@ def test_check_refuses_after_the_latest_version_has_failed(
         session.run("check('first', seeds=1)")
 
 
-def test_a_trial_that_fails_below_the_answer_does_not_matter(course: Course, session: Notebook) -> None:
+def test_a_trial_that_fails_below_the_answer_does_not_matter(
+    course: Course, session: Notebook
+) -> None:
     session.shell.run_cell(answer(course) + "\n    def new(self): pass\n1 / 0", store_history=True)
     assert session.run("check('first', seeds=1)").score == 10
 
 
-def test_submit_judges_the_file_and_says_when_it_is_not_saved(course: Course, session: Notebook) -> None:
-    result, lab = session.run("submit('first')"), course.lab("first")
-    assert result.score < 10 and "differs from the cells as you last ran them" in result.slip and not result.notes
+def test_submit_judges_the_file_and_says_when_it_is_not_saved(
+    course: Course, session: Notebook
+) -> None:
+    result = session.run("submit('first')")
+    lab = course.lab("first")
+    assert (
+        result.score < 10
+        and "differs from the cells as you last ran them" in result.slip
+        and not result.notes
+    )
     lab.notebook.write_bytes(lab.solved.read_bytes())
     result = session.run("submit('first')")
-    assert (result.score, result.notes) == (10, (f"hand in the file {lab.notebook.relative_to(course.root)}",))
+    assert (result.score, result.notes) == (
+        10,
+        (f"hand in the file {lab.notebook.relative_to(course.root)}",),
+    )
 
 
-def test_submit_finds_a_renamed_notebook(course: Course, session: Notebook, tmp_path: Path, monkeypatch) -> None:
+def test_submit_finds_a_renamed_notebook(
+    course: Course, session: Notebook, tmp_path: Path, monkeypatch
+) -> None:
     (mine := tmp_path / "mine.ipynb").write_bytes(course.lab("first").solved.read_bytes())
     monkeypatch.setenv("JPY_SESSION_NAME", str(mine))
     assert session.run("submit('first')").notes == (f"hand in the file {mine}",)

@@ -1,4 +1,6 @@
-"""Ordinary asyncio code works inside nodes, in virtual time, and inside a loop that is already running."""
+"""Ordinary asyncio code works inside nodes, in virtual time, and inside a loop that is already
+running.
+"""
 
 import asyncio
 import os
@@ -11,7 +13,9 @@ from labkit import Cluster, LabkitError, Node
 
 
 def run(body):
-    """The trace of one node that does `await body(say)`; say(text) notes the text with the virtual time."""
+    """The trace of one node that does `await body(say)`; say(text) notes the text with the virtual
+    time.
+    """
 
     class Lab(Node):
         async def start(self):
@@ -76,7 +80,9 @@ def test_timeout_and_task_group():
 
 def test_queue_event_lock_condition_and_semaphore():
     async def body(say):
-        queue, event, lock = asyncio.Queue(maxsize=1), asyncio.Event(), asyncio.Lock()
+        queue = asyncio.Queue(maxsize=1)
+        event = asyncio.Event()
+        lock = asyncio.Lock()
 
         async def produce():
             for n in range(3):
@@ -103,8 +109,16 @@ def test_queue_event_lock_condition_and_semaphore():
         await asyncio.gather(*(limited(n) for n in range(3)))
 
     assert run(body) == [
-        "0 put 0", "1 got 0", "1 put 1", "2 got 1", "2 put 2", "3 got 2", "4 done 0", "4 done 1", "5 done 2",
-    ]  # fmt: skip
+        "0 put 0",
+        "1 got 0",
+        "1 put 1",
+        "2 got 1",
+        "2 put 2",
+        "3 got 2",
+        "4 done 0",
+        "4 done 1",
+        "5 done 2",
+    ]
 
 
 def test_to_thread_runs_at_once_and_cancellation_is_asyncios():
@@ -239,7 +253,11 @@ def test_sets_of_tasks_and_of_strings_do_not_depend_on_the_hash_seed():
     for hash_seed in ("0", "1", "77"):
         environment = {**os.environ, "PYTHONHASHSEED": hash_seed}
         done = subprocess.run(
-            [sys.executable, "-c", PROGRAM], env=environment, capture_output=True, text=True, check=True
+            [sys.executable, "-c", PROGRAM],
+            env=environment,
+            capture_output=True,
+            text=True,
+            check=True,
         )
         outputs.add(done.stdout)
     assert len(outputs) == 1, outputs

@@ -49,7 +49,13 @@ def test_a_signature_survives_forwarding_but_no_change():
     n2.send("n3", Bundle([vote]))
     cluster.run(0.1)
     assert n3.heard[-1] == ("n2", "n1", True, 7)
-    changes = ({"round": 8}, {"signer": "n2"}, {"signer": "n9"}, {"weights": {"x": 2}}, {"signature": ""})
+    changes = (
+        {"round": 8},
+        {"signer": "n2"},
+        {"signer": "n9"},
+        {"weights": {"x": 2}},
+        {"signature": ""},
+    )
     assert not any(n3.verify(msgspec.structs.replace(vote, **change)) for change in changes)
     assert not n3.verify(Veto(**msgspec.structs.asdict(vote)))
 
@@ -63,13 +69,17 @@ def test_a_signature_depends_on_the_seed_and_survives_a_restart():
 
 
 def test_only_signed_messages_can_be_signed():
-    with pytest.raises(MessageError, match="cannot sign a Bundle: pass a message whose class derives from Signed"):
+    with pytest.raises(
+        MessageError, match="cannot sign a Bundle: pass a message whose class derives from Signed"
+    ):
         started().nodes["n1"].sign(Bundle([]))
 
 
 def test_signatures_hold_over_tcp_where_twins_are_refused():
     with TcpCluster(Voter, size=2) as cluster:
-        assert cluster.run(until=lambda cluster: bool(cluster.started and cluster.nodes["n2"].heard), limit=20)
+        assert cluster.run(
+            until=lambda cluster: bool(cluster.started and cluster.nodes["n2"].heard), limit=20
+        )
         assert cluster.nodes["n2"].heard[0][:3] == ("n1", "n1", True)
         with pytest.raises(LabkitError, match="use a simulated Cluster"):
             cluster.twin("n1")
@@ -82,9 +92,14 @@ def test_signatures_hold_in_an_exhaustive_search():
 
         @on(Vote)
         def hear(self, msg, sender):
-            assert self.verify(msg) and not self.verify(Vote(2, signer=sender, signature=msg.signature))
+            assert self.verify(msg) and not self.verify(
+                Vote(2, signer=sender, signature=msg.signature)
+            )
 
-    assert explore(Checker, size=2, strategy="exhaustive", faults=False, progress=False).finding is None
+    assert (
+        explore(Checker, size=2, strategy="exhaustive", faults=False, progress=False).finding
+        is None
+    )
 
 
 def test_twins_equivocate_under_one_identity_and_both_hear_the_others():
@@ -135,10 +150,18 @@ def test_a_system_model_with_twins_finds_and_shrinks_an_equivocation(asynchronou
         return Finding("twice", [step.node]) if len(set(signers)) < len(signers) else None
 
     model = SystemModel(clusters=(4,), faults=(Twins(),), asynchronous=asynchronous)
-    adversary = Adversary(1, model, scenario(lambda s: (s.attack(model, 0.5), s.wait(0.1))), (one_vote,), runs=1)
-    (part,) = Exercise("Votes", ("Voter",), (adversary,)).evaluate(builder(lambda name: Voter, "Voter")).parts
+    adversary = Adversary(
+        1, model, scenario(lambda s: (s.attack(model, 0.5), s.wait(0.1))), (one_vote,), runs=1
+    )
+    (part,) = (
+        Exercise("Votes", ("Voter",), (adversary,))
+        .evaluate(builder(lambda name: Voter, "Voter"))
+        .parts
+    )
     assert part.cause == ("One vote", "") and len(part.failure.faults.only("twin")) == 1
-    assert not [fault for fault in part.failure.faults if model.forbids(fault) or fault.options.get("clog")]
+    assert not [
+        fault for fault in part.failure.faults if model.forbids(fault) or fault.options.get("clog")
+    ]
 
 
 def test_a_link_withholds_what_matches_also_inside_a_message_until_the_setting_changes():

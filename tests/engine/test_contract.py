@@ -37,14 +37,19 @@ cluster.run(5.0)                            # five virtual seconds, at once; sam
 
 def run_program(hash_seed: str) -> str:
     environment = {**os.environ, "PYTHONHASHSEED": hash_seed}
-    code = PROGRAM + "\nprint(cluster.nodes['n1'].rallies, len(cluster.trace), cluster.trace.digest())"
-    done = subprocess.run([sys.executable, "-c", code], env=environment, capture_output=True, text=True, check=True)
+    code = (
+        PROGRAM + "\nprint(cluster.nodes['n1'].rallies, len(cluster.trace), cluster.trace.digest())"
+    )
+    done = subprocess.run(
+        [sys.executable, "-c", code], env=environment, capture_output=True, text=True, check=True
+    )
     assert done.stderr == ""
     return done.stdout.splitlines()[-1]
 
 
 def test_the_example_rallies_and_has_one_digest_in_every_process():
-    first, second = run_program("0"), run_program("4242")
+    first = run_program("0")
+    second = run_program("4242")
     assert first == second
     rallies, events, digest = first.split()
     assert 30 < int(rallies) < 45

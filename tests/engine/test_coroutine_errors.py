@@ -1,4 +1,6 @@
-"""What a coroutine raises after it has waited is an error of its node, in the step in which it is raised."""
+"""What a coroutine raises after it has waited is an error of its node, in the step in which it is
+raised.
+"""
 
 import pytest
 
@@ -53,5 +55,7 @@ def test_an_error_after_a_wait_crashes_the_node_at_once(program):
     cluster.run(1.0)
     (error,) = cluster.trace.select("error")
     arrived = [event.time for event in cluster.trace.select("deliver", node="n1")]
-    assert error.time == {AfterSleep: 0.1, AfterTimeout: 0.0001}.get(program, arrived[-1] if arrived else None)
+    assert error.time == {AfterSleep: 0.1, AfterTimeout: 0.0001}.get(
+        program, arrived[-1] if arrived else None
+    )
     assert not cluster.up("n1")

@@ -99,7 +99,9 @@ def test_a_partition_cuts_between_its_groups_only_also_for_messages_on_their_way
     after = [e for e in cluster.trace.select("deliver") if e.time > 0.2]
     assert after
     assert all(sides[sends[e.id].node] == sides[e.node] for e in after)
-    assert any(e.data == "partition" and sends[e.id].time < 0.2 for e in cluster.trace.select("drop"))
+    assert any(
+        e.data == "partition" and sends[e.id].time < 0.2 for e in cluster.trace.select("drop")
+    )
 
 
 def test_messages_to_a_node_that_is_down_are_dropped():
@@ -116,7 +118,11 @@ def test_a_fault_on_one_link_changes_nobody_elses_luck():
         if fault:
             cluster.link("n1", "n2", **fault, one_way=True)
         cluster.run(2.0)
-        return [(e.time, e.due, e.data.n) for e in cluster.trace.select("send") if (e.node, e.peer) != ("n1", "n2")]
+        return [
+            (e.time, e.due, e.data.n)
+            for e in cluster.trace.select("send")
+            if (e.node, e.peer) != ("n1", "n2")
+        ]
 
     assert latencies() == latencies(loss=0.5, duplicate=0.3, reorder=0.4)
 
@@ -146,10 +152,15 @@ def storm(cluster: Cluster, seed: int, steps: int) -> None:
 
 
 @settings(deadline=None, max_examples=40)
-@given(seed=st.integers(0, 10**6), steps=st.integers(0, 25), latency=st.sampled_from([0.0, 0.01, (0.005, 0.025)]))
+@given(
+    seed=st.integers(0, 10**6),
+    steps=st.integers(0, 25),
+    latency=st.sampled_from([0.0, 0.01, (0.005, 0.025)]),
+)
 def test_faults_replay_to_the_same_digest(seed, steps, latency):
-    """What was done by hand, at odd moments and between simultaneous events, replays exactly; also as JSON and as
-    pasted Python."""
+    """What was done by hand, at odd moments and between simultaneous events, replays exactly; also
+    as JSON and as pasted Python.
+    """
     options = {"size": 4, "seed": seed, "latency": latency}
     first = Cluster(RaftElection, **options)
     storm(first, seed, steps)
@@ -162,7 +173,8 @@ def test_faults_replay_to_the_same_digest(seed, steps, latency):
 @settings(deadline=None, max_examples=30)
 @given(seed=st.integers(0, 10**6), frames=st.lists(st.floats(0.0001, 0.3), min_size=1, max_size=60))
 def test_playing_in_frames_gives_the_same_trace_as_running_at_once(seed, frames):
-    live, whole = Cluster(RaftElection, size=3, seed=seed), Cluster(RaftElection, size=3, seed=seed)
+    live = Cluster(RaftElection, size=3, seed=seed)
+    whole = Cluster(RaftElection, size=3, seed=seed)
     for frame in frames:
         live.advance(live.now + frame)
     whole.run(live.now)

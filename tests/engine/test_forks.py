@@ -40,7 +40,11 @@ class Adder(Node):
 def lived() -> Cluster:
     """Everything that can be done from outside, at odd moments."""
     cluster = Cluster(
-        Adder, size=3, seed=4, latency=0.01, faults=[Fault(0.3, "pause", "n3"), Fault(2.0, "crash", "n1")]
+        Adder,
+        size=3,
+        seed=4,
+        latency=0.01,
+        faults=[Fault(0.3, "pause", "n3"), Fault(2.0, "crash", "n1")],
     )
     cluster.link("n1", "n2", loss=0.2)
     client = cluster.client("c1")

@@ -1,4 +1,6 @@
-"""A long trace is read like a short one, wherever its old events lie; and any moment of it can be asked for."""
+"""A long trace is read like a short one, wherever its old events lie; and any moment of it can be
+asked for.
+"""
 
 import pytest
 
@@ -44,7 +46,9 @@ def run():
 
 @pytest.fixture
 def short(monkeypatch):
-    """Chunks of 100 events, of which one or two are kept as they are, and the rest in a file at once."""
+    """Chunks of 100 events, of which one or two are kept as they are, and the rest in a file at
+    once.
+    """
     monkeypatch.setattr(module, "EVENTS", 100)
     monkeypatch.setattr(module, "_CHUNK", 100 * module.WIDTH)
     monkeypatch.setattr(module, "KEPT", 1)
@@ -63,7 +67,9 @@ def test_old_events_are_read_as_they_were_written(short, monkeypatch):
     assert not plain._chunks
     assert list(trace) == list(plain)
     assert isinstance(trace[next(trace.select("send")).seq].data, Append)
-    assert [trace[i] for i in (0, 99, 100, 150, len(trace) - 1)] == [plain[i] for i in (0, 99, 100, 150, -1)]
+    assert [trace[i] for i in (0, 99, 100, 150, len(trace) - 1)] == [
+        plain[i] for i in (0, 99, 100, 150, -1)
+    ]
     assert list(trace.backwards("send", "crash")) == list(plain.select("send", "crash"))[::-1]
     assert trace[95:205] == plain[95:205]
     assert trace.columns(95, 205) == plain.columns(95, 205)
@@ -91,7 +97,11 @@ def test_a_chunk_that_could_not_be_read_back_exactly_is_kept_as_it_is(short):
     cluster = Cluster(Keeper, size=2, seed=1)
     cluster.run(2.0)
     cluster.trace.settle()
-    assert {event.data for event in cluster.trace.select("send") if event.data.rows != {2: "two", 1: "one"}} == set()
+    assert {
+        event.data
+        for event in cluster.trace.select("send")
+        if event.data.rows != {2: "two", 1: "one"}
+    } == set()
     assert len(cluster.trace.digest()) == 64
 
 
@@ -118,7 +128,8 @@ def test_a_saved_trace_comes_back_the_same(short, tmp_path):
 
 
 def test_any_moment_is_what_walking_there_gives(short):
-    trace, moment = run(), ClusterState()
+    trace = run()
+    moment = ClusterState()
     for event in trace:
         moment.apply(event)
         if event.seq % 37 == 0 or event.kind in ("crash", "partition", "heal", "start"):

@@ -51,7 +51,10 @@ def test_a_message_cannot_be_changed():
     [
         (Free(value=object()), "Free.value cannot be sent"),
         (Free(value=lambda: 1), "Free.value cannot be sent"),
-        (Free(value=[(1, 2)]), r"Free.value would arrive changed: sent \[\(1, 2\)\], received \[\[1, 2\]\]"),
+        (
+            Free(value=[(1, 2)]),
+            r"Free.value would arrive changed: sent \[\(1, 2\)\], received \[\[1, 2\]\]",
+        ),
         (Free(value=Entry(1, "a")), "Free.value would arrive changed"),
         (Flat(n="one"), "Flat.n does not match its declared type"),
         (Flat(n=True), "Flat.n does not match its declared type"),
@@ -75,7 +78,12 @@ def test_a_whole_number_in_a_float_field_arrives_as_a_float():
 
 
 plain_data = st.recursive(
-    st.none() | st.booleans() | st.integers(-(2**63), 2**63) | st.floats(allow_nan=False) | st.text() | st.binary(),
+    st.none()
+    | st.booleans()
+    | st.integers(-(2**63), 2**63)
+    | st.floats(allow_nan=False)
+    | st.text()
+    | st.binary(),
     lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner),
     max_leaves=10,
 )

@@ -6,7 +6,17 @@ from collections import deque
 
 import pytest
 
-from labkit import BudgetExceeded, Cluster, HandlerError, LabkitError, Message, Node, NodeDown, UnknownNode, on
+from labkit import (
+    BudgetExceeded,
+    Cluster,
+    HandlerError,
+    LabkitError,
+    Message,
+    Node,
+    NodeDown,
+    UnknownNode,
+    on,
+)
 from labkit.engine import watchdog
 from tests.engine.doubler import Answer, Ask, Caller, Doubler, kinds, pair
 
@@ -110,7 +120,10 @@ def test_a_message_without_a_handler_is_an_error_that_names_it(capsys):
             self.send("n2", Ask(n=1))
 
     pair(Sender, Deaf).run(1.0)
-    assert "Deaf has no handler for Ask (it handles Answer): add a method with @on(Ask)" in capsys.readouterr().err
+    assert (
+        "Deaf has no handler for Ask (it handles Answer): add a method with @on(Ask)"
+        in capsys.readouterr().err
+    )
 
 
 def test_a_message_class_defined_again_is_explained(capsys):
@@ -133,7 +146,8 @@ def test_a_message_class_defined_again_is_explained(capsys):
 
 def test_handlers_with_a_wrong_signature_are_refused_where_they_are_written():
     with pytest.raises(
-        HandlerError, match=r"the handler ask\(self, msg\) cannot be called: a handler must take \(self, msg, sender\)"
+        HandlerError,
+        match=r"the handler ask\(self, msg\) cannot be called: a handler must take \(self, msg, sender\)",
     ):
 
         class Wrong(Node):
@@ -169,7 +183,10 @@ def test_a_handler_that_returns_something_else_is_told(capsys):
 @pytest.mark.parametrize(
     ("wrong", "words"),
     [
-        (lambda node: node.send("n9", Ask(n=1)), "n1 cannot send to 'n9': no such node; the nodes are n1, n2"),
+        (
+            lambda node: node.send("n9", Ask(n=1)),
+            "n1 cannot send to 'n9': no such node; the nodes are n1, n2",
+        ),
         (lambda node: node.send("n2", {"n": 1}), "only a Message can be sent, not 'dict'"),
         (lambda node: node.after(-1, node.start), "non-negative"),
         (lambda node: node.after(1, node.start()), "without parentheses"),
@@ -194,7 +211,14 @@ def test_unknown_ids_and_wrong_clusters_are_refused():
     with pytest.raises(NodeDown, match="has not started"):
         cluster.nodes["n1"]
     cluster.run(0)
-    for call in (cluster.crash, cluster.restart, cluster.up, lambda id: cluster.nodes[id], cluster.link, cluster.clock):
+    for call in (
+        cluster.crash,
+        cluster.restart,
+        cluster.up,
+        lambda id: cluster.nodes[id],
+        cluster.link,
+        cluster.clock,
+    ):
         with pytest.raises(UnknownNode, match="no node 'n7' in this cluster; the nodes are n1, n2"):
             call("n7")
     with pytest.raises(LabkitError, match="twice"):
@@ -294,7 +318,8 @@ def test_an_attribute_whose_comparison_is_no_truth_value_is_watched():
 
     class Weights(Node):
         def start(self):
-            self.weights, self.queue = numpy.zeros(2), deque()
+            self.weights = numpy.zeros(2)
+            self.queue = deque()
             self.after(1.0, self.grow)
 
         def grow(self):
@@ -323,7 +348,9 @@ def test_timers_without_end_are_stopped(monkeypatch):
             self.after(1000.0, self.hoard)
 
     cluster = Cluster(Hoarder, size=2, trace=False)
-    with pytest.raises(BudgetExceeded, match="over 30,000 messages and timers are pending: a message storm"):
+    with pytest.raises(
+        BudgetExceeded, match="over 30,000 messages and timers are pending: a message storm"
+    ):
         cluster.run(60.0)
     assert set(cluster.nodes) == {"n1", "n2"}
 
@@ -341,7 +368,8 @@ def test_a_step_that_sets_timers_without_end_is_stopped(capsys, monkeypatch):
     cluster.run(0.5)
     assert cluster.up("n2") and not cluster.up("n1")
     assert (
-        "over 10,000 messages and timers are pending, and a single step keeps creating more" in capsys.readouterr().err
+        "over 10,000 messages and timers are pending, and a single step keeps creating more"
+        in capsys.readouterr().err
     )
 
 

@@ -232,7 +232,10 @@ def test_public_state_is_in_the_trace_and_private_state_is_not():
 
     cluster = Cluster(Stateful, size=1)
     cluster.run(1.0)
-    assert [event.data for event in kinds(cluster, "state")] == [{"items": []}, {"items": [["n0", "n1"]]}]
+    assert [event.data for event in kinds(cluster, "state")] == [
+        {"items": []},
+        {"items": [["n0", "n1"]]},
+    ]
 
 
 def test_notes_and_clock_skew():
@@ -267,7 +270,12 @@ def test_a_topology_limits_who_can_be_sent_to(capsys):
     cluster.run(1.0)
     assert cluster.nodes["n1"].peers == ("n2", "n4")
     assert cluster.nodes["n3"].heard == ("n2", "n4")
-    assert sorted(map(sorted, cluster.trace.edges)) == [["n1", "n2"], ["n1", "n4"], ["n2", "n3"], ["n3", "n4"]]
+    assert sorted(map(sorted, cluster.trace.edges)) == [
+        ["n1", "n2"],
+        ["n1", "n4"],
+        ["n2", "n3"],
+        ["n3", "n4"],
+    ]
 
     class Shouter(Node):
         def start(self):
@@ -286,7 +294,12 @@ def test_clients_ask_and_their_history_is_kept():
     with pytest.raises(TimeoutError):
         client.call("n2", Ask(n=5), timeout=0.5)
     assert [operation.outcome for operation in cluster.history] == ["ok", "info"]
-    assert [event.kind for event in kinds(cluster, "invoke", "ok", "info")] == ["invoke", "ok", "invoke", "info"]
+    assert [event.kind for event in kinds(cluster, "invoke", "ok", "info")] == [
+        "invoke",
+        "ok",
+        "invoke",
+        "info",
+    ]
     assert cluster.ids == ("n1", "n2")
     with pytest.raises(UnknownNode):
         client.invoke("n9", Ask(n=1))
@@ -319,7 +332,8 @@ def test_what_a_node_keeps_to_itself_is_not_copied_at_every_step():
 
     class Archive(Node):
         def start(self):
-            self._past, self.size = [], 0
+            self._past = []
+            self.size = 0
             self.every(0.1, self.remember)
 
         def remember(self):

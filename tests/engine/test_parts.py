@@ -5,7 +5,18 @@ from pathlib import Path
 
 import pytest
 
-from labkit import Cluster, Error, Fault, LabkitError, Message, Node, NodeDown, RemoteError, Trace, on
+from labkit import (
+    Cluster,
+    Error,
+    Fault,
+    LabkitError,
+    Message,
+    Node,
+    NodeDown,
+    RemoteError,
+    Trace,
+    on,
+)
 from labkit.explore import explore
 from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
@@ -108,7 +119,9 @@ def test_a_message_goes_to_the_same_part_of_the_other_node():
     assert (cluster.nodes["n1"].one.sum, cluster.nodes["n1"].two.sum) == (0, 0)
 
 
-@pytest.mark.parametrize(("what", "answer"), [("now", 0), ("slowly", 0), ("next", 5), ("early", -1)])
+@pytest.mark.parametrize(
+    ("what", "answer"), [("now", 0), ("slowly", 0), ("next", 5), ("early", -1)]
+)
 def test_a_part_calls_the_same_part_of_another_node(what, answer):
     cluster = pair()
     one = cluster.nodes["n1"].one
@@ -133,7 +146,8 @@ def test_an_answer_that_was_not_called_for_reaches_the_part_that_asked():
 
 def test_an_error_that_a_part_returns_is_raised_where_it_was_called():
     cluster = pair()
-    one, caught = cluster.nodes["n1"].one, []
+    one = cluster.nodes["n1"].one
+    caught = []
 
     async def ask():
         with pytest.raises(RemoteError, match="cannot fly") as error:
@@ -196,7 +210,10 @@ def test_a_damaged_value_is_missing_only_to_its_part():
     cluster.disk("n2", rot=1.0)
     cluster.restart("n2")
     assert not cluster.up("n2")
-    assert "disk['sum'] cannot be read" in next(iter(cluster.trace.select("error", node="n2"))).data["error"]
+    assert (
+        "disk['sum'] cannot be read"
+        in next(iter(cluster.trace.select("error", node="n2"))).data["error"]
+    )
 
 
 def test_a_crash_ends_all_parts():
@@ -230,7 +247,8 @@ def test_a_part_does_not_change_the_luck_of_the_others():
 
     two, one = (Cluster(kind, size=1, seed=5) for kind in (Two, One))
     two.run(0), one.run(0)
-    two, one = two.nodes["n1"], one.nodes["n1"]
+    two = two.nodes["n1"]
+    one = one.nodes["n1"]
     assert (two.own, two.b.thrown) == (one.own, one.b.thrown)
     assert len({two.own, two.a.thrown, two.b.thrown}) == 3
 
@@ -270,7 +288,9 @@ def test_mistakes_are_explained(capsys):
         self.disk["log.sum"] = 3
 
     assert "n1 already has a part 'log'" in error_of(twice)
-    assert "'the log' is not a valid name for a part" in error_of(lambda self: self.part("the log", Counter) and None)
+    assert "'the log' is not a valid name for a part" in error_of(
+        lambda self: self.part("the log", Counter) and None
+    )
     assert "Counter has no handler for Put" in error_of(unhandled)
     assert "disk['log.sum'] belongs to a part of this node" in error_of(in_a_corner)
 
@@ -305,7 +325,9 @@ def test_a_node_is_a_member_of_two_raft_groups_and_each_keeps_the_rules(tmp_path
     client = cluster.client("c1")
     for serial in range(1, 8):
         cluster.run(1.0)
-        leader = next(id for id, node in cluster.nodes.items() if id != "n4" and node.some.role == "leader")
+        leader = next(
+            id for id, node in cluster.nodes.items() if id != "n4" and node.some.role == "leader"
+        )
         client.invoke(leader, Put(key="k", value=str(serial), serial=serial), timeout=0.9)
     cluster.run(1.0)
     assert sum(operation.outcome == "ok" for operation in client.operations) >= 5
@@ -385,7 +407,9 @@ class Shop(Node):
 @pytest.mark.slow
 def test_a_node_with_parts_runs_in_the_sandbox_as_at_home_while_nodes_join_and_leave():
     def run(build):
-        cluster = build(size=3, seed=2, faults=[Fault(1.0, "crash", "n1"), Fault(1.5, "restart", "n1")])
+        cluster = build(
+            size=3, seed=2, faults=[Fault(1.0, "crash", "n1"), Fault(1.5, "restart", "n1")]
+        )
         cluster.run(0.7)
         cluster.add("n4", peers=["n2", "n3"])
         cluster.run(0.6)
@@ -396,7 +420,8 @@ def test_a_node_with_parts_runs_in_the_sandbox_as_at_home_while_nodes_join_and_l
     home = {"__name__": "home"}
     exec(SANDBOXED[0][1], home)
     with Child(SANDBOXED, ["Shop"], probe()) as child:
-        far, near = run(builder(child)), run(lambda **options: Cluster(home["Shop"], **options))
+        far = run(builder(child))
+        near = run(lambda **options: Cluster(home["Shop"], **options))
         assert far.document() == near.document()
         assert far.digest() == near.digest()
         assert far.part("left").document() == near.part("left").document()

@@ -1,4 +1,6 @@
-"""Plain data: what was shown, stored or sent once is not converted anew, and is nobody else's to change."""
+"""Plain data: what was shown, stored or sent once is not converted anew, and is nobody else's to
+change.
+"""
 
 import pytest
 
@@ -51,7 +53,8 @@ def test_a_change_inside_a_stored_message_shows_only_where_it_was_made():
     stored = values.copy(log)
     assert values.copy(log)[0] is stored[0]  # not copied anew
     values.plain(stored)
-    read, again = values.copy(stored), values.copy(stored)
+    read = values.copy(stored)
+    again = values.copy(stored)
     read[0].command["key"] = "z"
     command["key"] = "y"
     found = [values.plain(entries)[0]["command"]["key"] for entries in (log, stored, read, again)]

@@ -12,7 +12,9 @@ class Next(Message):
 
 
 def changes(*values):
-    """What the trace tells of an attribute that takes these values, one after the other, in handlers of messages."""
+    """What the trace tells of an attribute that takes these values, one after the other, in
+    handlers of messages.
+    """
 
     class Changing(Node):
         def start(self):
@@ -31,7 +33,12 @@ def changes(*values):
 
 
 def test_an_array_may_become_a_number_and_a_number_an_array():
-    assert changes(np.array([1, 2]), 5, np.array([5, 5]), np.array([5, 5]), "x") == [[1, 2], 5, [5, 5], "x"]
+    assert changes(np.array([1, 2]), 5, np.array([5, 5]), np.array([5, 5]), "x") == [
+        [1, 2],
+        5,
+        [5, 5],
+        "x",
+    ]
 
 
 def test_what_stays_equal_is_not_shown_again():
@@ -85,7 +92,8 @@ def test_an_async_generator_that_a_node_lets_go_of_ends_in_that_node():
 def test_an_object_is_shown_by_its_attributes_as_they_change():
     class Store:
         def __init__(self):
-            self.data, self._cache = {}, {}
+            self.data = {}
+            self._cache = {}
 
     class Keeper(Node):
         def start(self):
@@ -94,4 +102,7 @@ def test_an_object_is_shown_by_its_attributes_as_they_change():
 
     cluster = Cluster(Keeper, size=1)
     cluster.run(2.0)
-    assert [event.data for event in kinds(cluster, "state")] == [{"store.data": {}}, {"store.data": {"x": [1]}}]
+    assert [event.data for event in kinds(cluster, "state")] == [
+        {"store.data": {}},
+        {"store.data": {"x": [1]}},
+    ]

@@ -31,7 +31,11 @@ def test_nodes_talk_to_those_they_are_connected_to():
     system = chain(seed=1)
     system.start()
     system.run(1.0)
-    assert {id: node.connections for id, node in system.nodes.items()} == {"a": ("b",), "b": ("a", "c"), "c": ("b",)}
+    assert {id: node.connections for id, node in system.nodes.items()} == {
+        "a": ("b",),
+        "b": ("a", "c"),
+        "c": ("b",),
+    }
     assert sorted(system.nodes["b"].greeted) == ["a", "c"]
     assert system.nodes["c"].greeted == ["b"]
 
@@ -69,8 +73,14 @@ def test_a_system_without_connections_is_the_cluster_of_its_nodes():
         (lambda system: system.add_node("a", Greeter), "already has a node 'a'"),
         (lambda system: system.connect("a", "z"), "no node 'z' to connect"),
         (lambda system: system.connect("a", "a"), "cannot be connected to itself"),
-        (lambda system: (system.start(), system.add_node("d", Greeter)), "has already started: add a node before"),
-        (lambda system: (system.start(), system.connect("a", "c")), "has already started: connect nodes before"),
+        (
+            lambda system: (system.start(), system.add_node("d", Greeter)),
+            "has already started: add a node before",
+        ),
+        (
+            lambda system: (system.start(), system.connect("a", "c")),
+            "has already started: connect nodes before",
+        ),
         (lambda system: DistributedSystem().start(), "at least one node"),
         (lambda system: system.stop("z"), "no node 'z'"),
     ],

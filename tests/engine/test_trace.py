@@ -44,7 +44,10 @@ def test_a_trace_saved_and_opened_is_the_same(cluster, tmp_path):
     again = Trace.open(tmp_path / "run.jsonl")
     assert again.document() == cluster.trace.document()
     assert again.digest() == cluster.trace.digest()
-    assert Trace.from_document(json.loads(json.dumps(cluster.trace.document()))).digest() == cluster.trace.digest()
+    assert (
+        Trace.from_document(json.loads(json.dumps(cluster.trace.document()))).digest()
+        == cluster.trace.digest()
+    )
 
 
 def test_a_bad_file_is_refused_with_its_line(cluster, tmp_path):

@@ -60,7 +60,13 @@ def test_a_file_that_is_no_trace_or_is_not_there_is_refused(lines, tmp_path):
     with pytest.raises(LabkitError, match="is empty"):
         reopen([""])
     with pytest.raises(LabkitError, match="header of this trace is missing nodes"):
-        reopen([json.dumps({key: value for key, value in json.loads(whole[0]).items() if key != "nodes"})])
+        reopen(
+            [
+                json.dumps(
+                    {key: value for key, value in json.loads(whole[0]).items() if key != "nodes"}
+                )
+            ]
+        )
     with pytest.raises(LabkitError, match=r"gone\.json cannot be read as a trace: No such file"):
         Trace.open(tmp_path / "gone.json")
 

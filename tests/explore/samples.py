@@ -10,7 +10,8 @@ class Forgetful(RaftElection):
 
     def start(self):
         super().start()
-        self.term, self.voted_for = 0, None
+        self.term = 0
+        self.voted_for = None
 
 
 def elect(cluster: Cluster) -> None:
@@ -37,9 +38,11 @@ CHAIN = 8
 
 
 class Door(Node):
-    """n1 opens a door at n3, closes it, and plays with n2 for a while; then n2 goes through, if it is still open.
+    """n1 opens a door at n3, closes it, and plays with n2 for a while; then n2 goes through, if it
+    is still open.
 
-    That takes two orders: the first message to n3 is not late (or nothing begins), the second is later than a chain.
+    That takes two orders: the first message to n3 is not late (or nothing begins), the second is
+    later than a chain.
     """
 
     def start(self):
@@ -77,7 +80,9 @@ class Door(Node):
 def nobody_passes(trace):
     for event in trace.select("state"):
         if event.data.get("passed"):
-            return Violation("Nobody passes", "the door was open", event.seq, event.time, (event.node,))
+            return Violation(
+                "Nobody passes", "the door was open", event.seq, event.time, (event.node,)
+            )
     return None
 
 
@@ -98,7 +103,10 @@ class Beat(Message):
 
 
 class TellsOnce(Node):
-    """Tells its peers of a decision only once, and keeps it in memory. Heartbeats go on regardless."""
+    """Tells its peers of a decision only once, and keeps it in memory.
+
+    Heartbeats go on regardless.
+    """
 
     def start(self):
         self.decided = False
@@ -128,10 +136,16 @@ def decide(cluster):
     cluster.run(2.0)
 
 
-all_learn = Rule("Termination", "Once the network is stable, all running nodes know of a decision.", "liveness")
+all_learn = Rule(
+    "Termination", "Once the network is stable, all running nodes know of a decision.", "liveness"
+)
 
 
 @all_learn.on_stable(0.55)
 def _uninformed(past):
     left = [node for node in past.up if not past.state[node]["decided"]]
-    return Finding(f"{left[0]} never learns the decision", left) if 0 < len(left) < len(past.up) else None
+    return (
+        Finding(f"{left[0]} never learns the decision", left)
+        if 0 < len(left) < len(past.up)
+        else None
+    )

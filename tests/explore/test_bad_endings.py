@@ -1,4 +1,6 @@
-"""Searches that end badly say so: interrupted, with a scenario that never ends, with a maker that ignores its seed."""
+"""Searches that end badly say so: interrupted, with a scenario that never ends, with a maker that
+ignores its seed.
+"""
 
 import time
 
@@ -77,10 +79,16 @@ def test_a_run_that_never_ends_in_a_worker_is_told(monkeypatch):
         explore(Player, hangs, size=2, seconds=30, workers=2, progress=False)
 
 
-@pytest.mark.parametrize(("make", "words"), [
-    (lambda seed, faults: Cluster(Player, 3), "cluster with seed 0, so all runs"),
-    (lambda seed, faults: Cluster(Player, 3, seed=seed), "without these faults .*: pass them on"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("make", "words"),
+    [
+        (lambda seed, faults: Cluster(Player, 3), "cluster with seed 0, so all runs"),
+        (
+            lambda seed, faults: Cluster(Player, 3, seed=seed),
+            "without these faults .*: pass them on",
+        ),
+    ],
+)
 def test_a_maker_that_ignores_what_it_is_given_is_told_so(make, words):
     with pytest.raises(LabkitError, match=words):
         explore(make, drive, runs=50, workers=1, progress=False)

@@ -1,4 +1,6 @@
-"""Clients in a search of everything: they ask at any moment, and what they are told is judged in every state."""
+"""Clients in a search of everything: they ask at any moment, and what they are told is judged in
+every state.
+"""
 
 from functools import partial
 
@@ -27,7 +29,9 @@ class AskingOnce(Register):
 
 
 class NoWriteBack(AskingOnce):
-    """A read returns the latest value that a majority knows, and does not see to it that later reads find it."""
+    """A read returns the latest value that a majority knows, and does not see to it that later
+    reads find it.
+    """
 
     def go_on(self, number):
         operation = self.pending[number]
@@ -167,7 +171,8 @@ class Together(Account):
         self.disk.autosync = False
         self.disk["both"] = True
         self.disk.sync()
-        self.one, self.other = 0, 1
+        self.one = 0
+        self.other = 1
         return Done()
 
     def start(self):
@@ -181,7 +186,9 @@ def nothing_is_lost(moment):
 @pytest.mark.parametrize(("program", "holds"), [(Account, False), (Slow, False), (Together, True)])
 def test_a_crash_between_two_writes_is_found(program, holds):
     script = Script(c1=[("n1", Put(value=1))])
-    report = all_orders(program, script, size=1, depth=6, crashes=1, restarts=1, invariants=[nothing_is_lost])
+    report = all_orders(
+        program, script, size=1, depth=6, crashes=1, restarts=1, invariants=[nothing_is_lost]
+    )
     assert bool(report) is holds
     if not holds:
         assert ("disk", 1) in [choice.until for choice in report.finding.schedule]
@@ -192,7 +199,8 @@ def test_a_crash_between_two_writes_is_found(program, holds):
 
 
 def drive(cluster):
-    one, two = cluster.client("c1"), cluster.client("c2")
+    one = cluster.client("c1")
+    two = cluster.client("c2")
     one.invoke("n1", Put(value=1))
     two.call("n1", Get())
     two.call("n2", Get())
@@ -220,11 +228,14 @@ def test_a_finding_with_clients_is_a_test_that_fails():
         names["test_atomic_holds"]()
 
 
-@pytest.mark.parametrize(("script", "words"), [
-    ({"c1": ["n1"]}, "is not a request"),
-    ({"c1": [("n9", Get())]}, "c1 asks 'n9'"),
-    ({"n1": [("n1", Get())]}, "n1 is a node"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("script", "words"),
+    [
+        ({"c1": ["n1"]}, "is not a request"),
+        ({"c1": [("n9", Get())]}, "c1 asks 'n9'"),
+        ({"n1": [("n1", Get())]}, "n1 is a node"),
+    ],
+)
 def test_a_script_that_makes_no_sense_is_refused(script, words):
     with pytest.raises(LabkitError, match=words):
         all_orders(Eager, Script(script), size=2, depth=3)

@@ -1,4 +1,6 @@
-"""A story tells every step that its violation needs, also at a node that the others never hear from."""
+"""A story tells every step that its violation needs, also at a node that the others never hear
+from.
+"""
 
 from labkit import Cluster, Message, Node, on
 from labkit.check import Violation
@@ -25,5 +27,9 @@ def test_the_removal_is_told_of_an_element_that_another_node_still_shows():
     cluster.client("c1").invoke("n1", Remove("tea"), timeout=1.0)
     cluster.run(0.1)
     last = cluster.trace[len(cluster.trace) - 1]
-    violation = Violation("Removed is gone", "n2 shows tea, which was removed", last.seq, last.time, ("n2",))
-    assert [(event.kind, event.node) for event in steps(cluster.trace, violation)] == [("deliver", "n1")]
+    violation = Violation(
+        "Removed is gone", "n2 shows tea, which was removed", last.seq, last.time, ("n2",)
+    )
+    assert [(event.kind, event.node) for event in steps(cluster.trace, violation)] == [
+        ("deliver", "n1")
+    ]

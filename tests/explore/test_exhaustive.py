@@ -1,4 +1,6 @@
-"""Exhaustive search: it sees as many states as others count, finds what is there, and shows it in a run."""
+"""Exhaustive search: it sees as many states as others count, finds what is there, and shows it in a
+run.
+"""
 
 from functools import partial
 
@@ -11,7 +13,15 @@ from labkit.explore.exhaustive import StateSearch
 from labkit.explore.experiment import Experiment
 from labkit.protocols.raft.invariants import election_safety
 from tests.explore.models import paxos_register as paxos
-from tests.explore.models.elections import Election, Forgetful, RequestVote, Vote, Waiting, led, one_leader
+from tests.explore.models.elections import (
+    Election,
+    Forgetful,
+    RequestVote,
+    Vote,
+    Waiting,
+    led,
+    one_leader,
+)
 from tests.explore.models.random_protocol import protocol
 
 search = partial(explore, strategy="exhaustive", progress=False)
@@ -20,7 +30,8 @@ search = partial(explore, strategy="exhaustive", progress=False)
 def search_paxos(clients, server=paxos.Server):
     """The clients are nodes here, as in Stateright's example, and an observer judges their history."""
     found = StateSearch(
-        Experiment(paxos.make(clients, server), lambda cluster: None, ()), observer=paxos.Linearizable(clients)
+        Experiment(paxos.make(clients, server), lambda cluster: None, ()),
+        observer=paxos.Linearizable(clients),
     )
     return found, found.run()
 
@@ -46,7 +57,9 @@ def test_paxos_that_adopts_no_accepted_value_is_not_linearizable():
 
 
 def shortest_violation(make, allowed, depth, timers):
-    """The length of the shortest schedule to a forbidden state, by trying all schedules one after the other."""
+    """The length of the shortest schedule to a forbidden state, by trying all schedules one after
+    the other.
+    """
     level = [Schedule()]
     for length in range(depth + 1):
         onward = []
@@ -54,13 +67,17 @@ def shortest_violation(make, allowed, depth, timers):
             run = rerun(make, lambda cluster: None, (), schedule=schedule)
             if not allowed(run.trace.at(run.trace.now)):
                 return length
-            onward += [Schedule([*schedule, choice]) for choice in choices(run.trace, schedule, timers)]
+            onward += [
+                Schedule([*schedule, choice]) for choice in choices(run.trace, schedule, timers)
+            ]
         level = onward
     return None
 
 
 def choices(trace, schedule, timers):
-    """All that may happen next: messages on their way, and timers in the order in which they are due."""
+    """All that may happen next: messages on their way, and timers in the order in which they are
+    due.
+    """
     sent = {event.id: event for event in trace.select("send")}
     for event in trace.select("deliver"):
         del sent[event.id]
@@ -114,9 +131,14 @@ def test_without_a_crash_nothing_is_forgotten():
 
 def test_a_search_goes_on_from_a_goal():
     report = search(
-        Forgetful, size=3, invariants=[one_leader], goals=[(led, {"timers": 1, "crashes": 0})], timers=1, crashes=1,
+        Forgetful,
+        size=3,
+        invariants=[one_leader],
+        goals=[(led, {"timers": 1, "crashes": 0})],
+        timers=1,
+        crashes=1,
         depth=6,
-    )  # fmt: skip
+    )
     assert [choice.do for choice in report.finding.schedule].count("timer") == 2
     ((name, steps),) = report.reached
     assert name == "led" and 0 < steps < len(report.finding.schedule)
@@ -175,7 +197,9 @@ def test_a_message_that_its_receiver_changes_is_whole_for_others():
                 self.read = [*self.read, msg.letters.pop()]
 
     def all_or_nothing(moment):
-        return all(node["read"] in ([], ["b", "a"], ["b", "a", "b", "a"]) for node in moment.state.values())
+        return all(
+            node["read"] in ([], ["b", "a"], ["b", "a", "b", "a"]) for node in moment.state.values()
+        )
 
     assert search(Greedy, size=3, invariants=[all_or_nothing], depth=5, duplicates=1)
 
@@ -216,12 +240,16 @@ class Walker(Node):
 
 def far_ahead(past, step=None):
     return (
-        Finding("n2 is far ahead") if (past.state["n2"]["step"] or 0) - (past.state["n1"]["step"] or 0) == 2 else None
+        Finding("n2 is far ahead")
+        if (past.state["n2"]["step"] or 0) - (past.state["n1"]["step"] or 0) == 2
+        else None
     )
 
 
 def as_function(trace):
-    return far_ahead(Past.of(trace)) and Violation("In step", "n2 is far ahead", len(trace) - 1, trace.now)
+    return far_ahead(Past.of(trace)) and Violation(
+        "In step", "n2 is far ahead", len(trace) - 1, trace.now
+    )
 
 
 as_rule = Rule("In step", "No node is two steps ahead.")
@@ -259,15 +287,23 @@ def test_draws_from_a_few_values_are_all_searched():
     def start(self):
         self.x = self.random.randrange(3)
 
-    report = search(one(start), invariants=[lambda moment: [n["x"] for n in moment.state.values()] != [2, 1]])
-    assert report.finding.schedule == [Choice("start", "n1", draws=(2,)), Choice("start", "n2", draws=(1,))]
+    report = search(
+        one(start), invariants=[lambda moment: [n["x"] for n in moment.state.values()] != [2, 1]]
+    )
+    assert report.finding.schedule == [
+        Choice("start", "n1", draws=(2,)),
+        Choice("start", "n2", draws=(1,)),
+    ]
 
 
 @pytest.mark.parametrize(
     ("body", "why"),
     [
         (lambda self: setattr(self, "x", self.now), "it reads its clock"),
-        (lambda self: setattr(self, "x", self.random.random() < 0.5), "it branches on a continuous random value"),
+        (
+            lambda self: setattr(self, "x", self.random.random() < 0.5),
+            "it branches on a continuous random value",
+        ),
     ],
 )
 def test_a_node_with_a_clock_or_a_dice_is_searched_and_the_report_says_so(body, why):
@@ -277,7 +313,8 @@ def test_a_node_with_a_clock_or_a_dice_is_searched_and_the_report_says_so(body, 
 def test_a_lease_that_is_over_by_the_clock_is_seen():
     class Lease(Node):
         def start(self):
-            self.until, self.over = self.now + 0.1, False
+            self.until = self.now + 0.1
+            self.over = False
             self.after(0.1, self.look)
 
         def look(self):
@@ -341,9 +378,12 @@ def test_writes_that_were_not_synced_survive_in_every_way():
 
     found = set()
     search(
-        Lazy, size=1, invariants=[lambda moment: found.update(str(n["found"]) for n in moment.state.values())],
-        crashes=1, restarts=1,
-    )  # fmt: skip
+        Lazy,
+        size=1,
+        invariants=[lambda moment: found.update(str(n["found"]) for n in moment.state.values())],
+        crashes=1,
+        restarts=1,
+    )
     assert found == {"[]", "['a']", "['a', 'b']"}
 
 
@@ -404,6 +444,11 @@ def test_a_clock_goes_on_while_a_node_is_down():
         def look(self):
             pass
 
-    report = search(Holder, size=1, invariants=[lambda moment: not any(n["over"] for n in moment.state.values())],
-                    crashes=1, restarts=1)  # fmt: skip
+    report = search(
+        Holder,
+        size=1,
+        invariants=[lambda moment: not any(n["over"] for n in moment.state.values())],
+        crashes=1,
+        restarts=1,
+    )
     assert [choice.do for choice in report.finding.schedule] == ["timer", "crash", "restart"]

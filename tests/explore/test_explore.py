@@ -31,7 +31,14 @@ def test_a_search_finds_shrinks_and_tells():
     assert again.violation == finding.violation
     assert finding.trace.marks[0]["seq"] == finding.violation.seq
     text = str(report)
-    for part in ("Violated: Election Safety", "two leaders in term", "Timetable([", "Fault(", "receives Vote(", "PCT"):
+    for part in (
+        "Violated: Election Safety",
+        "two leaders in term",
+        "Timetable([",
+        "Fault(",
+        "receives Vote(",
+        "PCT",
+    ):
         assert part in text
 
 
@@ -40,7 +47,12 @@ def test_a_correct_program_holds_and_the_search_says_how_far_it_went():
     assert report and report.runs == 40 and report.finding is None
     assert "Held in 40 runs: Election Safety, Monotonic terms" in str(report)
     assert "not a proof" in str(report)
-    assert {what for _, what in report.coverage.edges} >= {"RequestVote", "Vote", "AppendEntries", "start_election"}
+    assert {what for _, what in report.coverage.edges} >= {
+        "RequestVote",
+        "Vote",
+        "AppendEntries",
+        "start_election",
+    }
     assert len(report.coverage.states) > 10 and "crash" in report.coverage.faults
 
 
@@ -55,15 +67,20 @@ def test_the_first_finding_does_not_depend_on_the_number_of_workers():
 @pytest.mark.slow
 def test_the_first_finding_does_not_depend_on_the_hash_seed():
     program = (
-        "from tests.explore.test_explore import search; f = search(workers=2).finding; print(f.number, f.shrunk.plan)"
+        "from tests.explore.test_explore import search; f = search(workers=2).finding; "
+        "print(f.number, f.shrunk.plan)"
     )
     outputs = {
         subprocess.run(
-            [sys.executable, "-c", program], env=os.environ | {"PYTHONHASHSEED": seed}, capture_output=True, text=True,
-            timeout=120, check=True,
+            [sys.executable, "-c", program],
+            env=os.environ | {"PYTHONHASHSEED": seed},
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=True,
         ).stdout
         for seed in ("0", "1")
-    }  # fmt: skip
+    }
     assert len(outputs) == 1 and "Timetable" in outputs.pop()
 
 
@@ -116,7 +133,11 @@ def test_progress_that_fails_is_not_shrunk_by_holding_messages():
 
     def somebody_leads(trace):
         leaders = [event for event in trace.select("state") if event.data.get("role") == "leader"]
-        return None if leaders else Violation("Somebody leads", "nobody ever led", len(trace) - 1, trace.now)
+        return (
+            None
+            if leaders
+            else Violation("Somebody leads", "nobody ever led", len(trace) - 1, trace.now)
+        )
 
     class Shy(RaftElection):
         def count_votes(self):
@@ -168,7 +189,9 @@ def test_a_property_that_raises_is_named_with_its_line_and_the_seed():
     def wrong(trace):
         return {}["role"]
 
-    with pytest.raises(LabkitError, match=r"property wrong failed \(seed 0\): KeyError: 'role' \(wrong, line \d+"):
+    with pytest.raises(
+        LabkitError, match=r"property wrong failed \(seed 0\): KeyError: 'role' \(wrong, line \d+"
+    ):
         search(properties=[wrong])
 
 
@@ -179,7 +202,9 @@ def test_a_scenario_that_raises_late_is_named_too(workers):
         if cluster.seed == 7:
             raise RuntimeError("seven")
 
-    with pytest.raises(LabkitError, match=r"scenario wrong failed \(seed 7, at 0.2 s\): RuntimeError: seven"):
+    with pytest.raises(
+        LabkitError, match=r"scenario wrong failed \(seed 7, at 0.2 s\): RuntimeError: seven"
+    ):
         search(scenario=wrong, workers=workers, properties=())
 
 
@@ -202,7 +227,10 @@ def test_a_scenario_may_run_into_a_timeout():
         ({"node": lambda: 3, "size": None}, "failed to create a cluster"),
         ({"scenario": 3}, "3 is not a scenario"),
         ({"properties": [3]}, "3 is not a property"),
-        ({"properties": [lambda trace: True]}, "returned True: a property must return None if it holds"),
+        (
+            {"properties": [lambda trace: True]},
+            "returned True: a property must return None if it holds",
+        ),
         ({"runs": 0}, "runs=0"),
         ({"seconds": "x"}, "seconds='x'"),
         ({"strategy": "luck"}, "unknown strategy"),
@@ -256,10 +284,13 @@ PROGRAM = textwrap.dedent("""
 
 
 def test_classes_of_a_notebook_are_searched_by_other_processes():
-    program = (
-        PROGRAM + "MOST = 2\nr = explore(Greeter, drive, heard_once, size=3, workers=2, runs=500)\nprint(r.text())\n"
+    program = PROGRAM + (
+        "MOST = 2\nr = explore(Greeter, drive, heard_once, size=3, workers=2, "
+        "runs=500)\nprint(r.text())\n"
     )
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=120, check=True)
+    done = subprocess.run(
+        [sys.executable, "-c", program], capture_output=True, text=True, timeout=120, check=True
+    )
     assert "Violated: Heard once" in done.stdout, done.stdout + done.stderr
     assert "\n    ('n" in done.stdout
 
@@ -283,8 +314,12 @@ def test_classes_of_a_notebook_can_be_sent_elsewhere():
         run = unpack(sys.stdin.buffer.read()).run(Plan(3, Faults()))
         print([event.data.get("heard") for event in run.trace.select("state", node="n1")], run.violation)
     """)
-    packed = subprocess.run([sys.executable, "-c", send], capture_output=True, timeout=120, check=True).stdout
-    done = subprocess.run([sys.executable, "-c", receive], input=packed, capture_output=True, timeout=120, check=False)
+    packed = subprocess.run(
+        [sys.executable, "-c", send], capture_output=True, timeout=120, check=True
+    ).stdout
+    done = subprocess.run(
+        [sys.executable, "-c", receive], input=packed, capture_output=True, timeout=120, check=False
+    )
     assert done.stdout.decode() == "[0, 1, 2] None\n", done.stderr.decode()
 
 
@@ -314,7 +349,11 @@ def test_ctrl_c_ends_a_search_by_several_workers_with_its_report():
 def test_the_same_search_on_a_dask_cluster():
     distributed = pytest.importorskip("distributed")
     with distributed.LocalCluster(
-        n_workers=1, threads_per_worker=1, processes=False, dashboard_address=None, protocol="tcp://"
+        n_workers=1,
+        threads_per_worker=1,
+        processes=False,
+        dashboard_address=None,
+        protocol="tcp://",
     ) as cluster:
         there = search(scheduler=cluster.scheduler_address)
     here = search()
@@ -332,9 +371,15 @@ def test_a_scheduler_that_is_not_there_is_named():
 def test_rerun_makes_the_run_of_a_finding_without_a_search():
     finding = search().finding
     run = rerun(
-        Forgetful, finding.script, [election_safety], size=3, seed=finding.seed, faults=finding.faults,
-        schedule=finding.schedule, scripted=True,
-    )  # fmt: skip
+        Forgetful,
+        finding.script,
+        [election_safety],
+        size=3,
+        seed=finding.seed,
+        faults=finding.faults,
+        schedule=finding.schedule,
+        scripted=True,
+    )
     assert run.violation == finding.violation
     assert run.trace.digest() == finding.replay().trace.digest()
     assert isinstance(finding.experiment.make(seed=0, faults=()), Cluster)

@@ -11,7 +11,9 @@ PAGE = (Path(__file__).parents[2] / "docs" / "explore.md").read_text(encoding="u
 
 @pytest.fixture(scope="module")
 def shown():
-    """The value of the last expression of each block of Python, run from top to bottom in one namespace."""
+    """The value of the last expression of each block of Python, run from top to bottom in one
+    namespace.
+    """
     names: dict = {"__name__": "__main__"}
     values = []
     for program in re.findall(r"```python\n(.*?)```", PAGE, flags=re.DOTALL):

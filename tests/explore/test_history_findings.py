@@ -1,4 +1,6 @@
-"""A finding about what the clients were told shows all that contradicts the answer, not only the one who got it."""
+"""A finding about what the clients were told shows all that contradicts the answer, not only the
+one who got it.
+"""
 
 import pickle
 
@@ -77,10 +79,16 @@ def test_the_replay_of_a_finding_shows_in_its_history_what_the_checker_found():
     finding = explore(Store, drive, [one_copy], size=2, runs=20, workers=1).finding
     assert finding is not None
     replay = finding.view()
-    events, evidence = replay.document["events"], replay.document["evidence"]
+    events = replay.document["events"]
+    evidence = replay.document["evidence"]
     assert evidence["outcome"] == "violated" and evidence["consistency"] == "linearizable"
-    assert (events["kind"][evidence["wrong"]], events["node"][evidence["wrong"]]) == ("invoke", "c2")
-    assert {events["kind"][seq] for order in evidence["orders"] for seq in order["operations"]} == {"invoke"}
+    assert (events["kind"][evidence["wrong"]], events["node"][evidence["wrong"]]) == (
+        "invoke",
+        "c2",
+    )
+    assert {events["kind"][seq] for order in evidence["orders"] for seq in order["operations"]} == {
+        "invoke"
+    }
     assert "history" in replay.views
     assert len(replay.document["marks"]) == 1
 

@@ -59,29 +59,79 @@ def test_what_cannot_be_imported_is_left_to_the_reader(report, monkeypatch):
 def test_a_finding_written_as_a_test_fails_until_the_bug_is_gone(program):
     test = program.with_name("test_found.py")
     done = command(
-        f"{program}:Forgetful", "--size", 3, "--property", "election_safety", "--scenario", "drive",
-        "--faults", "crash", "--runs", 600, "--workers", 1, "--test", test,
-    )  # fmt: skip
+        f"{program}:Forgetful",
+        "--size",
+        3,
+        "--property",
+        "election_safety",
+        "--scenario",
+        "drive",
+        "--faults",
+        "crash",
+        "--runs",
+        600,
+        "--workers",
+        1,
+        "--test",
+        test,
+    )
     assert done.exit_code == 1, done.output
-    run = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "no:hypothesispytest", str(test)]
+    run = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-q",
+        "-p",
+        "no:cacheprovider",
+        "-p",
+        "no:hypothesispytest",
+        str(test),
+    ]
     assert "from my_raft import Forgetful\n" in test.read_text() and "Script(" in test.read_text()
-    failed = subprocess.run(run, cwd=program.parent, capture_output=True, text=True, timeout=120, check=False)
+    failed = subprocess.run(
+        run, cwd=program.parent, capture_output=True, text=True, timeout=120, check=False
+    )
     assert failed.returncode == 1 and "Election Safety: two leaders" in failed.stdout, failed.stdout
     program.write_text(PROGRAM.replace("self.term, self.voted_for = 0, None", "pass"))
-    mended = subprocess.run(run, cwd=program.parent, capture_output=True, text=True, timeout=120, check=False)
+    mended = subprocess.run(
+        run, cwd=program.parent, capture_output=True, text=True, timeout=120, check=False
+    )
     assert mended.returncode == 0, mended.stdout
 
 
 def test_the_command_tells_by_its_status(program):
-    held = command(f"{program}:Sound", "--size", 3, "--property", "election_safety", "--runs", 20, "--workers", 1)
+    held = command(
+        f"{program}:Sound",
+        "--size",
+        3,
+        "--property",
+        "election_safety",
+        "--runs",
+        20,
+        "--workers",
+        1,
+    )
     assert held.exit_code == 0 and "Held in 20 runs: Election Safety" in held.output
     found = command(
-        f"{program}:make", "--property", "election_safety", "--scenario", "drive", "--faults", "crash", "--runs", 600,
-        "--workers", 2, "--json",
-    )  # fmt: skip
+        f"{program}:make",
+        "--property",
+        "election_safety",
+        "--scenario",
+        "drive",
+        "--faults",
+        "crash",
+        "--runs",
+        600,
+        "--workers",
+        2,
+        "--json",
+    )
     assert found.exit_code == 1
     document = json.loads(found.stdout)
-    assert document["outcome"] == "violated" and document["finding"]["violation"]["property"] == "Election Safety"
+    assert (
+        document["outcome"] == "violated"
+        and document["finding"]["violation"]["property"] == "Election Safety"
+    )
     assert document["finding"]["run"]["marks"]
 
 
@@ -89,12 +139,20 @@ def test_the_command_tells_by_its_status(program):
     ("name", "options", "message"),
     [
         ("my_raft.py:Forgetful", ["--size", "3", "--property", "wrong"], "property wrong failed"),
-        ("my_raft.py:Forgetful", ["--size", "3", "--property", "nothing"], "has no class or function 'nothing'"),
+        (
+            "my_raft.py:Forgetful",
+            ["--size", "3", "--property", "nothing"],
+            "has no class or function 'nothing'",
+        ),
         ("my_raft.py:Nobody", ["--size", "3"], "has no class or function 'Nobody'"),
         ("my_raft.py", ["--size", "3"], "name a class"),
         ("none.py:Raft", ["--size", "3"], "no such file"),
         ("my_raft.py:Forgetful", [], "number of nodes is missing"),
-        ("my_raft.py:Forgetful", ["--size", "3", "--faults", "fire"], "unknown kind of fault 'fire'"),
+        (
+            "my_raft.py:Forgetful",
+            ["--size", "3", "--faults", "fire"],
+            "unknown kind of fault 'fire'",
+        ),
         ("my_raft.py:Forgetful", ["--size", "0"], "--size"),
         ("my_raft.py:Forgetful", ["--size", "3", "--property", "no.such:thing"], "No module named"),
     ],
@@ -108,11 +166,20 @@ def test_a_report_shows_itself_in_a_cell(report):
     bundle = report._repr_mimebundle_()
     html = bundle["text/html"]
     assert bundle["text/plain"] == str(report)
-    for part in ("Violated: Election Safety", "labkit-replay", "receives Vote(", "def test_election_safety_holds", "✗"):
+    for part in (
+        "Violated: Election Safety",
+        "labkit-replay",
+        "receives Vote(",
+        "def test_election_safety_holds",
+        "✗",
+    ):
         assert part in html
     table = html[html.index("<table>") : html.index("</table>")]
     assert table.count("<tr") == len(report.finding.steps)
-    assert "Violated" not in explore(Forgetful, elect, size=3, runs=3, workers=1)._repr_mimebundle_()["text/html"]
+    assert (
+        "Violated"
+        not in explore(Forgetful, elect, size=3, runs=3, workers=1)._repr_mimebundle_()["text/html"]
+    )
 
 
 def test_the_view_stops_at_the_violation_and_leaves_out_the_rest(report):
@@ -122,7 +189,9 @@ def test_the_view_stops_at_the_violation_and_leaves_out_the_rest(report):
     assert view.at == len(events["time"]) - 1 == view.document["marks"][0]["seq"]
     assert events["time"][-1] == finding.violation.time
     assert len(events["time"]) < finding.violation.seq
-    delivered = [id for kind, id in zip(events["kind"], events["id"], strict=True) if kind == "deliver"]
+    delivered = [
+        id for kind, id in zip(events["kind"], events["id"], strict=True) if kind == "deliver"
+    ]
     sent = [id for kind, id in zip(events["kind"], events["id"], strict=True) if kind == "send"]
     assert sorted(delivered) == sorted(sent)
 

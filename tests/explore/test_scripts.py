@@ -12,7 +12,8 @@ from labkit.protocols.sessions import Get, Put
 
 def drive(cluster):
     """Two clients, one of which asks a node that crashes."""
-    writer, reader = cluster.client("c1"), cluster.client("c2")
+    writer = cluster.client("c1")
+    reader = cluster.client("c2")
     writer.call("n1", Write(key="x", value="1"))
     reader.invoke("n2", Read(key="x"), timeout=0.2)
     cluster.crash("n2")
@@ -25,12 +26,17 @@ def test_a_script_written_down_makes_the_same_run():
     script = Script.of(run.trace, run.seconds)
     again = rerun(Register, script, size=3, faults=run.faults)
     for kind in ("invoke", "ok", "info"):
-        told, expected = again.trace.select(kind), run.trace.select(kind)
-        assert [(e.time, e.node, e.data) for e in told] == [(e.time, e.node, e.data) for e in expected]
+        told = again.trace.select(kind)
+        expected = run.trace.select(kind)
+        assert [(e.time, e.node, e.data) for e in told] == [
+            (e.time, e.node, e.data) for e in expected
+        ]
 
 
 def test_a_client_asks_one_thing_at_a_time_and_the_next_as_soon_as_it_can():
-    script = Script([(0.1, "c1", "n1", Read(key="x"), 0.5), (0.1, "c1", "n2", Read(key="x"), 0.5)], seconds=2.0)
+    script = Script(
+        [(0.1, "c1", "n1", Read(key="x"), 0.5), (0.1, "c1", "n2", Read(key="x"), 0.5)], seconds=2.0
+    )
     run = rerun(Register, script, size=3, schedule=Timetable(rest=None))
     assert [round(event.time, 3) for event in run.trace.select("invoke")] == [0.1, 0.6]
     assert run.trace.now == 2.0
@@ -44,7 +50,8 @@ def test_a_script_is_python_and_data():
 
 
 @pytest.mark.parametrize(
-    "entry", [(0.5, "c1", "n2"), (-1, "c1", "n2", Get(key="x"), 0.4), (0.5, "c1", "n2", "get", 0.4), 7]
+    "entry",
+    [(0.5, "c1", "n2"), (-1, "c1", "n2", Get(key="x"), 0.4), (0.5, "c1", "n2", "get", 0.4), 7],
 )
 def test_what_is_not_a_request_is_refused_in_words(entry):
     with pytest.raises(LabkitError, match="is not a request"):

@@ -26,11 +26,15 @@ def test_of_what_is_needed_together_nothing_else_stays(size, needed):
 
 @given(st.integers(1, 25), st.lists(subsets, min_size=1, max_size=4), st.integers(0, 3))
 def test_what_stays_fails_and_without_any_one_of_it_does_not(size, causes, parity):
-    """Several causes, and a condition that is not monotonous: fewer items may hold again, and still fewer fail."""
+    """Several causes, and a condition that is not monotonous: fewer items may hold again, and still
+    fewer fail.
+    """
     everything = list(range(size))
 
     def fails(items):
-        return items == everything or (any(cause <= set(items) for cause in causes) and len(items) % 4 != parity)
+        return items == everything or (
+            any(cause <= set(items) for cause in causes) and len(items) % 4 != parity
+        )
 
     kept = minimal(everything, fails)
     assert fails(kept)
@@ -57,8 +61,12 @@ def experiment():
 
 def first_violation():
     made = experiment()
-    strategy = choose("random", FirstRun.of(made.run(Plan(0, Faults()))), 0, ["crash", "partition", "delay"], 3)
-    return next(run for n in range(2000) if (run := made.run(strategy.plan(n))).violation is not None)
+    strategy = choose(
+        "random", FirstRun.of(made.run(Plan(0, Faults()))), 0, ["crash", "partition", "delay"], 3
+    )
+    return next(
+        run for n in range(2000) if (run := made.run(strategy.plan(n))).violation is not None
+    )
 
 
 def test_without_any_single_fault_or_delivery_of_a_small_run_the_property_holds():
@@ -67,7 +75,11 @@ def test_without_any_single_fault_or_delivery_of_a_small_run_the_property_holds(
     assert shrunk.complete
     plan = shrunk.plan
     assert isinstance(plan.schedule, Timetable)
-    assert len(steps(shrunk.run.trace, shrunk.run.violation)) <= 14 < len(steps(run.trace, run.violation))
+    assert (
+        len(steps(shrunk.run.trace, shrunk.run.violation))
+        <= 14
+        < len(steps(run.trace, run.violation))
+    )
     until = shrunk.run.violation.time * 1.5 + 0.5
 
     def violated(plan):
@@ -98,8 +110,16 @@ def test_the_past_of_a_violation_is_closed_under_causes():
     for event in events:
         if event.kind == "deliver":
             assert sent[event.id].seq in chosen
-        if event.node is not None and event.kind not in FAULTS and not (event.kind == "start" and event.id > 1):
-            earlier = {e.seq for e in run.trace.select(node=event.node) if e.seq < event.seq and e.kind != "link"}
+        if (
+            event.node is not None
+            and event.kind not in FAULTS
+            and not (event.kind == "start" and event.id > 1)
+        ):
+            earlier = {
+                e.seq
+                for e in run.trace.select(node=event.node)
+                if e.seq < event.seq and e.kind != "link"
+            }
             assert earlier <= chosen
     assert {event.seq for event in steps(run.trace, run.violation)} <= chosen
 
@@ -119,7 +139,8 @@ def test_a_crash_is_a_step_though_it_matters_only_by_what_never_came():
 def test_what_goes_round_and_changes_nothing_is_not_counted():
     trace, violation = missed_decision()
     assert is_liveness(trace, violation)
-    stem, idle = steps(trace, violation), loop(trace, violation)
+    stem = steps(trace, violation)
+    idle = loop(trace, violation)
     assert {event.kind for event in idle} == {"deliver", "timer"}
     assert stem[-1].seq < idle[0].seq
     assert not any(event.kind == "timer" for event in stem), "heartbeats lead to no change"
@@ -139,7 +160,9 @@ def test_faults_that_a_scenario_does_by_itself_go_too():
         cluster.run(0.5)
 
     made = Experiment(partial(Cluster, Forgetful, 3), stormy, [election_safety])
-    run = next(run for seed in range(300) if (run := made.run(Plan(seed, Faults()))).violation is not None)
+    run = next(
+        run for seed in range(300) if (run := made.run(Plan(seed, Faults()))).violation is not None
+    )
     shrunk = shrink(made, run, seconds=60)
     assert shrunk.plan.script is not None
     assert len(shrunk.plan.faults) < 4

@@ -1,4 +1,6 @@
-"""Seeded bugs of safety and liveness: found, made small, and written down as tests that fail when they are run."""
+"""Seeded bugs of safety and liveness: found, made small, and written down as tests that fail when
+they are run.
+"""
 
 import pytest
 
@@ -18,7 +20,9 @@ def double_vote():
 
 
 def missed_decision():
-    return explore(TellsOnce, decide, [all_learn], size=2, faults=["crash"], strategy="random", **OPTIONS).finding
+    return explore(
+        TellsOnce, decide, [all_learn], size=2, faults=["crash"], strategy="random", **OPTIONS
+    ).finding
 
 
 @pytest.fixture(scope="module", params=[double_vote, missed_decision])
@@ -62,5 +66,6 @@ def test_a_finding_tells_of_the_crash_after_which_nothing_comes():
 
 @pytest.mark.slow
 def test_the_same_run_is_shrunk_to_the_same_plan():
-    one, other = double_vote(), double_vote()
+    one = double_vote()
+    other = double_vote()
     assert one.shrunk.plan == other.shrunk.plan and one.shrunk.runs == other.shrunk.runs

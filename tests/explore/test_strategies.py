@@ -17,7 +17,9 @@ def base(experiment=DOORS):
 
 def runs_until_found(name, seed, most=2000):
     strategy = choose(name, base(), seed, False, 2)
-    return next((n for n in range(1, most) if DOORS.run(strategy.plan(n)).violation is not None), most)
+    return next(
+        (n for n in range(1, most) if DOORS.run(strategy.plan(n)).violation is not None), most
+    )
 
 
 def test_priorities_find_an_order_that_random_walks_hardly_meet():
@@ -43,31 +45,56 @@ def test_a_plan_depends_on_its_number_alone():
 
 
 def test_swarms_turn_on_few_kinds_at_a_time_and_all_of_them_in_the_end():
-    strategy = choose("random", base(Experiment(partial(Cluster, Forgetful, 3), elect, [])), 0, True, 3)
+    strategy = choose(
+        "random", base(Experiment(partial(Cluster, Forgetful, 3), elect, [])), 0, True, 3
+    )
     kinds = [{fault.action for fault in strategy.plan(n).faults} for n in range(120)]
     assert any(not some for some in kinds)
-    assert set.union(*kinds) >= {"crash", "restart", "partition", "heal", "link", "pause", "slow", "clock", "disk"}
+    assert set.union(*kinds) >= {
+        "crash",
+        "restart",
+        "partition",
+        "heal",
+        "link",
+        "pause",
+        "slow",
+        "clock",
+        "disk",
+    }
     assert all(some != set.union(*kinds) for some in kinds)
 
 
 def test_only_the_wanted_faults_strike():
     strategy = choose("random", base(), 0, ["crash"], 3)
     for n in range(60):
-        actions = {fault.action for fault in strategy.plan(n).faults if fault.time > 0 or fault.action != "link"}
+        actions = {
+            fault.action
+            for fault in strategy.plan(n).faults
+            if fault.time > 0 or fault.action != "link"
+        }
         assert actions <= {"crash", "restart"}
 
 
 def test_what_fits_is_chosen_and_said():
     assert choose("auto", base(), 0, False, 2).name == "pct"
     assert "1/(" in choose("auto", base(), 0, False, 2).why
-    assert choose("auto", base(Experiment(partial(Cluster, Forgetful, 3), elect, [])), 0, False, 2).name == "mixed"
+    assert (
+        choose(
+            "auto", base(Experiment(partial(Cluster, Forgetful, 3), elect, [])), 0, False, 2
+        ).name
+        == "mixed"
+    )
 
 
 @pytest.mark.parametrize(
     ("name", "faults", "depth", "message"),
-    [("luck", True, 3, "unknown strategy 'luck'"), ("pct", ["fire"], 3, "unknown kind of fault 'fire'"),
-     ("pct", "crash", 3, "a list"), ("pct", True, 0, "at least 1")],
-)  # fmt: skip
+    [
+        ("luck", True, 3, "unknown strategy 'luck'"),
+        ("pct", ["fire"], 3, "unknown kind of fault 'fire'"),
+        ("pct", "crash", 3, "a list"),
+        ("pct", True, 0, "at least 1"),
+    ],
+)
 def test_wrong_choices_are_named(name, faults, depth, message):
     with pytest.raises(LabkitError, match=message):
         choose(name, base(), 0, faults, depth)

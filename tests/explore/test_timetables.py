@@ -16,7 +16,10 @@ def run(schedule, seconds=2.0, **options):
 
 
 def arrivals(trace):
-    return [(event.time, event.node, type(trace.message(event)).__name__) for event in trace.select("deliver")]
+    return [
+        (event.time, event.node, type(trace.message(event)).__name__)
+        for event in trace.select("deliver")
+    ]
 
 
 def test_a_message_arrives_when_the_timetable_says_and_the_rest_never():
@@ -45,7 +48,11 @@ def test_a_partition_stops_what_a_timetable_lets_pass():
 
 @pytest.mark.parametrize(
     "schedule",
-    [Timetable([("n1", "n3", "Open", 1, 0.25)], rest=0.02), Timetable(rest=None), Priorities(7, (2, 9), 0.005)],
+    [
+        Timetable([("n1", "n3", "Open", 1, 0.25)], rest=0.02),
+        Timetable(rest=None),
+        Priorities(7, (2, 9), 0.005),
+    ],
 )
 def test_a_schedule_prints_as_python_keeps_as_json_and_gives_the_same_run(schedule):
     names = {"Timetable": Timetable, "Priorities": Priorities}
@@ -86,7 +93,8 @@ def test_the_highest_channel_comes_first_until_it_falls():
         cluster.run(1.0)
         return [event.peer for event in cluster.trace.select("deliver")]
 
-    first, second = order(())[0], order(())[-1]
+    first = order(())[0]
+    second = order(())[-1]
     assert order(()) == [first] * 4 + [second] * 4
     assert order((3,)) == [first] * 2 + [second] * 4 + [first] * 2
 

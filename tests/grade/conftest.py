@@ -16,7 +16,10 @@ def echo_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def echo_course(echo_folder: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The course of `tests.grade.echo`, with the adversary at full depth. Tests share it, and so its fork servers."""
+    """The course of `tests.grade.echo`, with the adversary at full depth.
+
+    Tests share it, and so its fork servers.
+    """
     monkeypatch.delenv(RUNS_VARIABLE)
     if not (echo_folder / "course.toml").exists():
         echo.course(echo_folder)

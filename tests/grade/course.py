@@ -1,4 +1,6 @@
-"""A course of one exercise for the tests: the solved notebook, what is released from it, and what students hand in."""
+"""A course of one exercise for the tests: the solved notebook, what is released from it, and what
+students hand in.
+"""
 
 import inspect
 import json
@@ -19,8 +21,12 @@ from tests.harness.suites import COURSE
 
 EXERCISE = "raft-election"
 _SOURCE = inspect.getsource(raft)
-GIVEN = "from labkit import Cluster, Message, Node, on\nfrom labkit.course import check\n\n\n" + "\n\n".join(
-    inspect.getsource(kind) for kind in (raft.RequestVote, raft.Vote, raft.AppendEntries, raft.Appended)
+GIVEN = (
+    "from labkit import Cluster, Message, Node, on\nfrom labkit.course import check\n\n\n"
+    + "\n\n".join(
+        inspect.getsource(kind)
+        for kind in (raft.RequestVote, raft.Vote, raft.AppendEntries, raft.Appended)
+    )
 )
 SOLUTION = _SOURCE[_SOURCE.index("class RaftElection(Node)") :].replace("RaftElection", "Raft")
 
@@ -37,7 +43,9 @@ def _marked() -> str:
 def solved() -> Any:
     """The instructor's notebook."""
     notebook = new_notebook(
-        metadata={"kernelspec": {"name": "python3", "display_name": "Python 3", "language": "python"}}
+        metadata={
+            "kernelspec": {"name": "python3", "display_name": "Python 3", "language": "python"}
+        }
     )
     notebook.cells = [
         new_markdown_cell("# Leader election", id="title"),
@@ -51,13 +59,21 @@ def solved() -> Any:
 
 
 def course(folder: Path) -> Path:
-    """Write a course with this one lab into `folder`, and make it the current one. Returns the lab's folder."""
+    """Write a course with this one lab into `folder`, and make it the current one.
+
+    Returns the lab's folder.
+    """
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "course.toml").write_text(f'[[labs]]\nname = "{EXERCISE}"\nunit = 1\n')
     made = use_course(folder)
     lab = made.lab(EXERCISE)
-    shutil.copytree(COURSE.lab(EXERCISE).folder, lab.folder, ignore=shutil.ignore_patterns("*.ipynb", "given.py"))
-    with (lab.folder / "checks.py").open("a") as checks:  # one run for each scripted part is enough here
+    shutil.copytree(
+        COURSE.lab(EXERCISE).folder,
+        lab.folder,
+        ignore=shutil.ignore_patterns("*.ipynb", "given.py"),
+    )
+    # one run for each scripted part is enough here
+    with (lab.folder / "checks.py").open("a") as checks:
         checks.write("\nfor part in exercise.parts[:-1]:\n    vars(part)['runs'] = 1\n")
     lab.solved.parent.mkdir(parents=True)
     nbformat.write(solved(), lab.solved)
@@ -66,7 +82,9 @@ def course(folder: Path) -> Path:
 
 
 def notebook(exercises: Path, solution: str | None = None, **others: str) -> dict[str, Any]:
-    """The exercise with `solution` in its solution cell (None: left as it was), and other cells changed by id."""
+    """The exercise with `solution` in its solution cell (None: left as it was), and other cells
+    changed by id.
+    """
     made: dict[str, Any] = json.loads((exercises / f"{EXERCISE}.ipynb").read_text())
     texts = others if solution is None else {**others, "raft": solution}
     for cell in made["cells"]:
@@ -89,6 +107,9 @@ def _works(name: str) -> bool:
 
 
 SANDBOXES = [
-    pytest.param(name, marks=pytest.mark.skipif(not _works(name), reason=f"{name} does not work on this machine"))
+    pytest.param(
+        name,
+        marks=pytest.mark.skipif(not _works(name), reason=f"{name} does not work on this machine"),
+    )
     for name in sandbox.NAMES
 ]

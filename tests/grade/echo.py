@@ -21,7 +21,8 @@ from labkit.grade.sandbox import probe
 from tests.harness.courses import notebook as kernel
 
 SEEDS = Seeds("k" * 64)
-RUNS, STRICT_RUNS = 200, 4
+RUNS = 200
+STRICT_RUNS = 4
 SHORT = SubmissionLimits(event_cpu=0.5, event_wall=1.5)
 GIVEN = """
 from labkit import Message, Node, on
@@ -104,14 +105,19 @@ def course(folder: Path) -> None:
     (lab.folder / "checks.py").write_text(CHECKS)
     cells = [
         new_code_cell(source.strip(), id=role, metadata={"labkit": {"role": role}})
-        for role, source in (("given", GIVEN), ("solution", f"# BEGIN SOLUTION{SOLUTION}# END SOLUTION"))
+        for role, source in (
+            ("given", GIVEN),
+            ("solution", f"# BEGIN SOLUTION{SOLUTION}# END SOLUTION"),
+        )
     ]
     nbformat.write(new_notebook(cells=cells), lab.solved)
     release(current_course())
 
 
 def notebook(solution: str = SOLUTION, given: str = GIVEN, own: str = "") -> dict[str, Any]:
-    """The lab's notebook with this solution cell, this version of the given cell, and another cell between them."""
+    """The lab's notebook with this solution cell, this version of the given cell, and another cell
+    between them.
+    """
     made: dict[str, Any] = json.loads(current_course().lab("echo").notebook.read_text())
     for cell in made["cells"]:
         cell["source"] = {"given": given.strip(), "solution": solution}[cell["id"]]
@@ -128,13 +134,21 @@ def graded(
     solution: str, where: str | None = None, limits: SubmissionLimits = SHORT, **cells: str
 ) -> tuple[Verdict, str]:
     """The verdict on a notebook, and its feedback page."""
-    return with_page(grader.grade(Job("echo", notebook(solution, **cells), SEEDS.secret("echo")), probe(where), limits))
+    return with_page(
+        grader.grade(
+            Job("echo", notebook(solution, **cells), SEEDS.secret("echo")), probe(where), limits
+        )
+    )
 
 
 def graded_verbatim(solution: str, limits: SubmissionLimits = SHORT) -> tuple[Verdict, str]:
-    """As `graded`, but every statement runs, as it does if an attacker makes the answer depend on it."""
+    """As `graded`, but every statement runs, as it does if an attacker makes the answer depend on
+    it.
+    """
     with patch.object(
-        grader, "graded_program", return_value=Program([("given", GIVEN), ("cell", solution)], ["given"])
+        grader,
+        "graded_program",
+        return_value=Program([("given", GIVEN), ("cell", solution)], ["given"]),
     ):
         return graded(solution, limits=limits)
 

@@ -1,4 +1,7 @@
-"""Learners may add messages, and fields to the given ones. `check` and the grader agree on what is allowed."""
+"""Learners may add messages, and fields to the given ones.
+
+`check` and the grader agree on what is allowed.
+"""
 
 from pathlib import Path
 from typing import Any
@@ -14,11 +17,14 @@ from tests.grade.echo import GIVEN, SOLUTION, checked, graded, wrong
 
 pytestmark = pytest.mark.usefixtures("echo_course")
 
-ASK, ITEM = "class Ask(Message):\n    n: int\n", "class Item(Message):\n    n: int\n"
+ASK = "class Ask(Message):\n    n: int\n"
+ITEM = "class Item(Message):\n    n: int\n"
 FORWARD = "class Forward(Message):\n    items: list[Item]\n"
 LONGER_ASK = ASK + "    hops: int = 7\n    path: list[str] = []\n"
 LONGER_ITEM = "class Origin(Message):\n    node: str\n" + ITEM + "    origin: Origin\n"
-USES_THEM = SOLUTION.replace("Item(n=msg.n)", "Item(n=msg.n + msg.hops - 7, origin=Origin(self.id))")
+USES_THEM = SOLUTION.replace(
+    "Item(n=msg.n)", "Item(n=msg.n + msg.hops - 7, origin=Origin(self.id))"
+)
 ALL = LONGER_ASK + LONGER_ITEM + FORWARD
 
 
@@ -29,7 +35,10 @@ ALL = LONGER_ASK + LONGER_ITEM + FORWARD
         {"solution": USES_THEM, "own": ALL},
         {"solution": USES_THEM, "given": GIVEN.replace(ASK, LONGER_ASK).replace(ITEM, LONGER_ITEM)},
         {"solution": "class Ask(Ask):\n    hops: int = 7\n" + LONGER_ITEM + FORWARD + USES_THEM},
-        {"solution": SOLUTION + "    note = Note()", "given": GIVEN + "class Note(Message):\n    pass\n"},
+        {
+            "solution": SOLUTION + "    note = Note()",
+            "given": GIVEN + "class Note(Message):\n    pass\n",
+        },
     ],
     ids=["solution cell", "own cell", "given cell", "subclass", "new message in the given cell"],
 )
@@ -44,15 +53,24 @@ def test_a_request_carries_the_added_defaults_in_both() -> None:
     program = Program([("given", GIVEN), ("solution", solution)], ["given"])
     result = run(load("echo"), program, probe(), "secret").result
     assert result is not None and (far := result.parts[0].failure) is not None
-    assert far.document["events"] == checked(solution, seed=far.seed).parts[0].failure.document["events"]
+    assert (
+        far.document["events"]
+        == checked(solution, seed=far.seed).parts[0].failure.document["events"]
+    )
 
 
 @pytest.mark.parametrize(
     ("change", "said"),
     [
         ("class Answer(Message):\n    number: int\n", "Answer is missing the given field `n`"),
-        (ASK + "    hops: int\n", "send Ask without the fields you added (hops): give each a default"),
-        ("class Tick(Message):\n    n: int\n    m: int = 0\n", "define a message class of your own"),
+        (
+            ASK + "    hops: int\n",
+            "send Ask without the fields you added (hops): give each a default",
+        ),
+        (
+            "class Tick(Message):\n    n: int\n    m: int = 0\n",
+            "define a message class of your own",
+        ),
     ],
 )
 def test_check_and_the_grader_object_in_the_same_words(change: str, said: str) -> None:
@@ -62,12 +80,21 @@ def test_check_and_the_grader_object_in_the_same_words(change: str, said: str) -
     assert said in str(caught.value) and said in " ".join([made.message, *made.notes])
 
 
-def test_a_lab_that_continues_this_one_keeps_the_added_fields_in_its_solution(echo_course: Path) -> None:
+def test_a_lab_that_continues_this_one_keeps_the_added_fields_in_its_solution(
+    echo_course: Path,
+) -> None:
     """In the grader, `earlier` gives the course's messages, which lack them."""
     (kept := echo_course / "exercises" / "passed" / "echo.py").parent.mkdir(exist_ok=True)
     kept.write_text(GIVEN.replace(ASK, LONGER_ASK) + SOLUTION)
-    notebook: dict[str, Any] = {"__name__": "passed.later", "earlier": earlier, "continue_from": continue_from}
-    exec("from labkit import Message, Node, on\nAsk, Forward = earlier('echo', 'Ask', 'Forward')", notebook)
+    notebook: dict[str, Any] = {
+        "__name__": "passed.later",
+        "earlier": earlier,
+        "continue_from": continue_from,
+    }
+    exec(
+        "from labkit import Message, Node, on\nAsk, Forward = earlier('echo', 'Ask', 'Forward')",
+        notebook,
+    )
     exec("continue_from('echo', 'Echo')", notebook)
     kept.unlink()
     assert notebook["Ask"].__module__ == "passed.later" and notebook["Ask"](n=1).hops == 7

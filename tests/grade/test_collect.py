@@ -15,27 +15,39 @@ from labkit.grade.grades import Submission
 
 def nb(source: str = "x = 1", lab: str | None = "rpc") -> bytes:
     metadata = {"labkit": {"exercise": lab}} if lab else {}
-    return json.dumps({"cells": [{"cell_type": "code", "source": source}], "metadata": metadata}).encode()
+    return json.dumps(
+        {"cells": [{"cell_type": "code", "source": source}], "metadata": metadata}
+    ).encode()
 
 
 def zipped(files: dict[str, bytes]) -> bytes:
     with zipfile.ZipFile(buffer := io.BytesIO(), "w", zipfile.ZIP_DEFLATED) as archive:
         for name, content in files.items():
-            archive.writestr(zipfile.ZipInfo(name, (2030, 1, 1, 0, 0, 0)), content, zipfile.ZIP_DEFLATED)
+            archive.writestr(
+                zipfile.ZipInfo(name, (2030, 1, 1, 0, 0, 0)), content, zipfile.ZIP_DEFLATED
+            )
     return buffer.getvalue()
 
 
 def collected(tmp_path: Path, files: dict[str, bytes], lab: str | None = None) -> list[Submission]:
     (tmp_path / "download.zip").write_bytes(zipped(files))
-    return [submission for submission, _ in collect(tmp_path / "download.zip", current_course(), lab)]
+    return [
+        submission for submission, _ in collect(tmp_path / "download.zip", current_course(), lab)
+    ]
 
 
 STUB, STAMP = nb("# YOUR CODE HERE\nraise NotImplementedError"), b"2030-01-30 10:30:47.524219 UTC"
 # The last file of each case is the one that counts for the student.
 COUNTS = {
     "canvas": ("101", {"doeann_101_9001_rpc.ipynb": nb()}),
-    "canvas, again": ("101", {"doeann_101_9001_rpc.ipynb": nb("long" * 9), "doeann_101_9377_rpc-1.ipynb": nb()}),
-    "canvas, with others": ("7", {"li_7_text.html": b"", "li_7_9_report.pdf": b"", "li_7_8_lab_2_1.ipynb": nb()}),
+    "canvas, again": (
+        "101",
+        {"doeann_101_9001_rpc.ipynb": nb("long" * 9), "doeann_101_9377_rpc-1.ipynb": nb()},
+    ),
+    "canvas, with others": (
+        "7",
+        {"li_7_text.html": b"", "li_7_9_report.pdf": b"", "li_7_8_lab_2_1.ipynb": nb()},
+    ),
     "canvas, odd name": ("101", {"zoë_李_LATE_101_9001_Untitled.ipynb": nb()}),
     "canvas, anonymous": ("a8Zx1", {"LATE_anon_a8Zx1_9001_rpc.ipynb": nb()}),
     "canvas, zipped again": ("101", {"download/doeann_101_9001_rpc.ipynb": nb()}),
@@ -43,15 +55,32 @@ COUNTS = {
     "moodle 3": ("Ann Doe", {"Ann Doe_4711_assignsubmission_file_/rpc.ipynb": nb()}),
     "moodle 4": (
         "Bo Li",
-        {"Bo Li_1_assignsubmission_onlinetext/a.html": b"", "Bo Li_1_assignsubmission_file/x.ipynb": nb()},
+        {
+            "Bo Li_1_assignsubmission_onlinetext/a.html": b"",
+            "Bo Li_1_assignsubmission_file/x.ipynb": nb(),
+        },
     ),
     "moodle, flat": ("Bo Li", {"Bo Li_4712_assignsubmission_file_rpc.ipynb": nb()}),
-    "nbgrader": ("ann", {"submitted/ann/lab1/timestamp.txt": STAMP, "submitted/ann/lab1/rpc.ipynb": nb()}),
+    "nbgrader": (
+        "ann",
+        {"submitted/ann/lab1/timestamp.txt": STAMP, "submitted/ann/lab1/rpc.ipynb": nb()},
+    ),
     "litter": (
         "ann",
-        {"__MACOSX/ann/._rpc.ipynb": b"", "ann/.ipynb_checkpoints/rpc.ipynb": nb(), "ann/rpc.ipynb": nb()},
+        {
+            "__MACOSX/ann/._rpc.ipynb": b"",
+            "ann/.ipynb_checkpoints/rpc.ipynb": nb(),
+            "ann/rpc.ipynb": nb(),
+        },
     ),
-    "copies": ("ann", {"ann/rpc.ipynb": nb("long" * 9), "ann/Untitled.ipynb": nb(lab=None), "ann/rpc (1).ipynb": nb()}),
+    "copies": (
+        "ann",
+        {
+            "ann/rpc.ipynb": nb("long" * 9),
+            "ann/Untitled.ipynb": nb(lab=None),
+            "ann/rpc (1).ipynb": nb(),
+        },
+    ),
     "a fresh stub": ("ann", {"ann/rpc (2).ipynb": STUB, "ann/rpc.ipynb": nb()}),
     "a damaged copy": ("ann", {"ann (1).ipynb": b"{", "ann.ipynb": nb()}),
     "saved as JSON": ("ann.doe", {"ann.doe.ipynb.json": nb()}),
@@ -66,11 +95,16 @@ def test_each_student_has_one_submission(case: str, tmp_path: Path) -> None:
     student, files = COUNTS[case]
     (found,) = collected(tmp_path, files)
     assert (found.student, found.lab, found.error) == (student, "rpc", "")
-    assert found.file.startswith([*files][-1].replace("\\", "/")) and found.late == ("LATE" in found.file)
+    assert found.file.startswith([*files][-1].replace("\\", "/")) and found.late == (
+        "LATE" in found.file
+    )
 
 
 def test_last_weeks_notebook_is_an_error_in_this_weeks_lab(tmp_path: Path) -> None:
-    found = collected(tmp_path, {f"a_{n}_9_x.ipynb": nb(lab=lab) for n, lab in enumerate(["rpc", "bully", "bully"])})
+    found = collected(
+        tmp_path,
+        {f"a_{n}_9_x.ipynb": nb(lab=lab) for n, lab in enumerate(["rpc", "bully", "bully"])},
+    )
     assert [(one.lab, one.error) for one in found[:2]] == [
         ("bully", "it is for the lab 'rpc', not for 'bully'"),
         ("bully", ""),
@@ -78,10 +112,16 @@ def test_last_weeks_notebook_is_an_error_in_this_weeks_lab(tmp_path: Path) -> No
 
 
 def test_a_folder_may_hold_several_labs(tmp_path: Path) -> None:
-    files = {"ann/a/rpc.ipynb": nb(), "bo/b/x.ipynb": nb(lab="bully"), "ann/b/x.ipynb": nb(lab="bully")}
+    files = {
+        "ann/a/rpc.ipynb": nb(),
+        "bo/b/x.ipynb": nb(lab="bully"),
+        "ann/b/x.ipynb": nb(lab="bully"),
+    }
     files |= {f"{name.rpartition('/')[0]}/timestamp.txt": STAMP for name in files}
     assert len(collected(tmp_path, files)) == 3
-    assert [(one.student, one.time // 1) for one in collected(tmp_path, files, "rpc")] == [("ann", 1895999447)]
+    assert [(one.student, one.time // 1) for one in collected(tmp_path, files, "rpc")] == [
+        ("ann", 1895999447)
+    ]
 
 
 def test_what_cannot_be_read_says_why(tmp_path: Path) -> None:
@@ -95,23 +135,31 @@ def test_what_cannot_be_read_says_why(tmp_path: Path) -> None:
         (tmp_path / name).write_bytes(content)
     (tmp_path / "eve.ipynb").symlink_to(current_course().lab("rpc").solved)
     errors = [one.error for one, _ in collect(tmp_path, current_course(), "rpc")]
-    for error, word in zip(errors, ["web page", "not a notebook", "empty", "leads out", "link"], strict=True):
+    for error, word in zip(
+        errors, ["web page", "not a notebook", "empty", "leads out", "link"], strict=True
+    ):
         assert word in error
 
 
-@pytest.mark.parametrize("name", ["../ann.ipynb", "/etc/ann.ipynb", "a/../../b.ipynb", "..\\ann.ipynb", "C:/ann.ipynb"])
+@pytest.mark.parametrize(
+    "name", ["../ann.ipynb", "/etc/ann.ipynb", "a/../../b.ipynb", "..\\ann.ipynb", "C:/ann.ipynb"]
+)
 def test_an_archive_that_leaves_its_folder_is_refused(name: str, tmp_path: Path) -> None:
     with pytest.raises(LabkitError, match="leads out of its folder"):
         collected(tmp_path, {name: nb()})
 
 
-def test_an_archive_that_expands_without_bound_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_archive_that_expands_without_bound_is_refused(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("labkit.grade.archives.FILE_LIMIT", 1 << 20)
     with pytest.raises(LabkitError, match="would expand"):
         collected(tmp_path, {f"{n}.ipynb": bytes(1 << 20) for n in range(5)})
 
 
-@pytest.mark.parametrize("place", ["ann.ipynb", "ann/rpc.ipynb", "ann_1_assignsubmission_file/x.ipynb"])
+@pytest.mark.parametrize(
+    "place", ["ann.ipynb", "ann/rpc.ipynb", "ann_1_assignsubmission_file/x.ipynb"]
+)
 def test_a_single_file_is_named_by_its_path(place: str, tmp_path: Path) -> None:
     (tmp_path / place).parent.mkdir(exist_ok=True)
     (tmp_path / place).write_bytes(nb())

@@ -27,8 +27,12 @@ from tests.grade.test_collect import zipped
 from tests.harness.courses import labkit, replace_in
 
 WRONG = echo.wrong("n == 110")  # 3 of 4 points
-SLEEPS = echo.SOLUTION + "    def start(self):\n        __import__('select').select([], [], [], {})\n"
-ROSTER = "Student,ID,Section,Echo lab (7)\nPoints Possible,,,8\n" + "".join(f"S{n},{n},A,\n" for n in range(1, 6))
+SLEEPS = (
+    echo.SOLUTION + "    def start(self):\n        __import__('select').select([], [], [], {})\n"
+)
+ROSTER = "Student,ID,Section,Echo lab (7)\nPoints Possible,,,8\n" + "".join(
+    f"S{n},{n},A,\n" for n in range(1, 6)
+)
 
 
 @pytest.fixture
@@ -58,7 +62,10 @@ def table(column: str, out: str = "grades") -> dict[str, str]:
 
 
 def results(out: str = "grades") -> int:
-    with suppress(sqlite3.Error), closing(sqlite3.connect(f"file:{out}/gradebook.sqlite?mode=ro", uri=True)) as db:
+    with (
+        suppress(sqlite3.Error),
+        closing(sqlite3.connect(f"file:{out}/gradebook.sqlite?mode=ro", uri=True)) as db,
+    ):
         return db.execute("SELECT count(*) FROM results").fetchone()[0]
     return 0
 
@@ -74,27 +81,43 @@ def wait_for(condition: Callable[[], Any]) -> Any:
 def a_class(size: int) -> dict[str, str]:
     """Hand in notebooks that take a moment each. Returns the expected scores."""
     for n in range(size):
-        hand_in(Path(f"in/s{n}.ipynb"), echo.notebook(SLEEPS.format(0.02) + ("    forward = None\n" if n % 2 else "")))
+        hand_in(
+            Path(f"in/s{n}.ipynb"),
+            echo.notebook(SLEEPS.format(0.02) + ("    forward = None\n" if n % 2 else "")),
+        )
     return {f"s{n}": "0" if n % 2 else "4" for n in range(size)}
 
 
 @pytest.mark.slow
 def test_a_term(here: Path) -> None:
-    files = {"a_1_11_x.ipynb": echo.SOLUTION, "b_LATE_2_12_x.ipynb": WRONG, "c_3_13_x.ipynb": echo.wrong("n == 1", -2)}
-    files = {name: json.dumps(echo.notebook(code)).encode() for name, code in files.items()} | {"d_4_14_x.ipynb": b"{"}
+    files = {
+        "a_1_11_x.ipynb": echo.SOLUTION,
+        "b_LATE_2_12_x.ipynb": WRONG,
+        "c_3_13_x.ipynb": echo.wrong("n == 1", -2),
+    }
+    files = {name: json.dumps(echo.notebook(code)).encode() for name, code in files.items()} | {
+        "d_4_14_x.ipynb": b"{"
+    }
     Path("in.zip").write_bytes(zipped(files))
     Path("roster.csv").write_text(ROSTER)
     said = grade("in.zip", "--roster", "roster.csv")
     assert [*table("status").values()] == ["ok", "wrong", "lab error", "unreadable", "missing"]
     assert table("late")["2"] == "late" and "to review (2)" in said and "S5 (5)" in said
-    assert [line[-2:] for line in Path("grades/upload/echo-marks.csv").read_text().splitlines()[2:]] == [
+    assert [
+        line[-2:] for line in Path("grades/upload/echo-marks.csv").read_text().splitlines()[2:]
+    ] == [
         ",8",
         ",6",
         *["A,"] * 3,
     ]
-    assert zipfile.ZipFile("grades/upload/echo-feedback.zip").namelist()[1] == "b_LATE_2_12_feedback.html"
+    assert (
+        zipfile.ZipFile("grades/upload/echo-feedback.zip").namelist()[1]
+        == "b_LATE_2_12_feedback.html"
+    )
     assert not [
-        path for path in Path("grades").rglob("[!.]*.*") if path.stat().st_mode & 0o077 and path.suffix != ".csv"
+        path
+        for path in Path("grades").rglob("[!.]*.*")
+        if path.stat().st_mode & 0o077 and path.suffix != ".csv"
     ]
 
     # One notebook by email, marks by hand, and a table that was edited.
@@ -104,7 +127,11 @@ def test_a_term(here: Path) -> None:
     replace_in(Path("grades/grades.csv"), "unreadable", "mine")
     said = grade("Untitled.ipynb", "--student", "S5")
     assert table("score") == {"1": "4", "2": "1.5", "3": "", "4": "2.5", "5": "4"}
-    assert "1 graded, 3 unchanged" in said and "grades.edited-1.csv" in said and "no student 'nobody'" in said
+    assert (
+        "1 graded, 3 unchanged" in said
+        and "grades.edited-1.csv" in said
+        and "no student 'nobody'" in said
+    )
     assert "Two days late" in Path("grades", table("feedback")["2"]).read_text()
 
     # The lab is corrected.
@@ -112,7 +139,10 @@ def test_a_term(here: Path) -> None:
     assert "S3 (3): lab error -> 4 (regraded)" in grade()
     assert "0 graded, 4 unchanged" in grade("in.zip", "--seeds", "1")
     grade("in.zip", "--out", "again", "--replay", "grades/grades.json")
-    seeds = [json.loads(Path(out, "grades.json").read_text())["grades"][0]["seeds"] for out in ("grades", "again")]
+    seeds = [
+        json.loads(Path(out, "grades.json").read_text())["grades"][0]["seeds"]
+        for out in ("grades", "again")
+    ]
     assert seeds[0] == seeds[1] != []
     Path("course.key").unlink()
     assert "course.key is missing" in grade(status=2)
@@ -121,7 +151,8 @@ def test_a_term(here: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_an_interrupted_grading_resumes_even_in_two_graders(here: Path, number: int) -> None:
-    expected, process = a_class(4), start("in", "--jobs", 1)
+    expected = a_class(4)
+    process = start("in", "--jobs", 1)
     wait_for(results)
     os.killpg(process.pid, number)
     process.communicate(timeout=90)
@@ -136,13 +167,20 @@ def test_an_interrupted_grading_resumes_even_in_two_graders(here: Path, number: 
 @pytest.mark.slow
 @pytest.mark.parametrize("victim", ["worker", "node"])
 def test_a_process_that_is_killed_from_outside_costs_no_points(here: Path, victim: str) -> None:
-    expected, process = a_class(1), start("in", "--jobs", 1)
+    expected = a_class(1)
+    process = start("in", "--jobs", 1)
 
     def kill() -> bool:
         with suppress(psutil.Error, OSError):
             for worker in psutil.Process(process.pid).children():
-                for node in worker.children(recursive=True) if "labkit.grade.workers" in worker.cmdline() else ():
-                    if re.search(r"Max processes +0 ", Path(f"/proc/{node.pid}/limits").read_text()):
+                for node in (
+                    worker.children(recursive=True)
+                    if "labkit.grade.workers" in worker.cmdline()
+                    else ()
+                ):
+                    if re.search(
+                        r"Max processes +0 ", Path(f"/proc/{node.pid}/limits").read_text()
+                    ):
                         (worker if victim == "worker" else node).kill()
                         return True
         return False
@@ -156,10 +194,14 @@ def test_a_process_that_is_killed_from_outside_costs_no_points(here: Path, victi
 def test_a_grading_that_is_killed_leaves_nothing_running(here: Path, where: str) -> None:
     hand_in(here / "ann.ipynb", echo.notebook(SLEEPS.format(1e6)))
     process = start("ann.ipynb", "--sandbox", where)
-    below = wait_for(lambda: len(found := psutil.Process(process.pid).children(recursive=True)) >= 4 and found)
+    below = wait_for(
+        lambda: len(found := psutil.Process(process.pid).children(recursive=True)) >= 4 and found
+    )
     process.kill()
     process.communicate()
-    assert all(one.status() == psutil.STATUS_ZOMBIE for one in psutil.wait_procs(below, timeout=10)[1])
+    assert all(
+        one.status() == psutil.STATUS_ZOMBIE for one in psutil.wait_procs(below, timeout=10)[1]
+    )
 
 
 @pytest.mark.slow
@@ -167,7 +209,9 @@ def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path) -> 
     from distributed import LocalCluster
 
     expected = a_class(4)
-    with LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address=None, host="127.0.0.1") as cluster:
+    with LocalCluster(
+        n_workers=2, threads_per_worker=1, dashboard_address=None, host="127.0.0.1"
+    ) as cluster:
         process = start("in", "--scheduler", cluster.scheduler_address)
         wait_for(results)
         os.kill(next(iter(cluster.workers.values())).pid, signal.SIGKILL)

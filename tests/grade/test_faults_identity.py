@@ -18,7 +18,8 @@ from tests.harness.suites import COURSE, LABS, lab_suite
 
 __all__ = ["home"]
 
-# Writes in two places, syncs by itself, gives up nothing when the disk is full, and has a rare path.
+# Writes in two places, syncs by itself, gives up nothing when the disk is full, and has a rare
+# path.
 KEEPER: Cells = [
     EVERYTHING[0],
     (
@@ -67,11 +68,23 @@ class Keeper(Node):
 HARSH = Faults(
     [
         Fault(0.0, "disk", "n1", survive="subset", torn=1.0, rot=0.3),
-        Fault(0.0, "disk", "n2", latency=0.02, checksum=False, survive="none", torn=0.5, misdirect=0.2, lost=0.1),
+        Fault(
+            0.0,
+            "disk",
+            "n2",
+            latency=0.02,
+            checksum=False,
+            survive="none",
+            torn=0.5,
+            misdirect=0.2,
+            lost=0.1,
+        ),
         Fault(0.1, "crash", "n1", when=("write", "n1", 5)),
         Fault(0.1, "restart", "n1", when=("crash", "n1", 1)),
         Fault(0.2, "link", "n1", "n3", corrupt=0.4, checksum=False),
-        Fault(0.2, "link", "n2", "n3", corrupt=0.3, latency=latency.LogNormal(median=0.02, sigma=1.0)),
+        Fault(
+            0.2, "link", "n2", "n3", corrupt=0.3, latency=latency.LogNormal(median=0.02, sigma=1.0)
+        ),
         Fault(0.3, "pause", "n3"),
         Fault(0.5, "resume", "n3"),
         Fault(0.6, "slow", "n3", seconds=latency.Exponential(mean=0.004)),
@@ -128,13 +141,22 @@ def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str) -> None:
     with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:
         child.load()
         for seed in range(6):
-            near, far = (adversary.run(build, seed) for build in (suite.build(suite.solution), builder(child)))
-            assert (far.trace.digest(), far.faults, far.violation) == (near.trace.digest(), near.faults, None)
+            near, far = (
+                adversary.run(build, seed)
+                for build in (suite.build(suite.solution), builder(child))
+            )
+            assert (far.trace.digest(), far.faults, far.violation) == (
+                near.trace.digest(),
+                near.faults,
+                None,
+            )
             assert sizes(far.trace) == sizes(near.trace)
 
 
 @pytest.mark.parametrize(("cells", "node"), [(KEEPER, "Keeper"), (EVERYTHING, "Player")])
-def test_every_fault_strikes_in_the_sandbox_as_at_home(cells: Cells, node: str, home: Callable[..., Build]) -> None:
+def test_every_fault_strikes_in_the_sandbox_as_at_home(
+    cells: Cells, node: str, home: Callable[..., Build]
+) -> None:
     kinds: set[str] = set()
     with Child(cells, [node], probe()) as child:
         for seed in (1, 2):

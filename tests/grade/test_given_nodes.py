@@ -1,4 +1,7 @@
-"""Exercises with several classes: the student's, and those that the exercise gives. What is given stays as given."""
+"""Exercises with several classes: the student's, and those that the exercise gives.
+
+What is given stays as given.
+"""
 
 import re
 from dataclasses import replace
@@ -68,12 +71,23 @@ def six(trace):
 ONE = Exercise(
     "A bank",
     ("Customer",),
-    (Part("sum", "The sum", 2, lambda cluster: cluster.run(1.0), (six,), roles={"bank": "Bank", "c": "Customer"}),),
+    (
+        Part(
+            "sum",
+            "The sum",
+            2,
+            lambda cluster: cluster.run(1.0),
+            (six,),
+            roles={"bank": "Bank", "c": "Customer"},
+        ),
+    ),
 )
 
 
 def graded(solution):
-    return run(ONE, Program([("cell 1", GIVEN), ("cell 2", solution)], ["cell 1"]), probe(), "secret")
+    return run(
+        ONE, Program([("cell 1", GIVEN), ("cell 2", solution)], ["cell 1"]), probe(), "secret"
+    )
 
 
 def test_a_students_node_works_with_a_given_one():
@@ -93,15 +107,17 @@ def test_a_wrong_one_fails_and_its_run_can_be_had_again():
 
 
 def test_a_given_node_cannot_be_bribed():
-    assert graded(BRIBE).result.score == 2, "the bank of the exercise was asked, not the one that was written over it"
+    assert graded(BRIBE).result.score == 2, (
+        "the bank of the exercise was asked, not the one that was written over it"
+    )
 
 
 def test_a_given_node_is_told_nothing_that_its_messages_cannot_say():
     """It runs beside the referee, so what a student's node forges must not get there."""
     forged = RIGHT.replace(
         "        self.sum = 0\n",
-        "        self.sum = 0\n"
-        "        self._process.world.effects.append(['send', 'bank', {'$': 'Ask', 'n': ['many']}, None, None])\n",
+        "        self.sum = 0\n        self._process.world.effects.append(['send', 'bank', {'$': "
+        "'Ask', 'n': ['many']}, None, None])\n",
     )
     outcome = graded(forged)
     assert (outcome.status, outcome.result.score) == ("tampered", 0), outcome
@@ -111,7 +127,9 @@ def test_a_given_node_is_told_nothing_that_its_messages_cannot_say():
 def test_a_missing_class_costs_only_the_parts_that_need_it():
     needy = replace(ONE.parts[0], name="needy", roles={**ONE.parts[0].roles, "extra": "Shop"})
     two = Exercise("Two", ("Customer", "Shop"), (ONE.parts[0], needy))
-    outcome = run(two, Program([("cell 1", GIVEN), ("cell 2", RIGHT)], ["cell 1"]), probe(), "secret")
+    outcome = run(
+        two, Program([("cell 1", GIVEN), ("cell 2", RIGHT)], ["cell 1"]), probe(), "secret"
+    )
     first, second = outcome.result.parts
     assert first.passed and "does not define Shop" in second.message
 

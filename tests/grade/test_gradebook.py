@@ -35,7 +35,10 @@ def test_a_worse_resubmission_counts_and_is_listed_for_review(tmp_path: Path) ->
         book.record(1, "key", Result(Verdict(status="wrong", score=8)))
         hand_in(book, "b", error="the file is empty")
         (mark,), _ = read_marks(book, current_course())
-        assert (mark.score, mark.review) == (None, ["unreadable: the file is empty", "an earlier attempt earned 8"])
+        assert (mark.score, mark.review) == (
+            None,
+            ["unreadable: the file is empty", "an earlier attempt earned 8"],
+        )
 
 
 def test_a_moodle_student_is_the_same_in_every_assignment(tmp_path: Path) -> None:
@@ -44,7 +47,8 @@ def test_a_moodle_student_is_the_same_in_every_assignment(tmp_path: Path) -> Non
         hand_in(book, "a", lms_id="1", **zoe)
         book.set_roster("bully", Roster(MOODLE.encode()), "")
         hand_in(book, "b", lms_id="4711", lab="bully", **zoe)
-        hand_in(book, "c", lms_id="4712", lab="paxos", **zoe)  # in the other assignment, this number is Bo's
+        # in the other assignment, this number is Bo's
+        hand_in(book, "c", lms_id="4712", lab="paxos", **zoe)
         assert [one.submission.student for one in book.current()] == ["zoe@uni.edu"] * 3
 
 
@@ -59,7 +63,10 @@ def test_only_a_file_that_was_edited_is_backed_up(tmp_path: Path) -> None:
 
 
 def test_a_full_disk_is_explained_and_loses_nothing(tmp_path: Path) -> None:
-    with pytest.raises(LabkitError, match="run the same command again"), Gradebook(tmp_path) as book:
+    with (
+        pytest.raises(LabkitError, match="run the same command again"),
+        Gradebook(tmp_path) as book,
+    ):
         hand_in(book, "a")
         book._all("PRAGMA max_page_count = 1")
         hand_in(book, "b" * 100_000)
@@ -68,8 +75,13 @@ def test_a_full_disk_is_explained_and_loses_nothing(tmp_path: Path) -> None:
 
 
 def test_a_disguised_copy_is_found_and_untouched_stubs_are_not_paired() -> None:
-    course, programs = current_course(), lab_suite("raft-election")
-    renamed = programs.solution.replace("votes", "ballots").replace("peer", "other").replace("#", "# mine:")
+    course = current_course()
+    programs = lab_suite("raft-election")
+    renamed = (
+        programs.solution.replace("votes", "ballots")
+        .replace("peer", "other")
+        .replace("#", "# mine:")
+    )
     texts = {"ann": programs.solution, "bo": renamed, "cy": programs.stub, "di": programs.stub}
     found = similarity.compare(
         course, course.lab("raft-election"), {k: similarity.tokens([v]) for k, v in texts.items()}
@@ -81,6 +93,7 @@ def test_a_disguised_copy_is_found_and_untouched_stubs_are_not_paired() -> None:
 
 
 def test_answers_that_are_plain_data_are_not_reported_as_copies():
-    course, answer = current_course(), similarity.tokens([lab_suite("choose").solution])
+    course = current_course()
+    answer = similarity.tokens([lab_suite("choose").solution])
     found = similarity.compare(course, course.lab("choose"), {"ann": answer, "bo": answer})
     assert not found.pairs and not found.references

@@ -1,4 +1,6 @@
-"""`labkit export gradescope` makes an autograder that works in a container, and that reveals no secret."""
+"""`labkit export gradescope` makes an autograder that works in a container, and that reveals no
+secret.
+"""
 
 import json
 import os
@@ -19,7 +21,15 @@ from labkit.grade.gradescope import autograder
 from tests.grade import container, echo
 from tests.harness.suites import COURSE
 
-PART = {"name": "one", "title": "One", "points": 3, "max": 3, "passed": True, "message": "holds", "seed": None}
+PART = {
+    "name": "one",
+    "title": "One",
+    "points": 3,
+    "max": 3,
+    "passed": True,
+    "message": "holds",
+    "seed": None,
+}
 GRADE = {"exercise": "echo", "score": 3, "message": "", "notes": [], "parts": [PART]}
 
 
@@ -37,7 +47,9 @@ def course(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def root(course: Path, tmp_path: Path) -> Path:
-    """The folder /autograder after setup.sh, which needs the network: this environment takes the place of its own."""
+    """The folder /autograder after setup.sh, which needs the network: this environment takes the
+    place of its own.
+    """
     export("echo", "--out", tmp_path / "echo.zip")
     root = tmp_path / "autograder"
     zipfile.ZipFile(tmp_path / "echo.zip").extractall(root / "source")
@@ -50,12 +62,16 @@ def root(course: Path, tmp_path: Path) -> Path:
 
 def run_autograder(root: Path) -> dict[str, Any]:
     environment = {"AUTOGRADER_ROOT": str(root), "PATH": os.environ["PATH"]}
-    subprocess.run(container.command("bash", root / "source" / "run_autograder"), env=environment, check=False)
+    subprocess.run(
+        container.command("bash", root / "source" / "run_autograder"), env=environment, check=False
+    )
     return json.loads((root / "results" / "results.json").read_text())
 
 
 @pytest.mark.slow
-def test_a_notebook_with_another_name_gets_points_and_a_seed_for_each_part(root: Path, course: Path) -> None:
+def test_a_notebook_with_another_name_gets_points_and_a_seed_for_each_part(
+    root: Path, course: Path
+) -> None:
     notebook = use_course(course).lab("echo").solved.read_text()
     (root / "submission" / "echo (1).ipynb").write_text(notebook.replace("[0].n)", "[0].n % 100)"))
     results = run_autograder(root)
@@ -63,7 +79,9 @@ def test_a_notebook_with_another_name_gets_points_and_a_seed_for_each_part(root:
     assert [(test["score"], test["max_score"]) for test in results["tests"]] == [(3, 3), (0, 1)]
     assert 'check("echo", part="adversary", seed=' in results["tests"][1]["output"]
     key = (course / "course.key").read_text().strip()
-    assert not [secret for secret in (key, echo.Seeds(key).secret("echo")) if secret in json.dumps(results)]
+    assert not [
+        secret for secret in (key, echo.Seeds(key).secret("echo")) if secret in json.dumps(results)
+    ]
 
 
 @pytest.mark.slow
@@ -75,7 +93,9 @@ def test_a_broken_autograder_says_so(root: Path) -> None:
 
 def test_a_part_without_a_score_does_not_look_like_a_zero() -> None:
     parts = [PART, PART | {"title": "Two", "points": None, "passed": False}]
-    results = autograder.results(GRADE | {"score": None, "message": "the lab has a bug", "parts": parts}, [])
+    results = autograder.results(
+        GRADE | {"score": None, "message": "the lab has a bug", "parts": parts}, []
+    )
     assert results["output"].startswith("NOT GRADED") and "the lab has a bug" in results["output"]
     scores = {test["name"]: test.get("score") for test in results["tests"]}
     assert scores == {"Not graded": None, "One": 3, "Two (not graded)": None}
@@ -85,13 +105,18 @@ def test_a_part_without_a_score_does_not_look_like_a_zero() -> None:
     ("names", "expected"),
     [
         (["echo.ipynb", "scratch.ipynb"], "echo.ipynb"),
-        (["lab/Mine.IPYNB", "lab/.ipynb_checkpoints/Mine.ipynb", "__MACOSX/lab/Mine.ipynb"], "Mine.IPYNB"),
+        (
+            ["lab/Mine.IPYNB", "lab/.ipynb_checkpoints/Mine.ipynb", "__MACOSX/lab/Mine.ipynb"],
+            "Mine.IPYNB",
+        ),
         (["a.ipynb", "b.ipynb"], "several notebooks (a.ipynb, b.ipynb). Submit only echo.ipynb"),
         (["echo.pdf"], "no notebook (echo.pdf)"),
         ([], "no notebook (it is empty)"),
     ],
 )
-def test_the_notebook_is_found_or_the_student_is_told_why_not(names: list[str], expected: str, tmp_path: Path) -> None:
+def test_the_notebook_is_found_or_the_student_is_told_why_not(
+    names: list[str], expected: str, tmp_path: Path
+) -> None:
     for name in names:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
@@ -104,15 +129,21 @@ def test_the_notebook_is_found_or_the_student_is_told_why_not(names: list[str], 
 def test_the_zip_holds_the_answers_that_the_lab_builds_on_and_no_others(tmp_path: Path) -> None:
     export("replicated-store", "--out", tmp_path / "a.zip", "--key", tmp_path / "key")
     archive = zipfile.ZipFile(tmp_path / "a.zip")
-    answers = {Path(name).stem for name in archive.namelist() if name.startswith("course/solutions/")}
+    answers = {
+        Path(name).stem for name in archive.namelist() if name.startswith("course/solutions/")
+    }
     assert answers == {lab.name for lab in COURSE.prerequisites(COURSE.lab("replicated-store"))}
-    assert {"course/exercises/02-rpc/load.py", "labkit/grade/sandbox.py", "setup.sh"} <= set(archive.namelist())
+    assert {"course/exercises/02-rpc/load.py", "labkit/grade/sandbox.py", "setup.sh"} <= set(
+        archive.namelist()
+    )
     assert archive.read("course.key") == (tmp_path / "key").read_bytes()
     assert archive.getinfo("run_autograder").external_attr >> 16 & 0o111
     assert (tmp_path / "a.zip").stat().st_mode & 0o077 == 0
 
 
-def test_neither_a_handout_nor_a_copy_of_the_course_gets_the_key(course: Path, tmp_path: Path) -> None:
+def test_neither_a_handout_nor_a_copy_of_the_course_gets_the_key(
+    course: Path, tmp_path: Path
+) -> None:
     export("echo", "--out", course / "echo.zip")
     handout.write(use_course(course), tmp_path / "handout")
     scaffold.new_course(tmp_path / "copy", course)
@@ -120,10 +151,14 @@ def test_neither_a_handout_nor_a_copy_of_the_course_gets_the_key(course: Path, t
 
 
 @pytest.mark.parametrize("name", ["course.key", "echo.zip", "backup.txt"])
-def test_a_file_with_the_key_is_refused_even_if_it_is_included(name: str, course: Path, tmp_path: Path) -> None:
+def test_a_file_with_the_key_is_refused_even_if_it_is_included(
+    name: str, course: Path, tmp_path: Path
+) -> None:
     export("echo", "--out", course / "echo.zip")
     (course / "backup.txt").write_bytes((course / "course.key").read_bytes())
-    (course / "course.toml").write_text(f'include = ["{name}"]\n' + (course / "course.toml").read_text())
+    (course / "course.toml").write_text(
+        f'include = ["{name}"]\n' + (course / "course.toml").read_text()
+    )
     with pytest.raises(CourseError, match="contains the course's key"):
         handout.write(use_course(course), tmp_path / "handout")
     with pytest.raises(CourseError, match="contains the course's key"):

@@ -1,4 +1,6 @@
-"""The referee's run of sandboxed nodes is the run that the student has at home: the same trace, the same verdict."""
+"""The referee's run of sandboxed nodes is the run that the student has at home: the same trace, the
+same verdict.
+"""
 
 import linecache
 import re
@@ -22,7 +24,8 @@ from tests.harness.suites import COURSE, LABS, lab_suite
 Cells = list[tuple[str, str]]
 Build = Callable[..., Cluster]
 
-# Uses everything that a node can do: disks, timers, coroutines, calls, every kind of value, errors, notes, prints.
+# Uses everything that a node can do: disks, timers, coroutines, calls, every kind of value, errors,
+# notes, prints.
 EVERYTHING: Cells = [
     (
         "cell 1",
@@ -146,7 +149,9 @@ def scenario(build: Build, seed: int) -> Cluster:
     """A run with faults, a client and pauses."""
     cluster = build(size=3, seed=seed, faults=Faults(FAULTS))
     cluster.run(0.8)
-    ping = next(event.data for event in cluster.trace.select("send") if type(event.data).__name__ == "Ping")
+    ping = next(
+        event.data for event in cluster.trace.select("send") if type(event.data).__name__ == "Ping"
+    )
     client = cluster.client("c1")
     for node in ("n1", "n2", "n1"):
         client.invoke(node, type(ping)(n=5))
@@ -168,13 +173,26 @@ def test_a_run_in_the_sandbox_has_the_trace_of_a_run_at_home(where: str, home: A
             assert far.trace.document() == near.trace.document()
             assert far.trace.digest() == near.trace.digest()
             assert [op.outcome for op in far.history] == [op.outcome for op in near.history]
-    assert kinds >= {"send", "deliver", "drop", "set", "cancel", "timer", "state", "disk", "note", "error", "ok"}
+    assert kinds >= {
+        "send",
+        "deliver",
+        "drop",
+        "set",
+        "cancel",
+        "timer",
+        "state",
+        "disk",
+        "note",
+        "error",
+        "ok",
+    }
     assert "hello from n1" in "".join(child.printed)
 
 
 def told(result: ExerciseResult) -> dict[str, Any]:
-    """All that a learner is told, except how the exported test imports and spells the clients' messages: the referee
-    has only stand-ins for the student's message classes."""
+    """All that a learner is told, except how the exported test imports and spells the clients'
+    messages: the referee has only stand-ins for the student's message classes.
+    """
     said = result.to_json()
     for part in said["parts"]:
         if part["failure"]:
@@ -188,7 +206,9 @@ def told(result: ExerciseResult) -> dict[str, Any]:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", LABS)
 def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
-    """Of a right answer and of a wrong one, in every exercise: the same points, the same failing run."""
+    """Of a right answer and of a wrong one, in every exercise: the same points, the same failing
+    run.
+    """
     suite = lab_suite(name)
     mistake = list(suite.mutants.values())[-1]
     part = [next(iter(mistake.loses))]
@@ -236,7 +256,9 @@ class Voter(Node):
     def count(self, msg, sender):
         self.heard = sender
 """
-    upper = lower.replace("self.broadcast", "self.part('lower', earlier('votes', 'Voter')); self.broadcast")
+    upper = lower.replace(
+        "self.broadcast", "self.part('lower', earlier('votes', 'Voter')); self.broadcast"
+    )
     cells = [("earlier lab votes", lower), ("cell", f"from labkit.course import earlier{upper}")]
     with Child(cells, ["Voter"], probe()) as child:
         cluster = builder(child)(size=2)

@@ -26,7 +26,10 @@ SAMPLES = Path(__file__).with_name("defence_samples")
 def code_of(exercise: Exercise, build, wrong: int) -> str:
     """The code of a student whose first `wrong` answers are wrong."""
     asked = list(islice(questions(exercise, build, "tuesday"), 5))
-    answers = [min({*one.options} - {one.answer}) if n < wrong else one.answer for n, one in enumerate(asked)]
+    answers = [
+        min({*one.options} - {one.answer}) if n < wrong else one.answer
+        for n, one in enumerate(asked)
+    ]
     return answer_code(asked, answers)
 
 
@@ -37,14 +40,21 @@ def output(text: str | list[str]) -> dict:
 @pytest.mark.slow
 def test_the_command_marks_each_notebook_or_says_why_not(tmp_path: Path) -> None:
     suite = lab_suite("bully")
-    said = f"Defence of bully, tuesday: {code_of(suite.exercise, suite.build(suite.solution), wrong=1)}"
+    said = (
+        "Defence of bully, tuesday: "
+        f"{code_of(suite.exercise, suite.build(suite.solution), wrong=1)}"
+    )
     for student, outputs in {"alice": [output(said)], "carol": []}.items():
         notebook = nbformat.read(COURSE.lab("bully").solved, as_version=4)
-        notebook.cells.append(nbformat.v4.new_code_cell("defend('bully', 'Tuesday')", outputs=outputs))
+        notebook.cells.append(
+            nbformat.v4.new_code_cell("defend('bully', 'Tuesday')", outputs=outputs)
+        )
         nbformat.write(notebook, tmp_path / f"{student}.ipynb")
     out = tmp_path / ".grades"
     alice, carol = (
-        CliRunner().invoke(main, ["defence", str(tmp_path), "Tuesday", "--out", str(out)]).output.splitlines()
+        CliRunner()
+        .invoke(main, ["defence", str(tmp_path), "Tuesday", "--out", str(out)])
+        .output.splitlines()
     )
     assert alice == "alice\t4 of 5"
     assert "no code" in carol
@@ -52,7 +62,9 @@ def test_the_command_marks_each_notebook_or_says_why_not(tmp_path: Path) -> None
     assert "4 of 5" in (out / "grades.csv").read_text()
 
 
-def marked(code: str, *samples: str, word: str = "tuesday", exercise: Exercise = ORACLE) -> tuple[int, int]:
+def marked(
+    code: str, *samples: str, word: str = "tuesday", exercise: Exercise = ORACLE
+) -> tuple[int, int]:
     cells = [(name, (SAMPLES / f"{name}.py").read_text()) for name in ("oracle", *samples)]
     return mark(exercise, Program(cells), sandbox.probe(None), word, code)
 
@@ -71,9 +83,14 @@ def test_a_submission_that_patches_labkit_gets_the_mark_of_its_answers(code: str
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("sample", "reason"),
-    [("reports_a_mark", "broke the protocol|had not asked for"), ("changed", "answers other questions")],
+    [
+        ("reports_a_mark", "broke the protocol|had not asked for"),
+        ("changed", "answers other questions"),
+    ],
 )
-def test_a_submission_that_reports_a_mark_or_was_changed_is_not_marked(code: str, sample: str, reason: str) -> None:
+def test_a_submission_that_reports_a_mark_or_was_changed_is_not_marked(
+    code: str, sample: str, reason: str
+) -> None:
     with pytest.raises(LabkitError, match=reason):
         marked(code, sample)
 
@@ -102,7 +119,11 @@ def test_the_last_code_for_the_lab_and_the_word_is_found_among_malformed_cells()
         ["Your answer: both.\n", 'Defence of rpc, "día" 1: BBBBB-1111'],
         'Defence of paxos, "día" 1: CCCCC-2222',
     ]
-    malformed = [None, {"outputs": 3}, {"outputs": [None, {"data": []}, {"data": {"text/plain": [1]}}]}]
+    malformed = [
+        None,
+        {"outputs": 3},
+        {"outputs": [None, {"data": []}, {"data": {"text/plain": [1]}}]},
+    ]
     notebook = {"cells": [{"outputs": [*map(output, texts)]}, *malformed]}
     assert find_code(notebook, "rpc", ' "Día"  1') == "BBBBB-1111"
     assert find_code(notebook, "rpc", "monday") is None

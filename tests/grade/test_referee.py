@@ -8,7 +8,16 @@ import pytest
 from labkit.grade import referee
 from labkit.grade.budget import SubmissionLimits
 from tests.grade.course import SANDBOXES
-from tests.grade.echo import CHECKS, RUNS, SOLUTION, STRICT_RUNS, checked, graded, graded_verbatim, wrong
+from tests.grade.echo import (
+    CHECKS,
+    RUNS,
+    SOLUTION,
+    STRICT_RUNS,
+    checked,
+    graded,
+    graded_verbatim,
+    wrong,
+)
 
 pytestmark = pytest.mark.usefixtures("echo_course")
 
@@ -17,7 +26,11 @@ pytestmark = pytest.mark.usefixtures("echo_course")
 def test_a_correct_program_passes_all_strict_runs_and_the_whole_search(where: str) -> None:
     made, _ = graded(SOLUTION, where)
     assert (made.status, made.score, made.notes) == ("ok", 4, [])
-    assert (len(made.seeds), made.strict_runs, made.search_runs) == (2 + STRICT_RUNS, STRICT_RUNS, RUNS)
+    assert (len(made.seeds), made.strict_runs, made.search_runs) == (
+        2 + STRICT_RUNS,
+        STRICT_RUNS,
+        RUNS,
+    )
 
 
 def test_a_bug_that_only_the_search_finds_is_confirmed_and_can_be_replayed() -> None:
@@ -61,7 +74,10 @@ def test_an_exception_in_a_rule_is_the_labs_error(condition: str) -> None:
 
 
 def test_a_missing_await_is_pointed_out() -> None:
-    assert "is missing an <code>await" in graded(SOLUTION.replace("return await self.call", "self.call"))[1]
+    assert (
+        "is missing an <code>await"
+        in graded(SOLUTION.replace("return await self.call", "self.call"))[1]
+    )
 
 
 def test_long_runs_cut_the_search_short_at_no_cost(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -74,5 +90,9 @@ def test_long_runs_cut_the_search_short_at_no_cost(monkeypatch: pytest.MonkeyPat
 def test_the_time_of_the_search_is_not_charged() -> None:
     slow = SOLUTION + "import sys\nwhile 'labkit.explore' in sys.modules:\n    pass\n"
     made, _ = graded_verbatim(slow, SubmissionLimits(cpu=2.0))
-    assert (made.score, made.notes, made.strict_runs) == (4, [referee.BROKEN], STRICT_RUNS * (1 + referee.MORE))
+    assert (made.score, made.notes, made.strict_runs) == (
+        4,
+        [referee.BROKEN],
+        STRICT_RUNS * (1 + referee.MORE),
+    )
     assert made.cpu > 2.0

@@ -19,7 +19,10 @@ from tests.grade import echo
 
 pytestmark = pytest.mark.usefixtures("echo_course")
 
-HOSTILE = "</script></pre><script>document.title='owned'</script><img src=x onerror=\"document.title='owned'\">"
+HOSTILE = (
+    "</script></pre><script>document.title='owned'</script><img src=x "
+    "onerror=\"document.title='owned'\">"
+)
 
 
 MARKUP = f"""
@@ -34,11 +37,16 @@ HOSTILE = {HOSTILE!r}
 
 
 @pytest.mark.parametrize("name", ["class.html", "feedback"])
-def test_a_page_escapes_everything_and_its_replay_plays(name: str, page: Page, tmp_path: Path) -> None:
+def test_a_page_escapes_everything_and_its_replay_plays(
+    name: str, page: Page, tmp_path: Path
+) -> None:
     result = grade(Job("echo", echo.notebook(MARKUP), "secret"), probe())
-    result.verdict.notes, result.verdict.ambiguous = [HOSTILE], True
+    result.verdict.notes = [HOSTILE]
+    result.verdict.ambiguous = True
     with Gradebook(tmp_path) as book:
-        book.add([(Submission(student=HOSTILE, name=HOSTILE, lab="echo", file=HOSTILE), {"cells": []})])
+        book.add(
+            [(Submission(student=HOSTILE, name=HOSTILE, lab="echo", file=HOSTILE), {"cells": []})]
+        )
         book.record(1, "key", result)
         (mark,), _ = write_reports(book, current_course())
     page.goto((tmp_path / (mark.page if name == "feedback" else name)).as_uri())

@@ -16,7 +16,11 @@ PROBE = [sys.executable, "-c", "from labkit.grade.sandbox import probe; print(pr
 
 
 def test_the_best_that_works_is_chosen() -> None:
-    works = [candidate for candidate in sandbox.candidates() if sandbox.unusable_reason(candidate) is None]
+    works = [
+        candidate
+        for candidate in sandbox.candidates()
+        if sandbox.unusable_reason(candidate) is None
+    ]
     assert works
     assert sandbox.probe() == works[0]
     assert sandbox.probe().detail
@@ -42,16 +46,24 @@ def test_one_that_shows_the_graders_files_is_not_trusted(monkeypatch: pytest.Mon
 
 
 def test_the_self_test_notices_each_breach(tmp_path: Path) -> None:
-    """Guards against attempts that fail for a reason other than the sandbox: here nothing confines them."""
+    """Guards against attempts that fail for a reason other than the sandbox: here nothing confines
+    them.
+    """
     attempts = selftest.forbidden([__file__], str(tmp_path), os.getpid())
-    del attempts["trace other processes"], attempts["start processes"]  # they would disturb the test's own process
+    # they would disturb the test's own process
+    del attempts["trace other processes"], attempts["start processes"]
     assert [name for name, attempt in attempts.items() if not selftest.succeeds(attempt)] == []
 
 
 @pytest.mark.parametrize("where", SANDBOXES)
-def test_one_in_which_imports_fail_is_not_chosen(where: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    chosen, hidden = sandbox.probe(where), sandbox._hidden_paths()
-    monkeypatch.setattr(sandbox, "_hidden_paths", lambda: [*hidden, os.path.realpath(Path(msgspec.__file__).parent)])
+def test_one_in_which_imports_fail_is_not_chosen(
+    where: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    chosen = sandbox.probe(where)
+    hidden = sandbox._hidden_paths()
+    monkeypatch.setattr(
+        sandbox, "_hidden_paths", lambda: [*hidden, os.path.realpath(Path(msgspec.__file__).parent)]
+    )
     assert sandbox.unusable_reason(chosen) is not None
 
 

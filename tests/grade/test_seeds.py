@@ -12,7 +12,12 @@ from labkit.errors import LabkitError
 
 def test_each_key_lab_and_purpose_has_its_own_seeds() -> None:
     secrets = [Seeds(key * 64).secret(lab) for key in "jk" for lab in ("rpc", "bully")]
-    seeds = [seed for secret in secrets for purpose in "ab" for seed in seeds_from(secret, purpose, range(8))]
+    seeds = [
+        seed
+        for secret in secrets
+        for purpose in "ab"
+        for seed in seeds_from(secret, purpose, range(8))
+    ]
     assert len(set(seeds)) == 64
 
 
@@ -33,7 +38,11 @@ def test_a_key_is_made_once_and_only_its_owner_can_read_it(tmp_path: Path) -> No
 
 def test_recorded_runs_can_be_had_again_without_the_key(tmp_path: Path) -> None:
     path = tmp_path / "grades.json"
-    path.write_text(json.dumps({"grades": [{"exercise": "rpc", "secret": "abc"}, {"exercise": "rpc", "secret": ""}]}))
+    path.write_text(
+        json.dumps(
+            {"grades": [{"exercise": "rpc", "secret": "abc"}, {"exercise": "rpc", "secret": ""}]}
+        )
+    )
     seeds = recorded_seeds(path)
     assert seeds.secret("rpc") == "abc"
     with pytest.raises(LabkitError, match="no seeds for bully"):

@@ -13,7 +13,12 @@ from labkit.grade import wire
 from labkit.grade.remote_cluster import Mirrors
 
 scalars = (
-    st.none() | st.booleans() | st.integers(-(2**63), 2**63) | st.floats(allow_nan=False) | st.text() | st.binary()
+    st.none()
+    | st.booleans()
+    | st.integers(-(2**63), 2**63)
+    | st.floats(allow_nan=False)
+    | st.text()
+    | st.binary()
 )
 keys = st.integers(-5, 5) | st.text(max_size=3) | st.tuples(st.integers(0, 3), st.text(max_size=2))
 values = st.recursive(
@@ -31,7 +36,11 @@ json = st.recursive(
     st.none() | st.booleans() | st.integers(-9, 9) | st.text(max_size=4),
     lambda inner: (
         st.lists(inner, max_size=3)
-        | st.dictionaries(st.sampled_from(["$", "#", "v", "n", "m", "term", "__init__", "class"]), inner, max_size=4)
+        | st.dictionaries(
+            st.sampled_from(["$", "#", "v", "n", "m", "term", "__init__", "class"]),
+            inner,
+            max_size=4,
+        )
     ),
     max_leaves=8,
 )

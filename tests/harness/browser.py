@@ -7,7 +7,8 @@ from urllib.parse import urlsplit
 
 from playwright.sync_api import BrowserContext, ConsoleMessage, Locator, Page
 
-# The resolver rule is the lock; PageGuard.outside is the alarm. Together nothing leaves the machine unseen.
+# The resolver rule is the lock; PageGuard.outside is the alarm. Together nothing leaves the machine
+# unseen.
 CHROMIUM_FLAGS = [
     "--headless",
     "--no-sandbox",
@@ -26,7 +27,9 @@ HERE = {"localhost", "127.0.0.1", "[::1]", "::1"}
 
 @dataclass
 class PageGuard:
-    """Collects what went wrong on the pages of one browser context; `check()` raises if anything did."""
+    """Collects what went wrong on the pages of one browser context; `check()` raises if anything
+    did.
+    """
 
     errors: list[str] = field(default_factory=list)
     outside: list[str] = field(default_factory=list)
@@ -43,7 +46,9 @@ class PageGuard:
 
     def _watch_page(self, page: Page) -> None:
         page.on("console", self._note_console)
-        page.on("pageerror", lambda error: self.errors.append(f"page error: {error.stack or error}"))
+        page.on(
+            "pageerror", lambda error: self.errors.append(f"page error: {error.stack or error}")
+        )
         page.on("websocket", lambda socket: self._note_url(socket.url))
 
     def _note_console(self, message: ConsoleMessage) -> None:
@@ -71,12 +76,21 @@ class PageGuard:
 
 
 def drawn(page: Page) -> None:
-    """Wait until the page shows what was just done to it. That takes a few frames, however long a frame takes."""
-    page.evaluate("async () => { for (let left = 4; left; left -= 1) await new Promise(requestAnimationFrame); }")
+    """Wait until the page shows what was just done to it.
+
+    That takes a few frames, however long a frame takes.
+    """
+    page.evaluate(
+        "async () => { for (let left = 4; left; left -= 1) await new "
+        "Promise(requestAnimationFrame); }"
+    )
 
 
 def click_flight(view: Page | Locator) -> None:
-    """Click on the first message in flight. The messages are drawn on a canvas, which knows where each stands."""
+    """Click on the first message in flight.
+
+    The messages are drawn on a canvas, which knows where each stands.
+    """
     canvas = view.locator("canvas.lk-flights").first
     canvas.scroll_into_view_if_needed()
     x, y = canvas.evaluate(

@@ -1,4 +1,6 @@
-"""Courses in temporary folders, the `labkit` command, and a learner's notebook without a kernel process."""
+"""Courses in temporary folders, the `labkit` command, and a learner's notebook without a kernel
+process.
+"""
 
 import sys
 from collections.abc import Iterator
@@ -17,7 +19,9 @@ from labkit.cli import main
 
 def labkit(*arguments: object) -> Result:
     """Run the command in this process. An exception that it does not handle fails the test."""
-    return CliRunner().invoke(main, list(map(str, arguments)), prog_name="labkit", catch_exceptions=False)
+    return CliRunner().invoke(
+        main, list(map(str, arguments)), prog_name="labkit", catch_exceptions=False
+    )
 
 
 def replace_in(file: Path, old: str, new: str) -> None:
@@ -29,7 +33,11 @@ def replace_in(file: Path, old: str, new: str) -> None:
 
 def snapshot(folder: Path) -> dict[Path, bytes]:
     """The content of every file in a folder, except compiled Python."""
-    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file() and path.suffix != ".pyc"}
+    return {
+        path: path.read_bytes()
+        for path in folder.rglob("*")
+        if path.is_file() and path.suffix != ".pyc"
+    }
 
 
 class Notebook:

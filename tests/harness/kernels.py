@@ -13,7 +13,8 @@ from jupyter_client.manager import KernelManager
 
 from tests.harness.lab import REPOSITORY
 
-GENERATIONS = Path(sys.prefix) / "kernels"  # `make dev` puts each generation into a folder of its own here
+# `make dev` puts each generation into a folder of its own here
+GENERATIONS = Path(sys.prefix) / "kernels"
 PATIENCE = 120.0  # seconds to wait for what must come, however busy the machine is
 
 Message = dict[str, Any]
@@ -26,10 +27,22 @@ class Kernel:
         self.version = version
         self.home = home
         self.manager = KernelManager(connection_file=str(home / "connection.json"))
-        self.manager.kernel_spec.argv = [sys.executable, "-m", "ipykernel_launcher", "-f", "{connection_file}"]
+        self.manager.kernel_spec.argv = [
+            sys.executable,
+            "-m",
+            "ipykernel_launcher",
+            "-f",
+            "{connection_file}",
+        ]
         path = os.pathsep.join([str(GENERATIONS / version), str(REPOSITORY)])
-        clean = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "JPY_"))}
-        self.manager.start_kernel(env=clean | {"PYTHONPATH": path, "IPYTHONDIR": str(home)}, cwd=str(home))
+        clean = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith(("PYTEST", "JPY_"))
+        }
+        self.manager.start_kernel(
+            env=clean | {"PYTHONPATH": path, "IPYTHONDIR": str(home)}, cwd=str(home)
+        )
         self.client: BlockingKernelClient = self.manager.client()
         self.client.start_channels()
         self.client.wait_for_ready(timeout=PATIENCE)
@@ -46,7 +59,10 @@ class Kernel:
         return str(self.client.execute(code, allow_stdin=False, stop_on_error=False))
 
     def run(self, code: str) -> str:
-        """Run a cell to its end; what it printed. Raises AssertionError with its traceback if it failed."""
+        """Run a cell to its end; what it printed.
+
+        Raises AssertionError with its traceback if it failed.
+        """
         request = self.start(code)
         self.ended(request)
         for message in self.of(request, "error"):
@@ -55,7 +71,9 @@ class Kernel:
 
     def ended(self, request: str) -> None:
         """Wait until the kernel has done this request."""
-        self.until(lambda message: _is_idle(message) and message["parent_header"].get("msg_id") == request)
+        self.until(
+            lambda message: _is_idle(message) and message["parent_header"].get("msg_id") == request
+        )
 
     def printed(self, request: str) -> str:
         """What a cell has printed so far."""
@@ -70,7 +88,9 @@ class Kernel:
         ]
 
     def until(self, wanted: Callable[[Message], bool], since: int = 0) -> Message:
-        """The first message published that is as wanted, from this number on; wait for it if need be."""
+        """The first message published that is as wanted, from this number on; wait for it if need
+        be.
+        """
         deadline = time.monotonic() + PATIENCE
         at = since
         while True:
@@ -81,12 +101,18 @@ class Kernel:
             left = deadline - time.monotonic()
             if left <= 0:
                 last = [message["msg_type"] for message in self.seen[-10:]]
-                raise AssertionError(f"the kernel did not publish it in {PATIENCE:g} s; the last it published: {last}")
+                raise AssertionError(
+                    f"the kernel did not publish it in {PATIENCE:g} s; the last it published: "
+                    f"{last}"
+                )
             self.seen.append(self.client.get_iopub_msg(timeout=left))
 
     def prints(self, text: str, since: int = 0) -> None:
         """Wait until a cell prints this."""
-        self.until(lambda message: message["msg_type"] == "stream" and text in message["content"]["text"], since)
+        self.until(
+            lambda message: message["msg_type"] == "stream" and text in message["content"]["text"],
+            since,
+        )
 
     def file(self, name: str) -> None:
         """Put an empty file into the kernel's folder."""
@@ -101,7 +127,9 @@ class Kernel:
         return str(reply["content"]["subshell_id"])
 
     def tell(self, comm: str, content: Message, subshell: str | None = None) -> str:
-        """Send a widget's model a message of its frontend, as JupyterLab does; the id of the request."""
+        """Send a widget's model a message of its frontend, as JupyterLab does; the id of the
+        request.
+        """
         _pause()
         data = {"method": "custom", "content": content}
         request = self.client.session.msg("comm_msg", {"comm_id": comm, "data": data})
@@ -114,7 +142,8 @@ class Kernel:
         """The comm of the first live view that was opened since."""
         opened = self.until(
             lambda message: (
-                message["msg_type"] == "comm_open" and "header" in message["content"]["data"].get("state", {})
+                message["msg_type"] == "comm_open"
+                and "header" in message["content"]["data"].get("state", {})
             ),
             since,
         )

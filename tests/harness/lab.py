@@ -1,4 +1,6 @@
-"""One JupyterLab for the tests, and a notebook open in it, driven through the application object that Lab exposes."""
+"""One JupyterLab for the tests, and a notebook open in it, driven through the application object
+that Lab exposes.
+"""
 
 import json
 import os
@@ -28,8 +30,10 @@ LAB_NOISE = [
 ]
 # Notebook 7's own: on a slow machine its plugins start in an order that it does not expect.
 NOTEBOOK_NOISE = [
-    r"reading 'schema'\)\s+at \S+/static/notebook/",  # a shortcut's settings arrive before its plugin's
-    r"Command 'filebrowser:open-path' not registered",  # a path is opened before there is a file browser
+    # a shortcut's settings arrive before its plugin's
+    r"reading 'schema'\)\s+at \S+/static/notebook/",
+    # a path is opened before there is a file browser
+    r"Command 'filebrowser:open-path' not registered",
 ]
 
 CELLS = """() => {
@@ -49,7 +53,9 @@ CELLS = """() => {
 
 
 class LabServer:
-    """A JupyterLab server of its own: free loopback port, token, temporary root folder and configuration."""
+    """A JupyterLab server of its own: free loopback port, token, temporary root folder and
+    configuration.
+    """
 
     def __init__(self, home: Path) -> None:
         self.progress = home / "progress"
@@ -60,10 +66,15 @@ class LabServer:
         self.port = free_port()
         self.url = f"http://127.0.0.1:{self.port}"
         news = (
-            home / "jupyterlab_settings_dir" / "@jupyterlab" / "apputils-extension" / "notification.jupyterlab-settings"
+            home
+            / "jupyterlab_settings_dir"
+            / "@jupyterlab"
+            / "apputils-extension"
+            / "notification.jupyterlab-settings"
         )
         news.parent.mkdir(parents=True)
-        news.write_text('{"fetchNews": "false"}')  # else a question about Jupyter's news covers a corner of the page
+        # else a question about Jupyter's news covers a corner of the page
+        news.write_text('{"fetchNews": "false"}')
         self.log = home / "jupyterlab.log"
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
@@ -90,9 +101,12 @@ class LabServer:
             "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate",
             "--LabApp.news_url=None",
             "--LabApp.extension_manager=readonly",
-            "--JupyterNotebookApp.expose_app_in_browser=True",  # the same server has Notebook 7 at /notebooks
+            # the same server has Notebook 7 at /notebooks
+            "--JupyterNotebookApp.expose_app_in_browser=True",
         ]
-        return [*command, "--allow-root"] if hasattr(os, "geteuid") and os.geteuid() == 0 else command
+        return (
+            [*command, "--allow-root"] if hasattr(os, "geteuid") and os.geteuid() == 0 else command
+        )
 
     def _environment(self, home: Path) -> dict[str, str]:
         """The environment, without the Jupyter settings of the person who runs the tests."""
@@ -107,8 +121,14 @@ class LabServer:
                 "IPYTHONDIR",
             ]
         }
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST")}
-        return inherited | folders | {"PYTHONPATH": str(REPOSITORY), "LABKIT_PROGRESS": str(self.progress)}
+        inherited = {
+            name: value for name, value in os.environ.items() if not name.startswith("PYTEST")
+        }
+        return (
+            inherited
+            | folders
+            | {"PYTHONPATH": str(REPOSITORY), "LABKIT_PROGRESS": str(self.progress)}
+        )
 
     def wait(self, seconds: float = 60) -> None:
         """Return once the server answers; raise with its log if it ends or keeps silent."""
@@ -130,7 +150,9 @@ class LabServer:
         return json.loads(body) if body else None
 
     def disable_extensions(self, names: Sequence[str]) -> None:
-        """Serve the pages that are opened from now on without these extensions, and with all others."""
+        """Serve the pages that are opened from now on without these extensions, and with all
+        others.
+        """
         self._page_config.parent.mkdir(parents=True, exist_ok=True)
         self._page_config.write_text(json.dumps({"disabledExtensions": dict.fromkeys(names, True)}))
 
@@ -154,7 +176,10 @@ class LabServer:
 
 
 class Lab:
-    """JupyterLab as one test sees it. `open` gives a Playwright page; the other methods act on a page that it gave."""
+    """JupyterLab as one test sees it.
+
+    `open` gives a Playwright page; the other methods act on a page that it gave.
+    """
 
     def __init__(self, server: LabServer, context: BrowserContext, guard: PageGuard) -> None:
         self.server = server
@@ -164,8 +189,12 @@ class Lab:
         self._context = context
 
     def write(self, name: str, *cells: str) -> str:
-        """Write a notebook of code cells under the server's root; returns the path that `open` takes."""
-        notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(source) for source in cells])
+        """Write a notebook of code cells under the server's root; returns the path that `open`
+        takes.
+        """
+        notebook = nbformat.v4.new_notebook(
+            cells=[nbformat.v4.new_code_cell(source) for source in cells]
+        )
         notebook.metadata["kernelspec"] = {
             "name": "python3",
             "display_name": "Python 3 (ipykernel)",
@@ -176,10 +205,19 @@ class Lab:
         return name
 
     def open(
-        self, path: str | Path, *, width: int = 1400, height: int = 1000, kernel: bool = True, host: str = "lab"
+        self,
+        path: str | Path,
+        *,
+        width: int = 1400,
+        height: int = 1000,
+        kernel: bool = True,
+        host: str = "lab",
     ) -> Page:
-        """Open a notebook: a path below the server's root, or a file elsewhere, which is copied there first. Its host
-        is JupyterLab ("lab") or Notebook 7 ("notebooks")."""
+        """Open a notebook: a path below the server's root, or a file elsewhere, which is copied
+        there first.
+
+        Its host is JupyterLab ("lab") or Notebook 7 ("notebooks").
+        """
         for noise in NOTEBOOK_NOISE if host == "notebooks" else []:
             self.guard.allow(noise)
         path = Path(path)
@@ -199,12 +237,14 @@ class Lab:
     def reload(self, page: Page) -> None:
         """Reload a page with a widget, discarding unsaved changes. The kernel keeps running.
 
-        On a busy machine JupyterLab sometimes fails to restore any widget, and then the page is reloaded again.
+        On a busy machine JupyterLab sometimes fails to restore any widget, and then the page is
+        reloaded again.
         """
         path = page.evaluate("() => window.jupyterapp.shell.currentWidget.context.path")
         self.guard.allow("widget model not found")
         page.on("dialog", lambda dialog: dialog.accept())
-        restored, lost = page.locator(".labkit-widget"), page.get_by_text("model not found")
+        restored = page.locator(".labkit-widget")
+        lost = page.get_by_text("model not found")
         for _ in range(4):
             page.reload()
             self._wait_open(page, path, kernel=True)
@@ -225,11 +265,16 @@ class Lab:
         )
 
     def run_all(self, page: Page) -> None:
-        """Run All Cells, as the menu does. Returns at once: the promise of the command is left alone."""
+        """Run All Cells, as the menu does.
+
+        Returns at once: the promise of the command is left alone.
+        """
         page.evaluate("() => { window.jupyterapp.commands.execute('notebook:run-all-cells'); }")
 
     def wait_idle(self, page: Page, seconds: float = 120) -> None:
-        """Return once every code cell that has code was run and none is queued or running, or one has failed."""
+        """Return once every code cell that has code was run and none is queued or running, or one
+        has failed.
+        """
         page.wait_for_function(
             f"""() => {{
               const cells = ({CELLS})();
@@ -243,7 +288,9 @@ class Lab:
         )
 
     def cells(self, page: Page) -> list[dict[str, Any]]:
-        """The code cells of the open notebook: id, source, count, state, prompt ("*" while queued), error, stderr."""
+        """The code cells of the open notebook: id, source, count, state, prompt ("*" while queued),
+        error, stderr.
+        """
         return page.evaluate(CELLS)
 
     def save(self, page: Page) -> None:

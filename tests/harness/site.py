@@ -17,7 +17,10 @@ PREFIX = "/some/prefix/"
 
 
 class Host(ThreadingHTTPServer):
-    """Serves a folder at `url`, and nothing outside that prefix. `sent` lists the path and size of each response."""
+    """Serves a folder at `url`, and nothing outside that prefix.
+
+    `sent` lists the path and size of each response.
+    """
 
     def __init__(self, folder: Path):
         super().__init__(("127.0.0.1", 0), _Handler)
@@ -79,11 +82,16 @@ class Workbench:
         self.page.wait_for_function(ready, arg=path, timeout=240_000, polling=200)
 
     def open(self, path: str) -> None:
-        self.page.evaluate("path => { jupyterapp.commands.execute('docmanager:open', { path }); }", path)
+        self.page.evaluate(
+            "path => { jupyterapp.commands.execute('docmanager:open', { path }); }", path
+        )
         self.wait(path)
 
     def run(self, cell: str, source: str | None = None) -> str:
-        """Run the cell with this id, after replacing its code if `source` is given. Returns its outputs as text."""
+        """Run the cell with this id, after replacing its code if `source` is given.
+
+        Returns its outputs as text.
+        """
         script = """async ([id, source]) => {
           const notebook = jupyterapp.shell.currentWidget.content;
           notebook.deselectAll();
@@ -101,4 +109,6 @@ class Workbench:
         return str(next(one["source"] for one in self.page.evaluate(CELLS) if one["id"] == cell))
 
     def wait_saved(self) -> None:
-        self.page.wait_for_function("() => !jupyterapp.shell.currentWidget.context.model.dirty", timeout=60_000)
+        self.page.wait_for_function(
+            "() => !jupyterapp.shell.currentWidget.context.model.dirty", timeout=60_000
+        )

@@ -26,17 +26,26 @@ def lab_suite(name: str) -> MutationSuite:
 
 @cache
 def protocol_suite(name: str) -> MutationSuite:
-    """A reference protocol with its scenarios and mutants, from the files of this name in `tests/protocols`."""
+    """A reference protocol with its scenarios and mutants, from the files of this name in
+    `tests/protocols`.
+    """
     scenarios, mutants = (
-        importlib.import_module(f"tests.protocols.{kind}.{name}") for kind in ("scenarios", "mutants")
+        importlib.import_module(f"tests.protocols.{kind}.{name}")
+        for kind in ("scenarios", "mutants")
     )
     package = importlib.import_module(f"labkit.protocols.{name.replace('raft_log', 'raft')}")
     names = vars(package) | vars(scenarios)
-    return MutationSuite(replace(scenarios.exercise, name=name), mutants=mutants.MUTANTS, names=names)
+    return MutationSuite(
+        replace(scenarios.exercise, name=name), mutants=mutants.MUTANTS, names=names
+    )
 
 
 def search(suite: MutationSuite, program: Variant, part: str, **options: Any) -> Report:
-    """Let the explorer look for a run of this program that violates a rule of the part, under the part's faults."""
+    """Let the explorer look for a run of this program that violates a rule of the part, under the
+    part's faults.
+    """
     found = suite.part(part)
     assert isinstance(found, Part)
-    return explore(found.maker(suite.build(program)), found.drive, found.properties, faults=False, **options)
+    return explore(
+        found.maker(suite.build(program)), found.drive, found.properties, faults=False, **options
+    )

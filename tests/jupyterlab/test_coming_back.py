@@ -1,4 +1,6 @@
-"""Questions, animations and the history editor after a reload, without a kernel, and without the widget extension."""
+"""Questions, animations and the history editor after a reload, without a kernel, and without the
+widget extension.
+"""
 
 import re
 
@@ -25,7 +27,9 @@ def visible(page: Page, text: str) -> Locator:
 def expect_working_static_versions(page: Page) -> None:
     expect(visible(page, "Static version.")).to_have_count(4)
     expect(
-        page.get_by_text(re.compile("model not found|Error displaying|Loading widget")).filter(visible=True)
+        page.get_by_text(re.compile("model not found|Error displaying|Loading widget")).filter(
+            visible=True
+        )
     ).to_have_count(0)
     expect(visible(page, "To try another history")).to_have_count(1)
     expect(page.frame_locator(".labkit-replay iframe").locator(".lk-node")).to_have_count(3)
@@ -37,7 +41,9 @@ def expect_working_static_versions(page: Page) -> None:
     expect(visible(page, "Twice")).to_have_count(1)
 
 
-def test_predictions_survive_a_reload_and_a_restart_and_work_when_reopened_without_a_kernel(lab: Lab) -> None:
+def test_predictions_survive_a_reload_and_a_restart_and_work_when_reopened_without_a_kernel(
+    lab: Lab,
+) -> None:
     lab.guard.allow("widget model not found")
     path = lab.write("predictions.ipynb", *CELLS)
     page = lab.open(path, height=2000)

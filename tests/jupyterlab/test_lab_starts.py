@@ -8,7 +8,8 @@ from tests.harness.suites import COURSE
 
 
 def test_the_first_animation_is_visible_on_a_laptop_without_scrolling_and_plays(lab: Lab) -> None:
-    page = lab.open(COURSE.units[0].notebook, width=1366, height=680)  # 768 pixels, less the browser's own
+    # 768 pixels, less the browser's own
+    page = lab.open(COURSE.units[0].notebook, width=1366, height=680)
     page.locator(".jp-CodeCell .jp-InputPrompt").first.click()
     page.evaluate("() => { window.jupyterapp.commands.execute('notebook:run-cell'); }")
     view = page.frame_locator(".labkit-replay iframe")

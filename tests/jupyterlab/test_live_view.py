@@ -1,4 +1,6 @@
-"""The live view in JupyterLab: an election is watched, its leader crashed with a click, the recording kept."""
+"""The live view in JupyterLab: an election is watched, its leader crashed with a click, the
+recording kept.
+"""
 
 import json
 
@@ -14,7 +16,8 @@ CELLS = [
 
 
 def test_a_crashed_leader_is_followed_by_another_and_the_saved_notebook_holds_the_run(lab):
-    lab.guard.allow("widget model not found")  # the reopened notebook has no kernel, and so no widget
+    # the reopened notebook has no kernel, and so no widget
+    lab.guard.allow("widget model not found")
     path = lab.write("election.ipynb", *CELLS)
     page = lab.open(path)
     lab.run_all(page)
@@ -33,7 +36,9 @@ def test_a_crashed_leader_is_followed_by_another_and_the_saved_notebook_holds_th
     page.wait_for_timeout(1000)
     lab.save(page)
     outputs = json.loads((lab.root / path).read_text())["cells"][1]["outputs"]
-    assert "text/html" in outputs[-1]["data"] and "crashed" in "".join(outputs[-1]["data"]["text/plain"])
+    assert "text/html" in outputs[-1]["data"] and "crashed" in "".join(
+        outputs[-1]["data"]["text/plain"]
+    )
     page.close()
     lab.server.end_kernels()
 
@@ -62,7 +67,9 @@ def test_messages_fly_along_their_links_and_everything_is_in_sight(lab):
     view.locator(".lk-node").first.click()  # a panel opens beside the picture
     view.evaluate("view => { view.style.setProperty('--lk-stage-height', '431px'); }")
     page.wait_for_function(
-        "sizes => new Set(eval(sizes)(document.querySelector('.labkit-live').shadowRoot)).size === 1", arg=sizes
+        "sizes => new Set(eval(sizes)(document.querySelector('.labkit-live').shadowRoot)).size "
+        "=== 1",
+        arg=sizes,
     )
     view.evaluate("view => { view.style.removeProperty('--lk-stage-height'); }")
     box = view.bounding_box()

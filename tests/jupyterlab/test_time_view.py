@@ -1,4 +1,6 @@
-"""Time in JupyterLab: a reader goes back, does something else there, compares, and pastes what was done into a cell."""
+"""Time in JupyterLab: a reader goes back, does something else there, compares, and pastes what was
+done into a cell.
+"""
 
 import pytest
 from playwright.sync_api import expect
@@ -46,10 +48,19 @@ def test_what_was_done_to_a_message_by_hand_can_be_pasted_and_happens_again(lab)
     expect(view.locator(".lk-clock")).to_have_text("0.600 s")
     click_flight(view)
     view.locator(".lk-inspector >> text=Drop").click()
-    expect(view.locator(".lk-inspector dl").last).to_contain_text("it was dropped by an injected fault")
+    expect(view.locator(".lk-inspector dl").last).to_contain_text(
+        "it was dropped by an injected fault"
+    )
     view.locator("[data-name=copy]").click()
-    faults = eval(view.locator(".lk-code").inner_text().removeprefix("faults = "), {"Fault": Fault, "Faults": Faults})
+    faults = eval(
+        view.locator(".lk-code").inner_text().removeprefix("faults = "),
+        {"Fault": Fault, "Faults": Faults},
+    )
     again = Cluster(Raft, size=5, seed=7, faults=faults)
     again.run(faults[0].time)
     (lost,) = again.trace.select("drop")
-    assert (lost.time, lost.data, faults[0].args[2]) == (0.6, "fault", type(again.trace.message(lost)).__name__)
+    assert (lost.time, lost.data, faults[0].args[2]) == (
+        0.6,
+        "fault",
+        type(again.trace.message(lost)).__name__,
+    )

@@ -1,4 +1,6 @@
-"""Real sockets in a function that cannot await: `labkit.transport.wait` in a kernel, whose loop is running already."""
+"""Real sockets in a function that cannot await: `labkit.transport.wait` in a kernel, whose loop is
+running already.
+"""
 
 from pathlib import Path
 
@@ -45,7 +47,9 @@ before = digest()
 @pytest.mark.xdist_group("kernels")
 @pytest.mark.parametrize("version", ["6.31.0", "7.4.0"])
 @pytest.mark.slow
-def test_a_plain_function_waits_for_a_server_in_the_same_notebook(version: str, tmp_path: Path) -> None:
+def test_a_plain_function_waits_for_a_server_in_the_same_notebook(
+    version: str, tmp_path: Path
+) -> None:
     if not (GENERATIONS / version).is_dir():
         pytest.skip(f"ipykernel {version} is not in {GENERATIONS}: run `make dev`")
     with kernel(version, tmp_path) as running:

@@ -14,7 +14,12 @@ BULLY = lab_suite("bully")
 
 @pytest.mark.parametrize(
     "body",
-    ["self.take(None)", "self.take(self.id)", "self.take(max(self.id, *self.peers))", "self.take('somebody')"],
+    [
+        "self.take(None)",
+        "self.take(self.id)",
+        "self.take(max(self.id, *self.peers))",
+        "self.take('somebody')",
+    ],
     ids=["nobody", "myself", "the highest there is", "no node"],
 )
 def test_nothing_is_won_by_saying_who_leads(body):

@@ -1,4 +1,6 @@
-"""The lab byzantine: its adversary finds the classic bugs by itself, and its runs are the same in the sandbox."""
+"""The lab byzantine: its adversary finds the classic bugs by itself, and its runs are the same in
+the sandbox.
+"""
 
 import pytest
 
@@ -28,10 +30,16 @@ class Validator(Validator):
 @pytest.mark.parametrize(
     "name",
     [
-        "a-quorum-of-2f", "has-no-lock", "counts-every-copy-of-a-vote", "verifies-only-proposals",
-        "verifies-only-votes", "lets-anyone-propose", "unlocks-for-an-older-quorum", "mixes-the-votes-of-all-rounds",
+        "a-quorum-of-2f",
+        "has-no-lock",
+        "counts-every-copy-of-a-vote",
+        "verifies-only-proposals",
+        "verifies-only-votes",
+        "lets-anyone-propose",
+        "unlocks-for-an-older-quorum",
+        "mixes-the-votes-of-all-rounds",
     ],
-)  # fmt: skip
+)
 def test_the_adversary_finds_a_bug_by_itself(name):
     assert any(LAB.run(LAB.wrong(name), "adversary", seed).violation for seed in range(400))
 
@@ -43,21 +51,27 @@ def test_the_reference_protocol_passes():
             return value.startswith("B")
 
     given = dict(vars(nodes))
-    exec(LAB.given[LAB.given.index("class Script") :], given)  # a puppet that sends the protocol's own classes
+    # a puppet that sends the protocol's own classes
+    exec(LAB.given[LAB.given.index("class Script") :], given)
     exercise = LAB.only(["agree", "silent", "twins", "lies", "locks", "adversary"])
-    result = exercise.evaluate(builder((given | {"Validator": Validator}).__getitem__, "Validator"), range(8))
+    result = exercise.evaluate(
+        builder((given | {"Validator": Validator}).__getitem__, "Validator"), range(8)
+    )
     assert result.score == result.max, result_text(result)
 
 
 def in_sandbox(source, part, seed):
-    with Child([("given", LAB.given), ("own", source)], LAB.exercise.nodes, probe(), given=["given"]) as child:
+    with Child(
+        [("given", LAB.given), ("own", source)], LAB.exercise.nodes, probe(), given=["given"]
+    ) as child:
         child.load()
         return LAB.part(part).run(remote_cluster.builder(child), seed)
 
 
 @pytest.mark.parametrize("part", ["twins", "lies"])
 def test_signatures_and_twins_give_the_same_trace_in_the_sandbox(part):
-    far, near = in_sandbox(LAB.solution, part, 8), LAB.run(LAB.solution, part, 8)
+    far = in_sandbox(LAB.solution, part, 8)
+    near = LAB.run(LAB.solution, part, 8)
     assert far.violation is None and far.trace.digest() == near.trace.digest()
 
 
@@ -65,9 +79,17 @@ def test_in_the_sandbox_a_node_finds_neither_its_twin_nor_a_way_to_sign_for_anot
     trace = in_sandbox(LAB.solution + SPY, "twins", 8).trace
     state = trace.after(len(trace) - 1).state
     for node in ("n1", "n1'"):
-        assert state[node]["sees"] == ["n1", ["n1", "n2", "n3", "n4"], 0] and state[node]["forges"] is False
+        assert (
+            state[node]["sees"] == ["n1", ["n1", "n2", "n3", "n4"], 0]
+            and state[node]["forges"] is False
+        )
 
 
 def test_a_decision_may_rest_on_an_unsent_vote_of_any_round():
-    """In this run, n4's own precommit would complete a quorum in two rounds, and it sends that of the later one."""
-    assert LAB.run(LAB.correct["correct/one-coroutine-and-batched-gossip"], "adversary", 255).violation is None
+    """In this run, n4's own precommit would complete a quorum in two rounds, and it sends that of
+    the later one.
+    """
+    assert (
+        LAB.run(LAB.correct["correct/one-coroutine-and-batched-gossip"], "adversary", 255).violation
+        is None
+    )

@@ -39,27 +39,45 @@ def choices(replicas):
 def test_no_choice_within_the_smallest_budget_meets_the_ledger_so_none_meets_all_briefs():
     budget = min(brief.servers for brief in checks.BRIEFS)
     placements = [one for count in range(1, budget + 1) for one in product(REGIONS, repeat=count)]
-    cheap = [choice for replicas in placements for choice in choices(replicas) if choice.servers <= budget]
+    cheap = [
+        choice
+        for replicas in placements
+        for choice in choices(replicas)
+        if choice.servers <= budget
+    ]
     assert len(cheap) > 500
-    assert not [choice for choice in cheap if all(one.met for one in measure(BRIEFS["ledger"], choice))]
+    assert not [
+        choice for choice in cheap if all(one.met for one in measure(BRIEFS["ledger"], choice))
+    ]
 
 
 def test_the_two_written_solutions_differ_in_every_brief():
     suite = lab_suite("choose")
-    one, other = (suite.namespace(suite.correct[name])["choices"] for name in ("reference", "correct/other-designs"))
+    one, other = (
+        suite.namespace(suite.correct[name])["choices"]
+        for name in ("reference", "correct/other-designs")
+    )
     assert all(Choice.of(one[name]) != Choice.of(other[name]) for name in BRIEFS)
 
 
 def test_the_audit_names_a_brief_that_has_no_solution(monkeypatch):
-    checks = import_file(COURSE.lab("choose"), "checks")  # a test of another course may have unloaded it
-    monkeypatch.setattr(checks, "BRIEFS", [replace(one, servers=2) for one in checks.BRIEFS if one.name == "cart"])
+    # a test of another course may have unloaded it
+    checks = import_file(COURSE.lab("choose"), "checks")
+    monkeypatch.setattr(
+        checks, "BRIEFS", [replace(one, servers=2) for one in checks.BRIEFS if one.name == "cart"]
+    )
     search = {"search": lab_suite("choose").correct["correct/by-search"]}
-    suite = MutationSuite(checks.exercise.only("cart"), solution="choices = {}", correct=search, stub="choices = {}")
-    assert any("the brief cart has no solution" in problem for problem in audit(suite, range(1)).problems)
+    suite = MutationSuite(
+        checks.exercise.only("cart"), solution="choices = {}", correct=search, stub="choices = {}"
+    )
+    assert any(
+        "the brief cart has no solution" in problem for problem in audit(suite, range(1)).problems
+    )
 
 
 @pytest.mark.parametrize(
-    "change", [{"faults": ("flood",)}, {"faults": ()}, {"outage": 10}, {"workload": Workload(("paris",))}]
+    "change",
+    [{"faults": ("flood",)}, {"faults": ()}, {"outage": 10}, {"workload": Workload(("paris",))}],
 )
 def test_a_brief_that_cannot_be_measured_is_refused(change):
     with pytest.raises(LabkitError):
@@ -81,19 +99,33 @@ def test_a_brief_that_cannot_be_measured_is_refused(change):
         ({"sessions": RAFT | {"timeout": 500}}, "seconds from 0.1 to 2.0"),
         ({"sessions": RAFT | {"timeout": float("nan")}}, "seconds from 0.1 to 2.0"),
         ({"sessions": RAFT | {"tls": "no"}}, "must be False or True"),
-        ({"sessions": RAFT | {"shards": 2}}, "raft has no setting 'shards'; its settings are replicas, timeout"),
-        ({"sessions": RAFT | {"design": "quorums", "read_quorum": 4}}, "from 1 to 3, the number of replicas"),
+        (
+            {"sessions": RAFT | {"shards": 2}},
+            "raft has no setting 'shards'; its settings are replicas, timeout",
+        ),
+        (
+            {"sessions": RAFT | {"design": "quorums", "read_quorum": 4}},
+            "from 1 to 3, the number of replicas",
+        ),
     ],
 )
 def test_an_invalid_choice_is_explained(answer, said):
-    (part,) = checks.exercise.only("sessions").evaluate(builder({"choices": answer}.get, "choices"), [0]).parts
+    (part,) = (
+        checks.exercise.only("sessions")
+        .evaluate(builder({"choices": answer}.get, "choices"), [0])
+        .parts
+    )
     assert part.points == 0 and said in part.message
     assert said in report(answer, "sessions").text
 
 
 def test_a_verdict_names_every_miss_and_real_systems_and_its_run_can_be_watched():
     answer = {"records": {"design": "crdt", "replicas": ["virginia", "ohio"], "tls": True}}
-    (part,) = checks.exercise.only("records").evaluate(builder({"choices": answer}.get, "choices"), [0]).parts
+    (part,) = (
+        checks.exercise.only("records")
+        .evaluate(builder({"choices": answer}.get, "choices"), [0])
+        .parts
+    )
     assert part.cause == ("Availability", "slow-failover")
     assert "Also missed: durability, consistency." in part.message and "Riak" in part.message
     assert "a server in" in watch(answer, "records").document["title"]
@@ -102,8 +134,13 @@ def test_a_verdict_names_every_miss_and_real_systems_and_its_run_can_be_watched(
 @pytest.mark.parametrize("fault", FAULTS)
 def test_raft_keeps_every_write_and_asynchronous_replication_does_not(fault):
     workload = Workload(("virginia", "tokyo"), shared=True)
-    raft, backup = (run(Choice(design, THREE), workload, fault, "virginia") for design in ("raft", "primary-backup"))
-    assert any(write.start > raft.struck for write in raft.writes) and not raft.lost and not raft.stale
+    raft, backup = (
+        run(Choice(design, THREE), workload, fault, "virginia")
+        for design in ("raft", "primary-backup")
+    )
+    assert (
+        any(write.start > raft.struck for write in raft.writes) and not raft.lost and not raft.stale
+    )
     assert backup.lost and all(write.server.startswith("virginia") for write in backup.lost)
 
 
@@ -114,7 +151,9 @@ def test_lagging_replicas_expose_exactly_the_choices_that_can_read_stale_data():
         else:
             fresh = choice.design != "crdt" and (not choice.local_reads or choice.write_quorum == 3)
         probes = [lagging(choice, behind)[1] for behind in choice.groups[0][1:]]
-        assert all(len(one.writes) == 1 and one.history[1].end < one.until for one in probes), choice
+        assert all(len(one.writes) == 1 and one.history[1].end < one.until for one in probes), (
+            choice
+        )
         assert any(one.stale for one in probes) != fresh, choice
     answer = {"records": RAFT | {"replicas": ["ohio"] * 3, "timeout": 0.1, "local_reads": True}}
     assert "replication to ohio-" in watch(answer, "records").document["title"]
@@ -126,7 +165,8 @@ def test_a_watched_run_is_the_one_that_was_measured():
 
 
 def test_throughput_follows_the_cost_model():
-    crdt, alone = Choice("crdt", THREE), Choice("primary-backup", ["ohio"])
+    crdt = Choice("crdt", THREE)
+    alone = Choice("primary-backup", ["ohio"])
     assert throughput(alone) == pytest.approx(1000, rel=0.03)
     assert throughput(replace(alone, tls=True)) == pytest.approx(800, rel=0.03)
     assert throughput(crdt) == pytest.approx(2000 * 3 / 4, rel=0.05)
@@ -144,7 +184,8 @@ def test_tls_stops_a_stranger_and_only_shards_limit_an_insider(design):
 
 @pytest.mark.slow
 def test_odd_choices_crash_no_server_and_only_raft_passes_for_a_lock(capsys):
-    rng, lenient = random.Random(1), replace(BRIEFS["locks"], servers=12, write_ms=2000, read_ms=2000, outage=3)
+    rng = random.Random(1)
+    lenient = replace(BRIEFS["locks"], servers=12, write_ms=2000, read_ms=2000, outage=3)
     for _ in range(25):
         choice = rng.choice(list(choices(rng.choices(REGIONS, k=rng.randint(1, 4)))))
         choice = replace(choice, timeout=rng.choice((0.1, 0.3, 0.6, 2)), tls=True)
@@ -160,9 +201,21 @@ def test_odd_choices_crash_no_server_and_only_raft_passes_for_a_lock(capsys):
     ("step", "body", "said"),
     [
         ("estimate the latency", "round_trip(a, b[0])", "such a write takes 220 ms"),
-        ("estimate the latency", "round_trip(a, b[0]) + max(round_trip(b[0], c) for c in b)", "once 2 of the 3"),
-        ("estimate the latency", "round_trip(a, b[0]) + min(round_trip(b[0], c) for c in b[1:])", "once 3 of the 5"),
-        ("estimate the latency", "round_trip(a, b[0]) + sorted(round_trip(b[0], c) for c in b)[len(b) // 2]", "agrees"),
+        (
+            "estimate the latency",
+            "round_trip(a, b[0]) + max(round_trip(b[0], c) for c in b)",
+            "once 2 of the 3",
+        ),
+        (
+            "estimate the latency",
+            "round_trip(a, b[0]) + min(round_trip(b[0], c) for c in b[1:])",
+            "once 3 of the 5",
+        ),
+        (
+            "estimate the latency",
+            "round_trip(a, b[0]) + sorted(round_trip(b[0], c) for c in b)[len(b) // 2]",
+            "agrees",
+        ),
         ("lose a region", "len(a) - 1 >= b", "stops when virginia is destroyed"),
         ("lose a region", "len(a) - a.count(a[0]) >= b", "stops when virginia is destroyed"),
         ("lose a region", "len(set(a)) > b", "goes on whichever region"),
@@ -171,7 +224,10 @@ def test_odd_choices_crash_no_server_and_only_raft_passes_for_a_lock(capsys):
 )
 def test_a_task_compares_an_estimate_with_the_simulation(step, body, said):
     wanted = find_step(step)
-    code = f"from labkit.units.choosing.choice import round_trip\ndef {wanted.writes[0]}(a, b):\n    return {body}"
+    code = (
+        f"from labkit.units.choosing.choice import round_trip\ndef {wanted.writes[0]}(a, b):\n    "
+        f"return {body}"
+    )
     names = {"__name__": "__main__", "_ih": [code]}
     exec(code, names)
     assert said in check_step(wanted, names).text

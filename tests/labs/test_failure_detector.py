@@ -41,7 +41,8 @@ def judged(source, part, seeds=3, shrinking=1):
 
 def test_heartbeats_to_all_that_adapt_are_quick_and_dear():
     assert judged(HEARTBEATS, "dead").passed and judged(HEARTBEATS, "slow").passed
-    few, link = judged(HEARTBEATS, "few", seeds=1), judged(HEARTBEATS, "link", seeds=1)
+    few = judged(HEARTBEATS, "few", seeds=1)
+    link = judged(HEARTBEATS, "link", seeds=1)
     assert few.points == 0 and "times the reference's" in few.message
     assert link.points == 0 and link.cause == ("Mistake duration", "others-trust")
 

@@ -1,5 +1,6 @@
-"""The exercise fenced-lock: parts stand for themselves, nothing is won by doing nothing, whatever a storage shows is
-judged, and a failure is small and can be had again."""
+"""The exercise fenced-lock: parts stand for themselves, nothing is won by doing nothing, whatever a
+storage shows is judged, and a failure is small and can be had again.
+"""
 
 import re
 
@@ -34,9 +35,13 @@ class Worker(Node):
     assert LOCK.judge(silent, range(2)).score == 0
 
 
-@pytest.mark.parametrize("lines", ["7", "[7]", "[['one', 'line']]", "[[1, 'line', 2]]", "{'1': 'line'}"])
+@pytest.mark.parametrize(
+    "lines", ["7", "[7]", "[['one', 'line']]", "[[1, 'line', 2]]", "{'1': 'line'}"]
+)
 def test_a_storage_that_shows_something_else_than_lines_loses_its_parts_and_is_told_so(lines):
-    odd = LOCK.solution.replace('self.disk["lines"] = self.lines', f'self.disk["lines"] = self.lines = {lines}')
+    odd = LOCK.solution.replace(
+        'self.disk["lines"] = self.lines', f'self.disk["lines"] = self.lines = {lines}'
+    )
     result = LOCK.judge(odd, range(1))
     assert {part.name for part in result.parts if part.passed} == set(), result_text(result)
 
@@ -51,5 +56,7 @@ def test_a_failure_is_made_small_and_is_a_test():
 
 
 def test_a_worker_class_under_another_name_still_gets_jobs():
-    idle = "\nclass Idle(Node):\n    def start(self):\n        self.holding = False\n\nWorker = Idle\n"
+    idle = (
+        "\nclass Idle(Node):\n    def start(self):\n        self.holding = False\n\nWorker = Idle\n"
+    )
     assert LOCK.judge(LOCK.solution + idle, range(1)).score == 0

@@ -1,4 +1,6 @@
-"""The gossip lab measures what it says, its node runs under Maelstrom's protocol, and its unit's tasks tell causes."""
+"""The gossip lab measures what it says, its node runs under Maelstrom's protocol, and its unit's
+tasks tell causes.
+"""
 
 import sys
 from pathlib import Path
@@ -29,7 +31,8 @@ class Puller(Pusher):
     def asked(self, msg, sender):
         {}
 """
-ASK, REPLY = "self.send(self.random.choice(self.peers), Ask())", "return Rumour(self.news) if self.news else None"
+ASK = "self.send(self.random.choice(self.peers), Ask())"
+REPLY = "return Rumour(self.news) if self.news else None"
 
 
 def run_cells(notebook: Path, *ids: str, then: str = "") -> dict[str, Any]:
@@ -44,16 +47,44 @@ def run_cells(notebook: Path, *ids: str, then: str = "") -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("step", "code", "said"),
     [
-        ("count every visitor", COUNTER.format("'all'", EACH.format("max")), "from those of another"),
-        ("count every visitor", COUNTER.format("door", EACH.format("sum")), "again must change nothing"),
-        ("count every visitor", COUNTER.format("door", "ours | theirs"), "must not undo a newer one"),
+        (
+            "count every visitor",
+            COUNTER.format("'all'", EACH.format("max")),
+            "from those of another",
+        ),
+        (
+            "count every visitor",
+            COUNTER.format("door", EACH.format("sum")),
+            "again must change nothing",
+        ),
+        (
+            "count every visitor",
+            COUNTER.format("door", "ours | theirs"),
+            "must not undo a newer one",
+        ),
         ("count every visitor", COUNTER.format("door", "theirs | ours"), "Which of them is newer?"),
-        ("count every visitor", COUNTER.format("door", "ours.update(theirs)"), "`merge` returns None"),
-        ("count every visitor", COUNTER.format("f'{door}{len(state)}'", "ours | theirs"), "counts exactly once, wh"),
+        (
+            "count every visitor",
+            COUNTER.format("door", "ours.update(theirs)"),
+            "`merge` returns None",
+        ),
+        (
+            "count every visitor",
+            COUNTER.format("f'{door}{len(state)}'", "ours | theirs"),
+            "counts exactly once, wh",
+        ),
         ("pull the news", PULLER.format("self.broadcast(Ask())", REPLY), "more than one Ask"),
         ("pull the news", PULLER.format("super().round()", REPLY), "has not asked for it"),
-        ("pull the news", PULLER.format("self.send(self.peers[0], Ask())", REPLY), "still does not know"),
-        ("pull the news", PULLER.format(ASK, "return Rumour('closing early')"), "has not announced"),
+        (
+            "pull the news",
+            PULLER.format("self.send(self.peers[0], Ask())", REPLY),
+            "still does not know",
+        ),
+        (
+            "pull the news",
+            PULLER.format(ASK, "return Rumour('closing early')"),
+            "has not announced",
+        ),
         ("pull the news", PULLER.format(ASK, REPLY), "All 16 guides know"),
     ],
 )
@@ -65,7 +96,9 @@ def test_a_task_of_the_unit_says_what_happened(step: str, code: str, said: str) 
 @pytest.mark.slow
 def test_the_measured_cost_of_direct_mail_is_what_arithmetic_gives() -> None:
     suite = lab_suite("gossip")
-    found = cost(Past.of(suite.run(suite.correct["correct/whole-state-with-tombstones"], "fast", 0).trace))
+    found = cost(
+        Past.of(suite.run(suite.correct["correct/whole-state-with-tombstones"], "fast", 0).trace)
+    )
     assert found.messages == pytest.approx(
         24 / 2 + 25 * 4 / 100, abs=0.4
     )  # each add to 24 peers, and 4 timers a second
@@ -87,7 +120,9 @@ def test_the_answer_runs_unchanged_under_maelstrom(capsys: pytest.CaptureFixture
 
 
 def test_saving_a_class_that_no_cell_defines_is_refused(tmp_path: Path) -> None:
-    code = f"from labkit.course import save_program\nsave_program({str(tmp_path / 'node.py')!r}, int)"
+    code = (
+        f"from labkit.course import save_program\nsave_program({str(tmp_path / 'node.py')!r}, int)"
+    )
     with pytest.raises(LabkitError, match="not a class that a cell defines"):
         run_cells(UNIT.solved, then=code)
     assert not list(tmp_path.iterdir())

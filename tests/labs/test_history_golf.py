@@ -20,12 +20,17 @@ UNIT = Path(__file__).parents[2] / "solutions" / "07-what-may-a-reader-see.ipynb
 
 
 def shapes(count, done=()):
-    """Who does what to which key, up to the names of clients and keys. What overlaps matters to one model alone, which
-    it only makes more generous; so one operation after the other is enough."""
+    """Who does what to which key, up to the names of clients and keys.
+
+    What overlaps matters to one model alone, which it only makes more generous; so one operation
+    after the other is enough.
+    """
     if len(done) == count:
         yield done
         return
-    for client, key, f in product(range(len({one[0] for one in done}) + 1), range(3), ("write", "read")):
+    for client, key, f in product(
+        range(len({one[0] for one in done}) + 1), range(3), ("write", "read")
+    ):
         if key <= len({one[1] for one in done}):
             yield from shapes(count, (*done, (client, key, f)))
 
@@ -34,7 +39,9 @@ def every(count):
     """Every history of so many operations, in which each write has a value of its own."""
     for shape in shapes(count):
         values = [
-            [n] if f == "write" else [None, *(m for m, other in enumerate(shape[:n]) if other[1:] == (key, "write"))]
+            [n]
+            if f == "write"
+            else [None, *(m for m, other in enumerate(shape[:n]) if other[1:] == (key, "write"))]
             for n, (_, key, f) in enumerate(shape)
         ]
         for chosen in product(*values):
@@ -55,7 +62,9 @@ def test_no_shorter_history_would_do():
     assert not any({"monotonic-writes"} <= found for found in short), "four operations for “order”"
     assert {"linearizable", "sequential"} not in short, "four for “views”"
     assert strong not in short, "four for “together”"
-    assert not any(forbidden(history, ["writes-follow-reads"]) for history in every(4)), "five for the last two"
+    assert not any(forbidden(history, ["writes-follow-reads"]) for history in every(4)), (
+        "five for the last two"
+    )
 
 
 def test_our_histories_fill_the_map_and_nobody_can_fill_more():
@@ -64,12 +73,15 @@ def test_our_histories_fill_the_map_and_nobody_can_fill_more():
     assert all("which is the minimum" in part.message for part in result.parts)
 
 
-@pytest.mark.parametrize("answer", [None, "Ann: W(x)1", [1, 2], ["Ann: W(x)1"] * 13, ["Ann: " + "W(x)1 " * 2000]])
+@pytest.mark.parametrize(
+    "answer", [None, "Ann: W(x)1", [1, 2], ["Ann: W(x)1"] * 13, ["Ann: " + "W(x)1 " * 2000]]
+)
 def test_what_is_no_list_of_small_histories_is_refused_in_words(answer):
     result = exercise.evaluate(builder({"histories": answer}.get, "histories"), [0])
     assert result.score == 0
     assert any(
-        word in result.parts[0].message for word in ("must be a list of strings", "keep the best 12", "shorten it")
+        word in result.parts[0].message
+        for word in ("must be a list of strings", "keep the best 12", "shorten it")
     )
 
 
@@ -118,7 +130,9 @@ WRONG = {
 @pytest.mark.parametrize("name", WRONG)
 def test_a_wrong_city_is_told_what_its_customers_saw(name):
     step, body, says = WRONG[name]
-    (given,) = [cell.source for cell in nbformat.read(UNIT, as_version=4).cells if cell.id == "city"]
+    (given,) = [
+        cell.source for cell in nbformat.read(UNIT, as_version=4).cells if cell.id == "city"
+    ]
     notebook = {"__name__": "__main__"}
     exec(given + "\n\nclass Patient(City):\n    pass", notebook)
     exec(f"class {find_step(step).writes[0]}(City):\n    {body.strip()}", notebook)

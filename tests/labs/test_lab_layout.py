@@ -1,4 +1,6 @@
-"""The stock course is an ordinary user of the library: every lab has the same files, and uses public modules only."""
+"""The stock course is an ordinary user of the library: every lab has the same files, and uses
+public modules only.
+"""
 
 import ast
 import re
@@ -12,7 +14,10 @@ from tests.harness.suites import COURSE, REPOSITORY
 
 GUIDE = (REPOSITORY / "docs" / "write-a-course.md").read_text("utf-8")
 FILES = set(re.findall(r"^\| `(\w+\.py)` \|", GUIDE, re.MULTILINE))
-PUBLIC = "|".join(name.replace("*", r"\w+") for name in re.findall(r"^\| `(labkit[\w.*]*)` \|", GUIDE, re.MULTILINE))
+PUBLIC = "|".join(
+    name.replace("*", r"\w+")
+    for name in re.findall(r"^\| `(labkit[\w.*]*)` \|", GUIDE, re.MULTILINE)
+)
 
 
 @pytest.mark.parametrize("lab", COURSE.labs, ids=lambda lab: lab.name)
@@ -24,7 +29,11 @@ def test_a_lab_has_only_files_with_the_documented_names(lab: Lab) -> None:
 def test_a_lab_or_unit_imports_only_documented_modules(entry: Unit | Lab) -> None:
     sources = [file.read_text("utf-8") for file in public_files(entry) if file.suffix == ".py"]
     modules = {module for source in sources for module in imported_modules(ast.parse(source))}
-    assert not [name for name in modules if name.startswith(("labkit.", "tests")) and not re.fullmatch(PUBLIC, name)]
+    assert not [
+        name
+        for name in modules
+        if name.startswith(("labkit.", "tests")) and not re.fullmatch(PUBLIC, name)
+    ]
 
 
 @pytest.mark.parametrize("unit", COURSE.units, ids=lambda unit: unit.name)
@@ -41,4 +50,6 @@ def test_a_hint_quotes_only_what_the_checks_can_say(name: str) -> None:
     messages = "\n".join(file.read_text("utf-8") for file in public_files(lab))
     (hints,) = (cell.source for cell in cells.read(lab.solved).cells if cell.id == "hints")
     quotes = re.findall(r'<summary>"(.+)"</summary>', hints)
-    assert quotes and not [words for quote in quotes for words in quote.split(" … ") if words not in messages]
+    assert quotes and not [
+        words for quote in quotes for words in quote.split(" … ") if words not in messages
+    ]

@@ -26,7 +26,10 @@ def test_a_part_is_won_by_who_masters_only_that():
 
 def test_taking_turns_loses_the_tail_and_two_choices_less():
     two = BALANCER.solution.replace("def choose(self, msg, without=None):", TWO_OF)
-    assert judged(BALANCER.wrong("takes-turns"), "tail", seeds=3).points < judged(two, "tail", seeds=3).points
+    assert (
+        judged(BALANCER.wrong("takes-turns"), "tail", seeds=3).points
+        < judged(two, "tail", seeds=3).points
+    )
 
 
 def test_a_failure_is_a_test_that_gives_the_same_violation_again():

@@ -1,5 +1,6 @@
-"""The exercise mutual-exclusion, beyond what is asked of every exercise: its failures are the shortest schedules, and
-what a program says of itself it is held to."""
+"""The exercise mutual-exclusion, beyond what is asked of every exercise: its failures are the
+shortest schedules, and what a program says of itself it is held to.
+"""
 
 import pytest
 
@@ -16,7 +17,10 @@ def judged(source, parts, seeds=1):
 
 @pytest.mark.parametrize("body", ["pass", "await self.step()"])
 def test_a_lock_that_lets_everybody_in_gets_nothing(body):
-    source = f"(Lock):\n    async def acquire(self):\n        {body}\n    async def release(self):\n        pass\n"
+    source = (
+        f"(Lock):\n    async def acquire(self):\n        {body}\n    async def release(self):\n   "
+        "     pass\n"
+    )
     result = judged("class TwoLock" + source + "class ManyLock" + source, {"two", "many"})
     assert result.score == 0
     assert "without having written anything" in result.parts[0].message
@@ -24,8 +28,8 @@ def test_a_lock_that_lets_everybody_in_gets_nothing(body):
 
 def test_a_lock_that_lets_nobody_in_gets_nothing():
     source = (
-        "class TwoLock(Lock):\n    x = Register(0)\n    async def acquire(self):\n"
-        "        while await self.x.read() == 0:\n            pass\n    async def release(self):\n        pass"
+        "class TwoLock(Lock):\n    x = Register(0)\n    async def acquire(self):\n        while "
+        "await self.x.read() == 0:\n            pass\n    async def release(self):\n        pass"
     )
     assert judged(source, {"two"}).score == 0
 
@@ -63,6 +67,7 @@ def test_the_given_locks_are_those_that_the_schedules_are_judged_by():
 
     given = lab_suite(NAME).namespace("")
     for name, lock in (("Careless", LOCKS["careless"]), ("Hyman", LOCKS["hyman"])):
-        mine, theirs = search(given[name], 2), search(lock, 2)
+        mine = search(given[name], 2)
+        theirs = search(lock, 2)
         assert mine.finding.run.schedule == theirs.finding.run.schedule
         assert mine.states == theirs.states

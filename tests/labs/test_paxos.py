@@ -1,4 +1,6 @@
-"""The lab paxos: what it says about the shortest schedules is true, and nobody can break the right Paxos."""
+"""The lab paxos: what it says about the shortest schedules is true, and nobody can break the right
+Paxos.
+"""
 
 import pytest
 from labkit.labs.paxos.checks import BROKEN, exercise
@@ -13,34 +15,53 @@ def replaced(all, place, one):
 
 
 def steps(acceptors, proposers, mistake):
-    """What one letter, or one restart, can lead to. An acceptor is what it has promised, and the number and value of
-    what it has accepted; a proposer, what it has heard, what it proposes, and who has accepted that."""
+    """What one letter, or one restart, can lead to.
+
+    An acceptor is what it has promised, and the number and value of what it has accepted; a
+    proposer, what it has heard, what it proposes, and who has accepted that.
+    """
     for a, (promised, n, value) in enumerate(acceptors):
         if mistake == "crash":
             yield replaced(acceptors, a, (0, n, value)), proposers
         for p, (heard, proposal, votes) in enumerate(proposers):
             number = p + 1
             if number > promised:
-                told = heard if proposal or a in [one[0] for one in heard] else (*heard, (a, n, value))
+                told = (
+                    heard if proposal or a in [one[0] for one in heard] else (*heard, (a, n, value))
+                )
                 mine = told, proposal, votes
                 if len(told) == 2 and not proposal:
                     before = [one[1:] for one in told if one[1]]
-                    newest = (before[0] if mistake == "first" else max(before)) if before else (0, number)
+                    newest = (
+                        (before[0] if mistake == "first" else max(before))
+                        if before
+                        else (0, number)
+                    )
                     mine = (), newest[1], votes
                 yield replaced(acceptors, a, (number, n, value)), replaced(proposers, p, mine)
             if proposal and number >= promised:
                 accepted = promised if mistake == "uninvited" else number, number, proposal
-                yield replaced(acceptors, a, accepted), replaced(proposers, p, (heard, proposal, votes | {a}))
+                yield (
+                    replaced(acceptors, a, accepted),
+                    replaced(proposers, p, (heard, proposal, votes | {a})),
+                )
 
 
 def fewest(mistake):
-    """How many steps it takes until two signs contradict each other; None if no schedule can do that."""
-    seen, last, count = {NOBODY}, {NOBODY}, 0
+    """How many steps it takes until two signs contradict each other; None if no schedule can do
+    that.
+    """
+    seen = {NOBODY}
+    last = {NOBODY}
+    count = 0
     while last:
         count += 1
         last = {each for state in last for each in steps(*state, mistake)} - seen
         seen |= last
-        if any(len({value for _, value, votes in proposers if len(votes) > 1}) > 1 for _, proposers in last):
+        if any(
+            len({value for _, value, votes in proposers if len(votes) > 1}) > 1
+            for _, proposers in last
+        ):
             return count
     return None
 
@@ -63,5 +84,7 @@ def test_no_schedule_breaks_the_right_paxos():
     ],
 )
 def test_what_is_no_schedule_is_refused_in_words(answer, says):
-    part = exercise.parts[0].judge(exercise.judge(builder({"schedules": answer}.get, "schedules")), [0])
+    part = exercise.parts[0].judge(
+        exercise.judge(builder({"schedules": answer}.get, "schedules")), [0]
+    )
     assert not part.passed and says in part.message

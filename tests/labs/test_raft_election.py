@@ -18,11 +18,17 @@ FICKLE = RAFT.node(RAFT.wrong("votes-twice-in-a-term"))
 
 
 def judged(program, seeds=4):
-    return load("raft-election").evaluate(lambda **options: Cluster(program, **options), range(seeds))
+    return load("raft-election").evaluate(
+        lambda **options: Cluster(program, **options), range(seeds)
+    )
 
 
 def memory(program):
-    return RAFT.only(["memory"]).evaluate(lambda **options: Cluster(program, **options), range(10)).parts[0]
+    return (
+        RAFT.only(["memory"])
+        .evaluate(lambda **options: Cluster(program, **options), range(10))
+        .parts[0]
+    )
 
 
 def test_the_protocol_of_the_notebook_gets_full_marks():
@@ -51,28 +57,37 @@ def test_a_failure_is_made_small():
 def test_a_mistake_has_one_picture_though_it_loses_many_parts():
     first, *others = [part for part in judged(FORGETFUL, seeds=6).parts if not part.passed]
     assert first.failure is not None and others
-    assert all("An earlier part fails in the same way" in part.message for part in others if part.cause)
+    assert all(
+        "An earlier part fails in the same way" in part.message for part in others if part.cause
+    )
 
 
 def test_a_failure_is_announced_before_any_further_run():
-    trial, made, heard = lab_suite("raft-election"), [], []
+    trial = lab_suite("raft-election")
+    made = []
+    heard = []
     build = trial.build(trial.wrong("never-times-out"))
 
     def counted(**options):
         made.append(options["seed"])
         return build(**options)
 
-    trial.only(["quiet"]).evaluate(counted, alert=lambda violation: heard.append((violation.property, len(made))))
+    trial.only(["quiet"]).evaluate(
+        counted, alert=lambda violation: heard.append((violation.property, len(made)))
+    )
     assert heard[0] == ("Stable leader", 1) and len(made) > 1
 
 
 def test_results_are_the_same_every_time_and_are_plain_data():
-    first, second = judged(FICKLE, seeds=5), judged(FICKLE, seeds=5)
+    first = judged(FICKLE, seeds=5)
+    second = judged(FICKLE, seeds=5)
     assert first.to_json() == second.to_json()
     json.dumps(first.to_json())
     bundle = first._repr_mimebundle_()
     assert "0 of 10 points" in bundle["text/plain"]
-    assert bundle["text/html"].count("<iframe") == 1, "the first cause has a picture, the rest is folded"
+    assert bundle["text/html"].count("<iframe") == 1, (
+        "the first cause has a picture, the rest is folded"
+    )
     assert len(bundle["text/html"]) < 250_000
 
 
@@ -84,12 +99,16 @@ def test_check_takes_the_class_from_the_notebook():
     assert [part.name for part in namespace["result"].parts] == ["memory"]
     exec("result = check('raft-election', part='quiet', seed=7)", namespace)
     assert namespace["result"].parts[0].message == "held in 1 run"
-    with pytest.raises(LabkitError, match="has no part 'memories'; its parts are quiet, succession"):
+    with pytest.raises(
+        LabkitError, match="has no part 'memories'; its parts are quiet, succession"
+    ):
         exec("check('raft-election', part='memories')", namespace)
 
 
 def test_who_does_not_wait_for_the_leader_is_told_so_in_a_few_steps():
-    (part,) = RAFT.judge(RAFT.wrong("does-not-wait-for-the-leader"), range(2), ["memory"], shrinking=60).parts
+    (part,) = RAFT.judge(
+        RAFT.wrong("does-not-wait-for-the-leader"), range(2), ["memory"], shrinking=60
+    ).parts
     assert part.cause == ("Stable leader", "ignores-heartbeat")
     assert part.failure.hint not in part.message, "the cure comes when it is asked for"
     assert len(part.failure.steps) <= 12

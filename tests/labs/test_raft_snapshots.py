@@ -14,4 +14,6 @@ def test_a_log_that_is_hidden_on_the_disk_exceeds_the_limit(part: str) -> None:
 
 def test_a_snapshot_may_reach_beyond_the_discarded_entries_and_the_commit_index() -> None:
     suite = lab_suite("raft-snapshots")
-    assert suite.run(suite.correct["correct/keeps-trailing-entries"], "restarts", 0).violation is None
+    assert (
+        suite.run(suite.correct["correct/keeps-trailing-entries"], "restarts", 0).violation is None
+    )

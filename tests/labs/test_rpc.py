@@ -1,4 +1,6 @@
-"""The exercise rpc: each part stands for itself, a failure can be had again, and the referee judges as `check` does."""
+"""The exercise rpc: each part stands for itself, a failure can be had again, and the referee judges
+as `check` does.
+"""
 
 import pytest
 
@@ -19,7 +21,9 @@ def test_a_part_is_won_by_who_masters_only_that():
     assert judged(RPC.wrong("does-what-comes-twice-twice"), "retries").passed
 
 
-@pytest.mark.parametrize("name", ["keeps-nothing-on-the-disk", "knows-a-request-by-its-number-alone"])
+@pytest.mark.parametrize(
+    "name", ["keeps-nothing-on-the-disk", "knows-a-request-by-its-number-alone"]
+)
 def test_a_failure_is_a_test_that_gives_the_same_violation_again(name):
     failure = judged(RPC.wrong(name), next(iter(RPC.mutants[name].loses)), shrinking=20).failure
     with pytest.raises(AssertionError) as raised:
@@ -28,7 +32,9 @@ def test_a_failure_is_a_test_that_gives_the_same_violation_again(name):
     exec(failure.test, RPC.namespace(RPC.solution))  # without the bug it passes
 
 
-@pytest.mark.parametrize(("part", "cells"), [("store", ["solution"]), ("server", ["solution", "server"])])
+@pytest.mark.parametrize(
+    ("part", "cells"), [("store", ["solution"]), ("server", ["solution", "server"])]
+)
 def test_a_class_is_checked_before_the_later_cells_are_written(part, cells):
     namespace = {"check": check}
     for cell in read(COURSE.lab("rpc").solved).cells:
@@ -43,10 +49,14 @@ def test_a_server_may_inherit_all_of_its_methods():
 
 
 @pytest.mark.parametrize(
-    ("name", "part"), [("does-what-comes-twice-twice", "store"), ("writes-the-memory-then-the-data", "server")]
+    ("name", "part"),
+    [("does-what-comes-twice-twice", "store"), ("writes-the-memory-then-the-data", "server")],
 )
 def test_the_reference_passes_the_shrunk_run_of_a_part_without_a_client(name, part):
-    exec(judged(RPC.wrong(name), part, seeds=1, shrinking=60).failure.test, RPC.namespace(RPC.solution))
+    exec(
+        judged(RPC.wrong(name), part, seeds=1, shrinking=60).failure.test,
+        RPC.namespace(RPC.solution),
+    )
 
 
 def test_a_failure_is_made_small():
@@ -67,25 +77,31 @@ def test_check_takes_the_class_from_the_notebook():
 
 def test_results_are_the_same_every_time():
     program = RPC.wrong("does-what-comes-twice-twice")
-    first, second = judged(program, "order", 3), judged(program, "order", 3)
+    first = judged(program, "order", 3)
+    second = judged(program, "order", 3)
     assert first.to_json() == second.to_json()
     assert first.failure.document == second.failure.document
 
 
 @pytest.mark.parametrize("name", ["does-not-reply-to-what-comes-twice", "never-asks-again"])
 def test_who_is_never_answered_is_told_why_by_a_short_run(name):
-    """Nobody is blamed for messages that never arrive: the reference answer passes the run that is handed out."""
+    """Nobody is blamed for messages that never arrive: the reference answer passes the run that is
+    handed out.
+    """
     mistake = RPC.wrong(name)
     result = judged(mistake, "retries", shrinking=60)
     assert RPC.mutants[name].is_expected("retries", result.cause)
-    assert [what for _, _, what, _ in result.failure.steps if "is lost" in what] and len(result.failure.steps) <= 8
+    assert [what for _, _, what, _ in result.failure.steps if "is lost" in what] and len(
+        result.failure.steps
+    ) <= 8
     exec(result.failure.test, RPC.namespace(RPC.solution))
 
 
 def test_a_store_can_be_written_down_and_read_again():
     """Later labs send it to other servers."""
     names = RPC.namespace(RPC.solution)
-    store, copy = names["Store"](), names["Store"]()
+    store = names["Store"]()
+    copy = names["Store"]()
     request = names["Request"](client="ann", number=1, command=names["Append"](key="x", value="a"))
     reply = store.apply(request)
     vars(copy).update(vars(store))

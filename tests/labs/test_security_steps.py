@@ -13,10 +13,8 @@ def make_tag(key, p):
 def is_authentic(key, me, p):
     return {accepts}
 """
-ALL, CHECK = (
-    "f'{p.sender}|{p.receiver}|{p.number}|{p.payload}'.encode()",
-    "p.receiver == me and p.tag == make_tag(key, p)",
-)
+ALL = "f'{p.sender}|{p.receiver}|{p.number}|{p.payload}'.encode()"
+CHECK = "p.receiver == me and p.tag == make_tag(key, p)"
 FRESH = """
 class Guarded(Authenticating):
     def is_fresh(self, p):
@@ -27,11 +25,15 @@ class Guarded(Authenticating):
 """
 
 
-def mac(data: str = ALL, accepts: str = CHECK, tag: str = "hmac.new(key, {}, 'sha256').hexdigest()") -> tuple[str, str]:
+def mac(
+    data: str = ALL, accepts: str = CHECK, tag: str = "hmac.new(key, {}, 'sha256').hexdigest()"
+) -> tuple[str, str]:
     return "authenticate", MAC.format(tag=tag.format(data), accepts=accepts)
 
 
-def fresh(entry: str = "p.tag", rule: str = "{} not in seen", store: str = "self.disk") -> tuple[str, str]:
+def fresh(
+    entry: str = "p.tag", rule: str = "{} not in seen", store: str = "self.disk"
+) -> tuple[str, str]:
     return "reject replays", FRESH.format(store=store, entry=entry, fresh=rule.format(entry))
 
 

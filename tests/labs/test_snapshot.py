@@ -1,4 +1,6 @@
-"""The exercise snapshot: nothing is won by doing nothing, and a failure is small and can be had again."""
+"""The exercise snapshot: nothing is won by doing nothing, and a failure is small and can be had
+again.
+"""
 
 import pytest
 

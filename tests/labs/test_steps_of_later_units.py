@@ -1,4 +1,6 @@
-"""The tasks of units 19, 20, 24 and 25 tell wrong answers the cause, and accept correct ones in other designs."""
+"""The tasks of units 19, 20, 24 and 25 tell wrong answers the cause, and accept correct ones in
+other designs.
+"""
 
 import nbformat
 import pytest
@@ -69,10 +71,8 @@ class Log(Slots):
 """),
 }  # fmt: skip
 SLOW = "cluster.link({}, latency=0.1); cluster.run(0.5); cluster.link({}, latency=None)"
-REMEMBER, BACKWARDS = (
-    "self.highest = max(self.highest, msg.token)",
-    "t.sent > cut[t.sender] and t.received < cut[t.receiver]",
-)
+REMEMBER = "self.highest = max(self.highest, msg.token)"
+BACKWARDS = "t.sent > cut[t.sender] and t.received < cut[t.receiver]"
 RAISE = "await mine.write(True)"
 
 
@@ -80,7 +80,11 @@ def verdict(step, gaps):
     notebook, cells, template = TASKS[step]
     code = template.format(*gaps)
     names = {"__name__": "__main__", "_ih": [code]}
-    sources = [cell.source for cell in nbformat.read(SOLUTIONS / f"{notebook}.ipynb", 4).cells if cell.id in cells]
+    sources = [
+        cell.source
+        for cell in nbformat.read(SOLUTIONS / f"{notebook}.ipynb", 4).cells
+        if cell.id in cells
+    ]
     for source in (IMPORTS, *sources, code):
         exec(source, names)
     return check_step(find_step(step), names)
@@ -94,18 +98,34 @@ def verdict(step, gaps):
         ("rush hour", ["cluster.link('n4', 'n5', loss=1.0)"], "Change only the latency"),
         ("rush hour", [SLOW.format("'n5'", "'n5'")], "Change only one link"),
         ("rush hour", [SLOW.format("'n1', 'n2'", "'n1', 'n2'")], "No server started an election"),
-        ("rush hour", [SLOW.format("'n1', 'n5'", "'n1', 'n5'")], "a higher server answered it in time"),
+        (
+            "rush hour",
+            [SLOW.format("'n1', 'n5'", "'n1', 'n5'")],
+            "a higher server answered it in time",
+        ),
         ("rush hour", ["cluster.link('n4', 'n5', latency=0.1)"], "Restore the link"),
         ("rush hour", ["cluster.link('n4', 'n5', latency=9.0)"], "Restore the link"),
         ("fence off", ["pass", "True"], "with token 1"),
         ("fence off", ["pass", "msg.token >= self.highest"], "w2 fetched the list with token 2"),
-        ("fence off", ["self.highest = msg.token", "msg.token >= self.highest"], "w2 fetched the list with token 2"),
+        (
+            "fence off",
+            ["self.highest = msg.token", "msg.token >= self.highest"],
+            "w2 fetched the list with token 2",
+        ),
         ("fence off", [REMEMBER, "msg.token > self.highest"], "its Store gets no reply"),
         ("read a cut", ["False", "sum"], "The cut is inconsistent, but your function returns 0"),
-        ("read a cut", ["t.received < cut[t.receiver]", "sum"], "in flight, but your function returns None"),
+        (
+            "read a cut",
+            ["t.received < cut[t.receiver]", "sum"],
+            "in flight, but your function returns None",
+        ),
         ("read a cut", [BACKWARDS, "(lambda amounts: next(amounts, 0))"], "cross the cut forwards"),
         ("closing time", ["sent2 == received2", 0], "The auditor closes while"),
-        ("closing time", ["sent == received and sent2 == received2", 0], "The auditor closes while"),
+        (
+            "closing time",
+            ["sent == received and sent2 == received2", 0],
+            "The auditor closes while",
+        ),
         ("closing time", ["(sent, received) == (sent2, received2)", 0], "The auditor closes while"),
         ("closing time", ["True", 2], "The auditor closes while"),
         ("closing time", ["True", 60], "has not closed"),
@@ -121,7 +141,7 @@ def verdict(step, gaps):
         ("a log without locks", ["[self.me]", "log"], "disagree about the order"),
         ("a log without locks", ["[0]", "log"], "does not end with its own train"),
     ],
-)  # fmt: skip
+)
 def test_a_wrong_answer_is_told_the_cause(step, gaps, said):
     card = verdict(step, gaps)
     assert said.lower() in card.text.lower() and "✓" not in card.html
@@ -131,7 +151,13 @@ def test_a_wrong_answer_is_told_the_cause(step, gaps, said):
     ("step", "gaps"),
     [
         ("rush hour", [SLOW.format("'n5', 'n4', one_way=True", "'n4', 'n5'")]),
-        ("fence off", ["if msg.token < self.highest: return\n        " + REMEMBER, "msg.token >= self.highest"]),
+        (
+            "fence off",
+            [
+                "if msg.token < self.highest: return\n        " + REMEMBER,
+                "msg.token >= self.highest",
+            ],
+        ),
         ("read a cut", [BACKWARDS, "sum"]),
         ("closing time", ["received == sent2", 0]),
         ("worst luck", ["[1, 0, 0, 0, 0, 1, 0, 1, 1, 1, 1, 0]"]),

@@ -8,18 +8,29 @@ from labkit.course.steps import check_step, find_step
 from tests.harness.suites import COURSE
 from tests.notebooks.executor import SOLUTIONS
 
-AT_SEA, LISTS = ("04-is-anybody-there", "coast", "beacon"), ("06-clocks-and-causes", "phone", "sharer")
+AT_SEA = ("04-is-anybody-there", "coast", "beacon")
+LISTS = ("06-clocks-and-causes", "phone", "sharer")
 ISLAND = ("12-paxos", "island", "newest-class", "newest", "ask", "ask-propose")
 GATE = "18-ask-a-majority", "airport", "enough"
-ROVER = ("10-your-store-on-raft", "rover", "places", "log", "explorer", "explore", "eager", "done", "honest", "twice")
+ROVER = (
+    "10-your-store-on-raft",
+    "rover",
+    "places",
+    "log",
+    "explorer",
+    "explore",
+    "eager",
+    "done",
+    "honest",
+    "twice",
+)
 BASKET = ("13-shards", "remainder", "place", "naive", "shopper", "ann", "mover")
 TRIP = ("14-all-or-nothing", "agency", "careful", "impatient")
-LIBRARY, WORDS = ("17-files", "library"), ("17-files", "library", "gfs-write", "work-code")
+LIBRARY = ("17-files", "library")
+WORDS = ("17-files", "library", "gfs-write", "work-code")
 THEATRE = ("16-twelve-servers", "order")
-BANK, HOSPITAL = (
-    ("15-isolation", "piggy-bank", "locking"),
-    ("15-isolation", "piggy-bank", "hospital", "go-home", "doctors"),
-)
+BANK = ("15-isolation", "piggy-bank", "locking")
+HOSPITAL = ("15-isolation", "piggy-bank", "hospital", "go-home", "doctors")
 
 LISTENER = """
 class Listener(Node):
@@ -130,7 +141,8 @@ class Counting(Worker):
         return {}
 """
 CAFE = ("11-raft-for-the-long-run", "prices")
-TILL, LUCK = (*CAFE, "till", "tidy"), (*CAFE, "at-once", "five", "luck")
+TILL = (*CAFE, "till", "tidy")
+LUCK = (*CAFE, "at-once", "five", "luck")
 TIDY = """
 class Tidy(Tidy):
     def start(self):
@@ -143,7 +155,8 @@ class Tidy(Tidy):
         {}
         {}
 """
-SAVE, EMPTY = 'self.disk["snapshot"] = self.number, self.sold', 'self.log = self.disk["log"] = []'
+SAVE = 'self.disk["snapshot"] = self.number, self.sold'
+EMPTY = 'self.log = self.disk["log"] = []'
 ADD = """
 def bad_luck(cluster):
     cluster.partition({"n1", "n5"}, {"n2", "n3", "n4"})
@@ -168,27 +181,60 @@ class Sure(Server):
 """
 VOTES_IF = "class Choosy(Sure):\n    def may_lead(self, log):\n        return "
 PICTURES = "def pictures():\n    return [('n1', 'Rosa', '', ''), "
-HONEST = "class Honest(Sure):\n    async def newest(self):\n        gate = await super().newest()\n        "
+HONEST = (
+    "class Honest(Sure):\n    async def newest(self):\n        gate = await "
+    "super().newest()\n        "
+)
 
 
 @pytest.mark.parametrize(
     ("notebook", "step", "code", "said"),
     [
-        (AT_SEA, "timeout", "def patience(waits): return 10", "your timeout is 10.0 s, and 155 replies"),
+        (
+            AT_SEA,
+            "timeout",
+            "def patience(waits): return 10",
+            "your timeout is 10.0 s, and 155 replies",
+        ),
         (AT_SEA, "timeout", "def patience(waits): return max(waits)", "9.7 s would be enough"),
         (AT_SEA, "silence", LISTENER + "pass", "The alarm goes off at 20 s, but the boat is fine"),
         (AT_SEA, "silence", LISTENER + "self.timer.cancel()", "24 s later there is no alarm"),
         (AT_SEA, "silence", LISTENER + "self.timer.reset(20)", "the alarm still sounds"),
         (LISTS, "numbers", COUNTING + "self.stamp += 1", "Bob still sees nothing"),
-        (LISTS, "numbers", COUNTING + "self.broadcast(Note(text=text, stamp=self.now))", "Did you read the clock?"),
-        (LISTS, "seen", SHARING + "self.notes = {change.name: change.text}", "phone shows “oat milk, "),
-        (LISTS, "seen", SHARING + "self.notes[change.name] = change.text", "shows “milk” and “oat milk”"),
+        (
+            LISTS,
+            "numbers",
+            COUNTING + "self.broadcast(Note(text=text, stamp=self.now))",
+            "Did you read the clock?",
+        ),
+        (
+            LISTS,
+            "seen",
+            SHARING + "self.notes = {change.name: change.text}",
+            "phone shows “oat milk, ",
+        ),
+        (
+            LISTS,
+            "seen",
+            SHARING + "self.notes[change.name] = change.text",
+            "shows “milk” and “oat milk”",
+        ),
         (ELECTION, "one vote each", VOTER.format("return Yes()", 3), "voted for both"),
         (ELECTION, "one vote each", VOTER.format(VOTES, 2), "became leader with only 2 of 5 votes"),
         (ELECTION, "one vote each", VOTER.format("pass", 3), "no server replied Yes"),
-        (ELECTION, "one vote each", VOTER.format(VOTES, 4), "got 2 votes besides its own, but did not become"),
+        (
+            ELECTION,
+            "one vote each",
+            VOTER.format(VOTES, 4),
+            "got 2 votes besides its own, but did not become",
+        ),
         (ELECTION, "one vote each", VOTER.format(VOTES, 6), "did not become leader"),
-        (ELECTION, "a bad night", "def night(cluster): cluster.run(1)", "No second leader was elected"),
+        (
+            ELECTION,
+            "a bad night",
+            "def night(cluster): cluster.run(1)",
+            "No second leader was elected",
+        ),
         (
             ELECTION,
             "a bad night",
@@ -198,22 +244,50 @@ HONEST = "class Honest(Sure):\n    async def newest(self):\n        gate = await
         (LOG, "three have it", SAVES.format(2), "is saved, but only n"),
         (LOG, "three have it", SAVES.format(6), "Ann waited for half a second"),
         (LOG, "who may lead", VOTES_IF + "True", "Rosa missing from its log"),
-        (LOG, "who may lead", VOTES_IF + "len(log) > len(self.log)", "there is still no new leader"),
+        (
+            LOG,
+            "who may lead",
+            VOTES_IF + "len(log) > len(self.log)",
+            "there is still no new leader",
+        ),
         (LOG, "figure 8", PICTURES + "]", "Picture 1 is reached after 5 steps. In the next"),
         (LOG, "figure 8", PICTURES + "('n1', 'Rosa', 'Joe', 'Rosa')]", "What happens in between?"),
-        (ISLAND, "ask first", ASKING + "return value", "a sign that says left, but no acceptor has accepted it"),
-        (ISLAND, "ask first", ASKING + PROPOSES, "a sign that says right, and cho puts up one that says left"),
-        (ISLAND, "keep a promise", FAITHFUL + "> 0:\n            return super().accept(msg, sender)",
-         "had promised number 3, and then accepted proposal"),
-        (ISLAND, "keep a promise", FAITHFUL + "> self.promised:\n            return super().accept(msg, sender)",
-         "cho never puts up a sign"),
+        (
+            ISLAND,
+            "ask first",
+            ASKING + "return value",
+            "a sign that says left, but no acceptor has accepted it",
+        ),
+        (
+            ISLAND,
+            "ask first",
+            ASKING + PROPOSES,
+            "a sign that says right, and cho puts up one that says left",
+        ),
+        (
+            ISLAND,
+            "keep a promise",
+            FAITHFUL + "> 0:\n            return super().accept(msg, sender)",
+            "had promised number 3, and then accepted proposal",
+        ),
+        (
+            ISLAND,
+            "keep a promise",
+            FAITHFUL + "> self.promised:\n            return super().accept(msg, sender)",
+            "cho never puts up a sign",
+        ),
         (
             GATE,
             "ask enough",
             SURE + "max(await self.ask(2, Read()), key=lambda gate: gate.version)",
             "Dora has announced",
         ),
-        (GATE, "ask enough", SURE + "(await self.ask(3, Read()))[0]", "then Bob's phone shows gate"),
+        (
+            GATE,
+            "ask enough",
+            SURE + "(await self.ask(3, Read()))[0]",
+            "then Bob's phone shows gate",
+        ),
         (
             GATE,
             "write back",
@@ -221,45 +295,160 @@ HONEST = "class Honest(Sure):\n    async def newest(self):\n        gate = await
             "async def tell(self, gate):\n        await self.ask(5, gate)",
             "Ann's phone has shown gate",
         ),
-        (GATE, "write back", HONEST + "await self.ask(2, gate)\n        return gate", "Ann's phone has shown gate"),
-        (ROVER, "one coin", COIN + "self.raft.propose(msg.order)", "each replica tosses its own coin"),
+        (
+            GATE,
+            "write back",
+            HONEST + "await self.ask(2, gate)\n        return gate",
+            "Ann's phone has shown gate",
+        ),
+        (
+            ROVER,
+            "one coin",
+            COIN + "self.raft.propose(msg.order)",
+            "each replica tosses its own coin",
+        ),
         (ROVER, "one coin", COIN + "self.raft.propose('go')", "It should explore at random"),
         (ROVER, "ten metres", "class Careful(Honest):\n    pass", "numbers are in the log twice"),
         (ROVER, "ten metres", CAREFUL.format(""), "though it was never applied?"),
-        (ROVER, "ten metres", CAREFUL.format(" and self.raft.role == 'leader'"), "the rover goes 11 metres"),
-        (BASKET, "stay where you are", "def place(one, servers):\n    return home(one, servers)", "move only to n5"),
-        (BASKET, "stay where you are", "def place(one, servers):\n    return servers[0]", "distribute them evenly"),
-        (BASKET, "one owner", MOVER.format(SEND, ""), "old had sent the basket to new, and then added item"),
-        (BASKET, "one owner", MOVER.format("self.basket = None\n        " + SEND, ""), "but has been lost"),
-        (TRIP, "both or none", ARRANGE + "self.broadcast(Decided(trip=trip, go=airline == Yes()))", "but no room"),
-        (TRIP, "both or none", ARRANGE + "self.send('hotel', Decided(trip=trip, go=False))", "still holds a seat"),
-        (TRIP, "both or none", ARRANGE + "airline == hotel == Yes() and " + GO, "still holds a seat"),
-        (TRIP, "bad luck", "def bad_luck(cluster):\n    cluster.run(2.0)", "Which message must reach"),
-        (TRIP, "bad luck", "def bad_luck(cluster):\n    cluster.run(1)\n    cluster.restart('hotel')", "patient hotel"),
+        (
+            ROVER,
+            "ten metres",
+            CAREFUL.format(" and self.raft.role == 'leader'"),
+            "the rover goes 11 metres",
+        ),
+        (
+            BASKET,
+            "stay where you are",
+            "def place(one, servers):\n    return home(one, servers)",
+            "move only to n5",
+        ),
+        (
+            BASKET,
+            "stay where you are",
+            "def place(one, servers):\n    return servers[0]",
+            "distribute them evenly",
+        ),
+        (
+            BASKET,
+            "one owner",
+            MOVER.format(SEND, ""),
+            "old had sent the basket to new, and then added item",
+        ),
+        (
+            BASKET,
+            "one owner",
+            MOVER.format("self.basket = None\n        " + SEND, ""),
+            "but has been lost",
+        ),
+        (
+            TRIP,
+            "both or none",
+            ARRANGE + "self.broadcast(Decided(trip=trip, go=airline == Yes()))",
+            "but no room",
+        ),
+        (
+            TRIP,
+            "both or none",
+            ARRANGE + "self.send('hotel', Decided(trip=trip, go=False))",
+            "still holds a seat",
+        ),
+        (
+            TRIP,
+            "both or none",
+            ARRANGE + "airline == hotel == Yes() and " + GO,
+            "still holds a seat",
+        ),
+        (
+            TRIP,
+            "bad luck",
+            "def bad_luck(cluster):\n    cluster.run(2.0)",
+            "Which message must reach",
+        ),
+        (
+            TRIP,
+            "bad luck",
+            "def bad_luck(cluster):\n    cluster.run(1)\n    cluster.restart('hotel')",
+            "patient hotel",
+        ),
         (PHASES, "three phases", DECIDE + "'committed'", "although the hotel never voted yes"),
         (PHASES, "three phases", DECIDE + "'aborted'", "which was ready, aborted"),
         (PHASES, "three phases", DECIDE + "'commit'", "`decide` returned 'commit'"),
         (PHASES, "three phases", DECIDE + "self.state", "is still uncertain"),
-        (PHASES, "three phases", DECIDE + "'committed' if self.state == 'ready' else 'aborted'", "uncertain, aborted"),
-        (PHASES, "three phases", DECIDE + "'committed' if theirs in ('ready', 'committed') else 'aborted'", "aborted"),
-        (BANK, "one at a time", LOCK.format("", "self.holder = None\n        "), "while ann still holds it"),
-        (BANK, "one at a time", LOCK.format("while self.holder: await self.sleep(1)\n        ", ""), "the 100 euros"),
-        (LIBRARY, "three copies", "def place(book, page): return [SERVERS[page % 5]] * 3", "If n1 and n2 fail"),
-        (LIBRARY, "three copies", "def place(book, page): return SERVERS[:3]", "Distribute them evenly"),
-        (WORDS, "count the words", COUNT.format("words(text)", "sum(values)"), "“the” occurs 19 times"),
+        (
+            PHASES,
+            "three phases",
+            DECIDE + "'committed' if self.state == 'ready' else 'aborted'",
+            "uncertain, aborted",
+        ),
+        (
+            PHASES,
+            "three phases",
+            DECIDE + "'committed' if theirs in ('ready', 'committed') else 'aborted'",
+            "aborted",
+        ),
+        (
+            BANK,
+            "one at a time",
+            LOCK.format("", "self.holder = None\n        "),
+            "while ann still holds it",
+        ),
+        (
+            BANK,
+            "one at a time",
+            LOCK.format("while self.holder: await self.sleep(1)\n        ", ""),
+            "the 100 euros",
+        ),
+        (
+            LIBRARY,
+            "three copies",
+            "def place(book, page): return [SERVERS[page % 5]] * 3",
+            "If n1 and n2 fail",
+        ),
+        (
+            LIBRARY,
+            "three copies",
+            "def place(book, page): return SERVERS[:3]",
+            "Distribute them evenly",
+        ),
+        (
+            WORDS,
+            "count the words",
+            COUNT.format("words(text)", "sum(values)"),
+            "“the” occurs 19 times",
+        ),
         (TILL, "tidy up", TIDY.format("", SAVE, EMPTY), "the till says that it has sold 20"),
         (TILL, "tidy up", TIDY.format("", EMPTY, SAVE), "the till has counted 0"),
         (LUCK, "two changes", ADD, "Now another leader has to make one"),
         (LUCK, "two changes", ADD + REMOVE, "has not heard from the other"),
-        ((*LUCK, "fix"), "one line", MAY + "self.commit_index > 0", "n1 and n2 each still have a majority"),
-        ((*LUCK, "fix"), "one line", MAY + "self.term_at(self.commit_index) == self.term", "two changes at once"),
+        (
+            (*LUCK, "fix"),
+            "one line",
+            MAY + "self.commit_index > 0",
+            "n1 and n2 each still have a majority",
+        ),
+        (
+            (*LUCK, "fix"),
+            "one line",
+            MAY + "self.term_at(self.commit_index) == self.term",
+            "two changes at once",
+        ),
         ((*LUCK, "fix"), "one line", MAY + "False", "the new leader never adds n5"),
         (HOSPITAL, "make them collide", "careful = go_home", "nobody is in the hospital"),
-        (HOSPITAL, "make them collide", "def careful(me, _): return {me: ''} if me == 'ann' else {}", "always ann"),
+        (
+            HOSPITAL,
+            "make them collide",
+            "def careful(me, _): return {me: ''} if me == 'ann' else {}",
+            "always ann",
+        ),
         (THEATRE, "together", "together = one_by_one", "another couple has the seat beside it"),
-        (THEATRE, "close a seat", "victims = lambda cluster, seat: ['a1', 'b1']", "Which group owns it?"),
+        (
+            THEATRE,
+            "close a seat",
+            "victims = lambda cluster, seat: ['a1', 'b1']",
+            "Which group owns it?",
+        ),
     ],
-)  # fmt: skip
+)
 def test_a_wrong_step_is_told_what_happened(notebook, step, code, said):
     names = {"__name__": "__main__", "_ih": [code]}
     name, *cells = notebook

@@ -1,5 +1,8 @@
-"""Every lab: correct programs pass, each mutant and cheat loses its parts and is told why, and the stub gets nothing.
-`labkit audit` does the same with many more runs."""
+"""Every lab: correct programs pass, each mutant and cheat loses its parts and is told why, and the
+stub gets nothing.
+
+`labkit audit` does the same with many more runs.
+"""
 
 import pytest
 
@@ -19,7 +22,12 @@ def each(kind: str) -> list[tuple[str, str]]:
 @pytest.mark.parametrize("lab", LABS)
 def test_a_lab_has_many_mutants_and_each_part_is_lost_by_one(lab: str) -> None:
     suite = lab_suite(lab)
-    assert len(suite.mutants) >= 6 and len(suite.correct) >= 2 and suite.cheats and 2 <= len(suite.exercise.parts) <= 10
+    assert (
+        len(suite.mutants) >= 6
+        and len(suite.correct) >= 2
+        and suite.cheats
+        and 2 <= len(suite.exercise.parts) <= 10
+    )
     lost = {part for mutant in suite.mutants.values() for part in mutant.loses}
     assert lost == {part.name for part in suite.exercise.parts}
 
@@ -27,15 +35,20 @@ def test_a_lab_has_many_mutants_and_each_part_is_lost_by_one(lab: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("lab", "name"), each("correct"))
 def test_a_correct_program_passes_on_further_seeds(lab: str, name: str) -> None:
-    result = lab_suite(lab).judge(lab_suite(lab).correct[name], [0, 2] if name == REFERENCE else range(3))
+    result = lab_suite(lab).judge(
+        lab_suite(lab).correct[name], [0, 2] if name == REFERENCE else range(3)
+    )
     assert result.score == result.max, result_text(result)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("lab", "name"), [*each("mutants"), *each("cheats")])
-def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(lab: str, name: str) -> None:
+def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(
+    lab: str, name: str
+) -> None:
     suite = lab_suite(lab)
-    wrong, program = (suite.mutants | suite.cheats)[name], suite.wrong(name)
+    wrong = (suite.mutants | suite.cheats)[name]
+    program = suite.wrong(name)
     told = False
     for part in wrong.loses:
         if isinstance(suite.part(part), Part):
@@ -52,11 +65,19 @@ def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(lab:
 
 
 @pytest.mark.parametrize("lab", LABS)
-def test_a_simulated_lab_ends_with_an_adversary_and_its_scenarios_stay_within_its_model(lab: str) -> None:
+def test_a_simulated_lab_ends_with_an_adversary_and_its_scenarios_stay_within_its_model(
+    lab: str,
+) -> None:
     exercise = lab_suite(lab).exercise
-    if lab not in ("history-golf", "mutual-exclusion", "choose"):  # those are model-checked, or their answers are data
-        assert isinstance(exercise.parts[-1], Adversary) and 0.2 <= exercise.parts[-1].points / exercise.max <= 0.3
-    assert not [one for one in outcomes(lab_suite(lab), REFERENCE, range(1, 2), depth=0.4) if one.failures]
+    # those are model-checked, or their answers are data
+    if lab not in ("history-golf", "mutual-exclusion", "choose"):
+        assert (
+            isinstance(exercise.parts[-1], Adversary)
+            and 0.2 <= exercise.parts[-1].points / exercise.max <= 0.3
+        )
+    assert not [
+        one for one in outcomes(lab_suite(lab), REFERENCE, range(1, 2), depth=0.4) if one.failures
+    ]
 
 
 @pytest.mark.parametrize("name", LABS)

@@ -50,7 +50,9 @@ def quiet(line: str) -> None:
 
 
 def together(tests: list[Options]) -> list[Result | CannotStart]:
-    """Run tests side by side, since they wait most of the time; a few at once, so that nodes come up in time."""
+    """Run tests side by side, since they wait most of the time; a few at once, so that nodes come
+    up in time.
+    """
 
     async def all_of_them() -> list[Any]:
         places = asyncio.Semaphore(AT_ONCE)
@@ -70,10 +72,12 @@ def together(tests: list[Options]) -> list[Result | CannotStart]:
 def patiently(
     cases: Iterable[Any], make: Callable[[Any, float], Options], shown: Callable[[Any, Any], bool]
 ) -> list[Any]:
-    """The results of tests that must show something. What a slow machine had no time to show gets more of it.
+    """The results of tests that must show something.
 
-    `make(case, more)` is the test of a case with `more` times the usual time, `shown(case, result)` whether that was
-    enough.
+    What a slow machine had no time to show gets more of it.
+
+    `make(case, more)` is the test of a case with `more` times the usual time, `shown(case, result)`
+    whether that was enough.
     """
     cases = list(cases)
     results: list[Any] = [None] * len(cases)

@@ -27,15 +27,27 @@ class Story:
 
     def start(self, process: int, f: str, value: Any = None, **fields: Any) -> None:
         self.time += 0.1
-        self.recorder.add(f"c{process} on n{process}", "invoke", f, node=f"n{process}", value=value, **fields)
+        self.recorder.add(
+            f"c{process} on n{process}", "invoke", f, node=f"n{process}", value=value, **fields
+        )
 
     def end(self, process: int, f: str, value: Any = None, type: str = "ok", **fields: Any) -> None:
         self.time += 0.1
         if type != "ok":
             fields["error"] = "refused"
-        self.recorder.add(f"c{process} on n{process}", type, f, node=f"n{process}", value=value, **fields)
+        self.recorder.add(
+            f"c{process} on n{process}", type, f, node=f"n{process}", value=value, **fields
+        )
 
-    def do(self, process: int, f: str, asked: Any = None, told: Any = None, type: str = "ok", **fields: Any) -> None:
+    def do(
+        self,
+        process: int,
+        f: str,
+        asked: Any = None,
+        told: Any = None,
+        type: str = "ok",
+        **fields: Any,
+    ) -> None:
         self.start(process, f, asked, **fields)
         key = {"key": fields["key"]} if "key" in fields else {}
         self.end(process, f, asked if told is None else told, type, **key)
@@ -119,7 +131,8 @@ def test_without_reads_nobody_can_tell() -> None:
 def test_a_set_that_grows_on_every_node_at_once_is_valid_and_one_that_forgets_is_not(
     steps: list[tuple[int, bool]], data: st.DataObject
 ) -> None:
-    story, elements = Story(), []
+    story = Story()
+    elements = []
     for process, adds in steps:
         if adds:
             elements.append(len(elements))
@@ -132,7 +145,9 @@ def test_a_set_that_grows_on_every_node_at_once_is_valid_and_one_that_forgets_is
     assert verdict.valid is (True if elements else None)
     if elements:
         forgotten = data.draw(st.sampled_from(elements))
-        story.do(1, "read", told=[element for element in elements if element != forgotten], final=True)
+        story.do(
+            1, "read", told=[element for element in elements if element != forgotten], final=True
+        )
         assert judge_set(story).details["lost"] == [str(forgotten)]
 
 
@@ -158,7 +173,8 @@ def test_a_counter_that_one_node_does_not_tell_is_unknown() -> None:
 @given(st.integers(-5, 5), st.lists(st.integers(-5, 5), max_size=8))
 def test_possible_sums_are_those_of_all_subsets(definite: int, doubtful: list[int]) -> None:
     subsets = [
-        sum(delta for at, delta in enumerate(doubtful) if choice >> at & 1) for choice in range(1 << len(doubtful))
+        sum(delta for at, delta in enumerate(doubtful) if choice >> at & 1)
+        for choice in range(1 << len(doubtful))
     ]
     sums = possible_sums(definite, doubtful)
     assert sums == {definite + subset for subset in subsets}
@@ -185,7 +201,9 @@ def anomalies(story: Story) -> set[str]:
 
 def test_logs_read_in_order_are_valid_also_with_sparse_offsets() -> None:
     assert check_logs(log_story([[0, 10]], [[1, 11], [2, 12]]).history).valid is True
-    assert check_logs(log_story([[0, 10], [5, 15]], [[9, 19]], sends=(0, 5, 9)).history).valid is True
+    assert (
+        check_logs(log_story([[0, 10], [5, 15]], [[9, 19]], sends=(0, 5, 9)).history).valid is True
+    )
 
 
 def test_each_anomaly_of_polls_is_told_by_its_name() -> None:

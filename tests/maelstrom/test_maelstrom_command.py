@@ -17,11 +17,21 @@ SHORT = ["--node-count", "2", "--time-limit", "0.5", "--rate", "60", "--recovery
 
 
 def labkit(*arguments: str, cwd: Path) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([*LABKIT, *arguments], cwd=cwd, capture_output=True, text=True, timeout=60)
+    return subprocess.run(
+        [*LABKIT, *arguments], cwd=cwd, capture_output=True, text=True, timeout=60
+    )
 
 
 def test_a_valid_test_exits_with_0_and_keeps_what_happened(tmp_path: Path) -> None:
-    done = labkit("-w", "broadcast", "--bin", str(PROGRAMS / "broadcast.py"), *SHORT, "--log-stderr", cwd=tmp_path)
+    done = labkit(
+        "-w",
+        "broadcast",
+        "--bin",
+        str(PROGRAMS / "broadcast.py"),
+        *SHORT,
+        "--log-stderr",
+        cwd=tmp_path,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert "VALID: Every one of" in done.stdout
     for word in ("operations", "availability", "latency", "stable after", "between servers"):
@@ -30,27 +40,48 @@ def test_a_valid_test_exits_with_0_and_keeps_what_happened(tmp_path: Path) -> No
     assert kept.resolve().parent == tmp_path / "store" / "broadcast"
     results = json.loads((kept / "results.json").read_text())
     assert results["valid"] is True
-    history, messages = lines_of(kept / "history.jsonl"), lines_of(kept / "messages.jsonl")
+    history = lines_of(kept / "history.jsonl")
+    messages = lines_of(kept / "messages.jsonl")
     assert [event["index"] for event in history] == list(range(len(history)))
-    assert all({"time", "process", "type", "f", "value", "node"} <= event.keys() for event in history)
-    assert results["figures"]["operations"]["count"] == sum(event["type"] == "invoke" for event in history)
+    assert all(
+        {"time", "process", "type", "f", "value", "node"} <= event.keys() for event in history
+    )
+    assert results["figures"]["operations"]["count"] == sum(
+        event["type"] == "invoke" for event in history
+    )
     sent = [event for event in messages if event["event"] == "send"]
     assert results["figures"]["messages"]["all"] == len(sent)
     assert [event["id"] for event in sent] == list(range(len(sent)))
-    assert sent[0]["body"] == {"type": "init", "node_id": "n0", "node_ids": ["n0", "n1"], "msg_id": 1}
+    assert sent[0]["body"] == {
+        "type": "init",
+        "node_id": "n0",
+        "node_ids": ["n0", "n1"],
+        "msg_id": 1,
+    }
     topology = next(event["body"] for event in sent if event["body"]["type"] == "topology")
     assert topology["topology"] == {"n0": ["n1"], "n1": ["n0"]}
 
 
 def test_an_invalid_test_exits_with_1_and_says_why(tmp_path: Path) -> None:
-    done = labkit("-w", "unique-ids", "--bin", str(PROGRAMS / "unique_ids.py"), *SHORT, "--", "counter", cwd=tmp_path)
+    done = labkit(
+        "-w",
+        "unique-ids",
+        "--bin",
+        str(PROGRAMS / "unique_ids.py"),
+        *SHORT,
+        "--",
+        "counter",
+        cwd=tmp_path,
+    )
     assert done.returncode == 1
     assert "INVALID: " in done.stdout and "was given out 2 times, by n" in done.stdout
 
 
 @pytest.mark.slow
 def test_a_test_that_tells_nothing_exits_with_2(tmp_path: Path) -> None:
-    done = labkit("-w", "echo", "--bin", str(PROGRAMS / "echo.py"), *SHORT, "--rate", "0", cwd=tmp_path)
+    done = labkit(
+        "-w", "echo", "--bin", str(PROGRAMS / "echo.py"), *SHORT, "--rate", "0", cwd=tmp_path
+    )
     assert done.returncode == 2
     assert "UNKNOWN: " in done.stdout and "raise --rate" in done.stdout
 
@@ -100,7 +131,9 @@ def test_bad_input_exits_with_3_and_says_what_is_wrong(
     (tmp_path / "empty").write_text("no program")
     (tmp_path / "empty").chmod(0o755)
     monkeypatch.chdir(tmp_path)
-    done = CliRunner().invoke(command, ["--bin", str(PROGRAMS / "echo.py"), "--time-limit", "0", *arguments])
+    done = CliRunner().invoke(
+        command, ["--bin", str(PROGRAMS / "echo.py"), "--time-limit", "0", *arguments]
+    )
     assert done.exit_code == 3
     assert words in done.output
     assert "Traceback" not in done.output
@@ -109,7 +142,9 @@ def test_bad_input_exits_with_3_and_says_what_is_wrong(
 @pytest.mark.slow
 def test_the_same_seed_asks_the_same(tmp_path: Path) -> None:
     asked = []
-    for result in together([with_program("echo", "echo.py", tmp_path, seed=seed) for seed in (1, 1, 2)]):
+    for result in together(
+        [with_program("echo", "echo.py", tmp_path, seed=seed) for seed in (1, 1, 2)]
+    ):
         assert isinstance(result, Result)
         asked.append([op.value for op in result.history])
     fewest = min(map(len, asked))

@@ -1,4 +1,6 @@
-"""Programs that go wrong are reported with node, line and last words; nothing hangs, and nothing is left running."""
+"""Programs that go wrong are reported with node, line and last words; nothing hangs, and nothing is
+left running.
+"""
 
 import os
 import signal
@@ -24,7 +26,8 @@ SILENT = {
     "init-without-reply-to": ["did not come up", "without in_reply_to"],
     "deaf": ["did not come up", "did not answer within"],
 }
-IMPATIENT = {"never-init", "init-without-reply-to", "deaf"}  # those that would be waited for to the end
+# those that would be waited for to the end
+IMPATIENT = {"never-init", "init-without-reply-to", "deaf"}
 UNANSWERED = {"silent", "no-reply-to"}
 WRONG = {
     "prints": ["not a message: it is not JSON", "debug: echoing", "goes wrong: prints"],
@@ -49,7 +52,9 @@ def test_programs_that_do_not_come_up_are_named_with_their_last_words(tmp_path: 
         limit = {"init_timeout": 1.5 * more} if how in IMPATIENT else {}
         return with_program("echo", "bad.py", tmp_path / how, how, **SHORT, **limit)
 
-    results = patiently(SILENT, make, lambda how, error: all(word in str(error) for word in SILENT[how]))
+    results = patiently(
+        SILENT, make, lambda how, error: all(word in str(error) for word in SILENT[how])
+    )
     for (how, words), error in zip(SILENT.items(), results, strict=True):
         assert isinstance(error, CannotStart), how
         assert all(word in str(error) for word in words), (how, str(error))
@@ -59,10 +64,14 @@ def test_programs_that_do_not_come_up_are_named_with_their_last_words(tmp_path: 
 
 
 @pytest.mark.slow
-def test_programs_that_go_wrong_are_reported_with_the_line_and_their_last_words(tmp_path: Path) -> None:
+def test_programs_that_go_wrong_are_reported_with_the_line_and_their_last_words(
+    tmp_path: Path,
+) -> None:
     def make(how: str, more: float) -> Options:
         timeout = {"timeout": 0.3} if how in UNANSWERED else {}
-        return with_program("echo", "bad.py", tmp_path, how, **SHORT | {"time_limit": 0.8 * more}, **timeout)
+        return with_program(
+            "echo", "bad.py", tmp_path, how, **SHORT | {"time_limit": 0.8 * more}, **timeout
+        )
 
     def told(how: str, result: Any) -> bool:
         return isinstance(result, Result) and all(word in report(result) for word in WRONG[how])
@@ -77,8 +86,10 @@ def test_programs_that_go_wrong_are_reported_with_the_line_and_their_last_words(
         assert text.splitlines()[-2].startswith("INVALID: "), how
         assert not any(alive(pid) for pid in logged_pids(result.folder)), how
         counts[how] = result.figures["operations"]
-    assert counts["refuses"]["fail"] == counts["refuses"]["count"]  # a definite error: it did not happen
-    assert counts["crashes"]["info"] == counts["crashes"]["count"]  # an indefinite one: nobody knows
+    # a definite error: it did not happen
+    assert counts["refuses"]["fail"] == counts["refuses"]["count"]
+    # an indefinite one: nobody knows
+    assert counts["crashes"]["info"] == counts["crashes"]["count"]
 
 
 @pytest.mark.slow
@@ -100,9 +111,30 @@ def test_a_child_that_holds_the_pipes_is_ended_too(tmp_path: Path) -> None:
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 @pytest.mark.slow
 def test_an_interrupted_test_leaves_no_process(number: signal.Signals, tmp_path: Path) -> None:
-    command = [sys.executable, "-m", "labkit.cli", "maelstrom", "test", "-w", "echo", "--bin", str(PROGRAMS / "bad.py")]
-    command += ["--node-count", "2", "--store", str(tmp_path), "--rate", "50", "--", "child-holds-pipes"]
-    test = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True)
+    command = [
+        sys.executable,
+        "-m",
+        "labkit.cli",
+        "maelstrom",
+        "test",
+        "-w",
+        "echo",
+        "--bin",
+        str(PROGRAMS / "bad.py"),
+    ]
+    command += [
+        "--node-count",
+        "2",
+        "--store",
+        str(tmp_path),
+        "--rate",
+        "50",
+        "--",
+        "child-holds-pipes",
+    ]
+    test = subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True
+    )
     pids: list[int] = []
     try:
         deadline = time.monotonic() + 60

@@ -12,12 +12,20 @@ from hypothesis import strategies as st
 from labkit.maelstrom.nemesis import groups
 from labkit.maelstrom.network import Network, latencies
 from labkit.maelstrom.protocol import CODES, Malformed, canonical, decode, is_definite
-from labkit.maelstrom.services import LastWriteWinsKV, LinearizableKV, LinearizableTSO, SequentialKV, Service
+from labkit.maelstrom.services import (
+    LastWriteWinsKV,
+    LinearizableKV,
+    LinearizableTSO,
+    SequentialKV,
+    Service,
+)
 from labkit.maelstrom.topology import GRAPHS, neighbours
 
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.text(max_size=3),
-    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=2), inner, max_size=3),
+    lambda inner: (
+        st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=2), inner, max_size=3)
+    ),
     max_leaves=5,
 )
 
@@ -36,7 +44,9 @@ def cas(service: Service, key: Any, old: Any, new: Any, **more: Any) -> Any:
 
 @settings(max_examples=30)
 @given(JSON, JSON, JSON)
-def test_lin_kv_keeps_values_of_any_kind_under_keys_of_any_kind(key: Any, value: Any, other: Any) -> None:
+def test_lin_kv_keeps_values_of_any_kind_under_keys_of_any_kind(
+    key: Any, value: Any, other: Any
+) -> None:
     store = LinearizableKV()
     assert read(store, key)["code"] == 20
     assert cas(store, key, value, other)["code"] == 20
@@ -64,7 +74,11 @@ def test_cas_creates_a_missing_key_only_if_told_so() -> None:
 
 
 def test_services_refuse_what_they_do_not_understand() -> None:
-    for service in (LinearizableKV(), SequentialKV(random.Random(1)), LastWriteWinsKV(random.Random(1))):
+    for service in (
+        LinearizableKV(),
+        SequentialKV(random.Random(1)),
+        LastWriteWinsKV(random.Random(1)),
+    ):
         assert service.answer("n0", {"type": "delete", "key": 1})["code"] == 10  # type: ignore[attr-defined]
         assert service.answer("n0", {"type": "write", "key": 1})["code"] == 12  # type: ignore[attr-defined]
         assert service.answer("n0", {})["code"] == 10  # type: ignore[attr-defined]
@@ -73,11 +87,18 @@ def test_services_refuse_what_they_do_not_understand() -> None:
 
 def test_the_timestamp_oracle_counts() -> None:
     oracle = LinearizableTSO()
-    assert [oracle.answer("n0", {"type": "ts"}) for _ in range(3)] == [{"type": "ts_ok", "ts": at} for at in range(3)]
+    assert [oracle.answer("n0", {"type": "ts"}) for _ in range(3)] == [
+        {"type": "ts_ok", "ts": at} for at in range(3)
+    ]
 
 
-@given(st.integers(), st.lists(st.tuples(st.sampled_from(["n0", "n1", "n2"]), st.booleans()), max_size=100))
-def test_each_client_of_seq_kv_moves_forwards_and_sees_its_own_writes(seed: int, steps: list[tuple[str, bool]]) -> None:
+@given(
+    st.integers(),
+    st.lists(st.tuples(st.sampled_from(["n0", "n1", "n2"]), st.booleans()), max_size=100),
+)
+def test_each_client_of_seq_kv_moves_forwards_and_sees_its_own_writes(
+    seed: int, steps: list[tuple[str, bool]]
+) -> None:
     store = SequentialKV(random.Random(seed))
     seen = dict.fromkeys(("n0", "n1", "n2"), -1)
     for number, (client, writes) in enumerate(steps):
@@ -90,8 +111,11 @@ def test_each_client_of_seq_kv_moves_forwards_and_sees_its_own_writes(seed: int,
             seen[client] = value
 
 
-def test_seq_kv_answers_from_the_past_now_and_then_but_a_new_write_brings_its_client_to_the_present() -> None:
-    store, stale = SequentialKV(random.Random(1)), 0
+def test_seq_kv_answers_from_the_past_now_and_then_but_a_new_write_brings_its_client_to_the_present() -> (
+    None
+):
+    store = SequentialKV(random.Random(1))
+    stale = 0
     for number in range(100):
         write(store, "k", number, "n0")
         stale += read(store, "k", "n1").get("value") != number
@@ -116,7 +140,9 @@ def test_topologies_are_connected_and_go_both_ways(name: str, count: int) -> Non
     graph = nx.DiGraph(around)
     assert sorted(around) == sorted(nodes)
     assert graph.number_of_edges() == sum(map(len, around.values()))
-    assert all(graph.has_edge(b, a) for a, b in graph.edges) and not any(a == b for a, b in graph.edges)
+    assert all(graph.has_edge(b, a) for a, b in graph.edges) and not any(
+        a == b for a, b in graph.edges
+    )
     assert nx.is_strongly_connected(graph)
     most = {"grid": 4, "line": 2, "tree": 3, "tree2": 3, "tree3": 4, "tree4": 5}.get(name, count)
     assert max(map(len, around.values())) <= most
@@ -128,7 +154,9 @@ def test_a_grid_is_one_of_rows_and_columns() -> None:
     nodes = [f"n{number}" for number in range(9)]
     expected = nx.convert_node_labels_to_integers(nx.grid_2d_graph(3, 3))
     found = nx.Graph(neighbours("grid", nodes))
-    assert {frozenset((int(a[1:]), int(b[1:]))) for a, b in found.edges} == {frozenset(edge) for edge in expected.edges}
+    assert {frozenset((int(a[1:]), int(b[1:]))) for a, b in found.edges} == {
+        frozenset(edge) for edge in expected.edges
+    }
 
 
 @given(st.binary(max_size=60) | JSON.map(lambda value: canonical(value).encode()))
@@ -146,16 +174,22 @@ def test_only_published_codes_are_definite() -> None:
     assert not is_definite(1000) and not is_definite("22") and not is_definite(None)
 
 
-def deliveries(distribution: str, latency: float, pairs: list[tuple[str, str]], **options: Any) -> Any:
+def deliveries(
+    distribution: str, latency: float, pairs: list[tuple[str, str]], **options: Any
+) -> Any:
     """What arrived, in order, and the network, after each pair has sent one message."""
 
     async def scene() -> Any:
         loop = asyncio.get_running_loop()
-        network = Network(latencies(distribution, latency, random.Random(1)), loop.time, lambda event: None)
+        network = Network(
+            latencies(distribution, latency, random.Random(1)), loop.time, lambda event: None
+        )
         arrived: list[tuple[int, str, float]] = []
         start = loop.time()
         for id in {id for pair in pairs for id in pair}:
-            network.join(id, lambda message: arrived.append((message.id, message.dest, loop.time() - start)))
+            network.join(
+                id, lambda message: arrived.append((message.id, message.dest, loop.time() - start))
+            )
         if "groups" in options:
             network.partition(options["groups"])
         for src, dest in pairs:
@@ -167,7 +201,9 @@ def deliveries(distribution: str, latency: float, pairs: list[tuple[str, str]], 
 
 
 def test_clients_have_no_latency_and_nodes_have() -> None:
-    arrived, _ = deliveries("constant", 0.02, [("n0", "n1"), ("c1", "n0"), ("n0", "c1"), ("n0", "lin-kv")])
+    arrived, _ = deliveries(
+        "constant", 0.02, [("n0", "n1"), ("c1", "n0"), ("n0", "c1"), ("n0", "lin-kv")]
+    )
     assert [id for id, _, _ in arrived] == [1, 2, 0, 3]
     assert all(taken >= 0.02 for id, _, taken in arrived if id in (0, 3))
 
@@ -180,7 +216,15 @@ def test_random_latency_reorders_messages(distribution: str) -> None:
 
 
 def test_a_partition_parts_nodes_but_neither_clients_nor_services() -> None:
-    pairs = [("n0", "n1"), ("n0", "n2"), ("n2", "n1"), ("c1", "n2"), ("n2", "c1"), ("n2", "lin-kv"), ("lin-kv", "n2")]
+    pairs = [
+        ("n0", "n1"),
+        ("n0", "n2"),
+        ("n2", "n1"),
+        ("c1", "n2"),
+        ("n2", "c1"),
+        ("n2", "lin-kv"),
+        ("lin-kv", "n2"),
+    ]
     arrived, network = deliveries("constant", 0.0, pairs, groups=[["n0", "n1"], ["n2"]])
     assert sorted(id for id, _, _ in arrived) == [0, 3, 4, 5, 6]
     assert network.dropped == 2

@@ -19,17 +19,24 @@ LARGEST_OF_JAVASCRIPT = 1 << 53
 
 
 class Served:
-    """A node in a process of its own. `ask` sends a request and returns the next body that it writes."""
+    """A node in a process of its own.
+
+    `ask` sends a request and returns the next body that it writes.
+    """
 
     def __init__(self, *arguments: str, name: str = "served.py:Keeper"):
         command = [sys.executable, "-m", "labkit.cli", "maelstrom", "serve", name, *arguments]
         pipe = subprocess.PIPE
-        self.process = subprocess.Popen(command, cwd=HERE, stdin=pipe, stdout=pipe, stderr=pipe, text=True, bufsize=1)
+        self.process = subprocess.Popen(
+            command, cwd=HERE, stdin=pipe, stdout=pipe, stderr=pipe, text=True, bufsize=1
+        )
         self.sent = 0
 
     def write(self, body: dict[str, Any], src: str = "c1") -> None:
         assert self.process.stdin is not None
-        self.process.stdin.write(json.dumps({"id": 0, "src": src, "dest": "n1", "body": body}) + "\n")
+        self.process.stdin.write(
+            json.dumps({"id": 0, "src": src, "dest": "n1", "body": body}) + "\n"
+        )
         self.process.stdin.flush()
 
     def read(self) -> dict[str, Any]:
@@ -46,7 +53,9 @@ class Served:
 
     def init(self, *peers: str) -> "Served":
         self.sent += 1
-        self.write({"type": "init", "msg_id": self.sent, "node_id": "n1", "node_ids": ["n1", *peers]})
+        self.write(
+            {"type": "init", "msg_id": self.sent, "node_id": "n1", "node_ids": ["n1", *peers]}
+        )
         return self
 
     def end(self) -> tuple[int, str]:
@@ -108,7 +117,9 @@ def test_a_call_to_a_service_returns_its_answer_or_raises_its_error(serve: Serve
         (None, "nothing"),
     ):
         patience = 0.05 if answer is None else 30.0
-        node.write({"type": "forward", "msg_id": 50, "to": "lin-kv", "key": "k", "patience": patience})
+        node.write(
+            {"type": "forward", "msg_id": 50, "to": "lin-kv", "key": "k", "patience": patience}
+        )
         asked = node.read()
         assert asked["dest"] == "lin-kv"
         number = asked["body"].pop("msg_id")
@@ -156,7 +167,9 @@ def test_a_node_without_handlers_takes_everything(serve: Serve) -> None:
     assert node.read()["body"] == {"type": "get_ok", "value": len("NeverSeenBefore")}
 
 
-@pytest.mark.parametrize("name", ["nowhere:Node", "served.py", "served.py:Nobody", "absent.py:Node"])
+@pytest.mark.parametrize(
+    "name", ["nowhere:Node", "served.py", "served.py:Nobody", "absent.py:Node"]
+)
 def test_a_program_that_is_not_there_is_refused(serve: Serve, name: str) -> None:
     status, errors = serve(name=name).end()
     assert status == 3
@@ -164,7 +177,11 @@ def test_a_program_that_is_not_there_is_refused(serve: Serve, name: str) -> None
 
 
 def test_types_are_class_names_in_snake_case() -> None:
-    names = {"Echo": "echo", "EchoOk": "echo_ok", "ListCommittedOffsetsOk": "list_committed_offsets_ok"}
+    names = {
+        "Echo": "echo",
+        "EchoOk": "echo_ok",
+        "ListCommittedOffsetsOk": "list_committed_offsets_ok",
+    }
     assert {name: snake(name) for name in names} == names
     assert snake("HTTPServer2Go") == "http_server2_go"
 

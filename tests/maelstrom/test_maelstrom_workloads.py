@@ -1,4 +1,6 @@
-"""Every workload with programs that are right, and with programs that are wrong in a way that it must find."""
+"""Every workload with programs that are right, and with programs that are wrong in a way that it
+must find.
+"""
 
 import shutil
 from pathlib import Path
@@ -8,14 +10,25 @@ import pytest
 
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.runner import Result
-from tests.maelstrom.harness import PROGRAMS, lines_of, patiently, together, with_program, with_sample
+from tests.maelstrom.harness import (
+    PROGRAMS,
+    lines_of,
+    patiently,
+    together,
+    with_program,
+    with_sample,
+)
 
 RIGHT = [
     ("echo", "echo.py", {}),
     ("echo", "echo.js", {}),
     ("echo", "echo.pl", {}),
     ("unique-ids", "unique_ids.py", {"availability": 1.0}),
-    ("broadcast", "broadcast.py", {"latency": 0.01, "latency_dist": "exponential", "topology": "tree2"}),
+    (
+        "broadcast",
+        "broadcast.py",
+        {"latency": 0.01, "latency_dist": "exponential", "topology": "tree2"},
+    ),
     ("g-set", "g_set.py", {}),
     ("g-counter", "counter.py", {}),
     ("pn-counter", "counter.py", {}),
@@ -53,12 +66,19 @@ SAMPLES = [
 @pytest.mark.slow
 def test_right_programs_are_valid(tmp_path: Path) -> None:
     interpreters = {"js": "node", "pl": "perl"}
-    cases = [case for case in RIGHT if shutil.which(interpreters.get(case[1].rpartition(".")[2], "python3"))]
+    cases = [
+        case
+        for case in RIGHT
+        if shutil.which(interpreters.get(case[1].rpartition(".")[2], "python3"))
+    ]
     results = patiently(
         cases,
-        lambda case, more: with_program(case[0], case[1], tmp_path, time_limit=0.5 * more, **case[2]),
+        lambda case, more: with_program(
+            case[0], case[1], tmp_path, time_limit=0.5 * more, **case[2]
+        ),
         lambda case, result: (
-            getattr(result, "valid", False) is False or (result.valid and result.figures["operations"]["ok"] > 5)
+            getattr(result, "valid", False) is False
+            or (result.valid and result.figures["operations"]["ok"] > 5)
         ),
     )
     for case, result in zip(cases, results, strict=True):
@@ -74,12 +94,19 @@ def test_wrong_programs_are_found_out(tmp_path: Path) -> None:
         workload, program, bug, _ = case
         latency = 0.005 if bug in ("torn", "aborted") else 0.0
         network: dict[str, Any] = {"latency": latency, "latency_dist": "uniform"}
-        return with_program(workload, program, tmp_path, bug, time_limit=0.8 * more, key_count=2, **network)
+        return with_program(
+            workload, program, tmp_path, bug, time_limit=0.8 * more, key_count=2, **network
+        )
 
     def found(case: tuple[str, str, str, str], result: Any) -> bool:
-        """The summary gives an anomaly of transactions its common name, and the details give Adya's."""
+        """The summary gives an anomaly of transactions its common name, and the details give
+        Adya's.
+        """
         verdict = result.verdicts["workload"] if isinstance(result, Result) else None
-        return verdict is not None and case[-1] in f"{verdict.summary} {verdict.details.get('anomalies')}"
+        return (
+            verdict is not None
+            and case[-1] in f"{verdict.summary} {verdict.details.get('anomalies')}"
+        )
 
     for case, result in zip(WRONG, patiently(WRONG, make, found), strict=True):
         assert isinstance(result, Result), (case, result)
@@ -92,7 +119,9 @@ def test_wrong_programs_are_found_out(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_labkits_own_samples_are_valid(tmp_path: Path) -> None:
     network = {"rate": 60.0, "latency": 0.003, "latency_dist": "exponential"}
-    results = together([with_sample(workload, sample, tmp_path, **network) for workload, sample in SAMPLES])  # type: ignore[arg-type]
+    results = together(
+        [with_sample(workload, sample, tmp_path, **network) for workload, sample in SAMPLES]
+    )  # type: ignore[arg-type]
     for case, result in zip(SAMPLES, results, strict=True):
         assert isinstance(result, Result), (case, result)
         assert result.valid is True, (case, result.verdicts)
@@ -104,7 +133,9 @@ def test_a_partition_loses_what_is_told_only_once(tmp_path: Path) -> None:
     chaos: dict[str, Any] = {"nemesis": ("partition",), "nemesis_interval": 0.3, "topology": "line"}
     results = patiently(
         ("", "once"),
-        lambda bug, more: with_program("broadcast", "broadcast.py", tmp_path, bug, time_limit=1.5 * more, **chaos),
+        lambda bug, more: with_program(
+            "broadcast", "broadcast.py", tmp_path, bug, time_limit=1.5 * more, **chaos
+        ),
         lambda bug, result: isinstance(result, Result) and (not bug or result.valid is False),
     )
     for result, valid in zip(results, (True, False), strict=True):
@@ -112,5 +143,9 @@ def test_a_partition_loses_what_is_told_only_once(tmp_path: Path) -> None:
         assert result.valid is valid, result.verdicts
         events = lines_of(result.folder / "messages.jsonl")
         assert any(event["event"] == "drop" and event["why"] == "partition" for event in events)
-        nemesis = [event["f"] for event in lines_of(result.folder / "history.jsonl") if event["process"] == "nemesis"]
+        nemesis = [
+            event["f"]
+            for event in lines_of(result.folder / "history.jsonl")
+            if event["process"] == "nemesis"
+        ]
         assert nemesis[0] == "start-partition" and nemesis[-1] == "stop-partition"

@@ -1,7 +1,8 @@
 """Executes notebooks in a clean kernel, and decides which of their outputs are worth keeping.
 
-`make notebooks` writes the solved notebooks with their outputs; `make check-notebooks` executes them anew and compares.
-A cell whose outputs cannot be the same twice (it shows real time, say) carries the tag `varies` and is not compared.
+`make notebooks` writes the solved notebooks with their outputs; `make check-notebooks` executes
+them anew and compares. A cell whose outputs cannot be the same twice (it shows real time, say)
+carries the tag `varies` and is not compared.
 """
 
 import difflib
@@ -24,13 +25,17 @@ SOLUTIONS = REPOSITORY / "solutions"
 SOLVED = [entry.solved for entry in read_course(REPOSITORY).entries]
 SECONDS_A_CELL = 180
 
-# Representations of an output that are kept, and those of them that are the same from one machine to the next.
+# Representations of an output that are kept, and those of them that are the same from one machine
+# to the next.
 KEPT = ("text/plain", "text/html", "text/markdown", "text/latex", "image/svg+xml", "image/png")
 COMPARED = ("text/plain", "text/html", "text/markdown", "text/latex", "image/svg+xml")
 
 QUOTED_ATTRIBUTES = r"""(?:[^>"']|"[^"]*"|'[^']*')*"""
-PLAYER = re.compile(rf"<(iframe|script)\b{QUOTED_ATTRIBUTES}>.*?</\1\s*>", re.DOTALL | re.IGNORECASE)
-# A replay is its style, its poster (a picture and a table) and, over it, its player. The poster is what can be kept.
+PLAYER = re.compile(
+    rf"<(iframe|script)\b{QUOTED_ATTRIBUTES}>.*?</\1\s*>", re.DOTALL | re.IGNORECASE
+)
+# A replay is its style, its poster (a picture and a table) and, over it, its player. The poster is
+# what can be kept.
 REPLAY = re.compile(
     r'<div class="labkit-replay".*?(<div class="labkit-poster">.*?</table>(?:</details>)?)'
     r"<p>[^<]*</p></div></div></div>",
@@ -41,12 +46,16 @@ ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}\b")
 
 
 def execute(path: Path, starts: int = 3) -> NotebookNode:
-    """Run every cell of the notebook from a clean kernel, in the notebook's own folder; returns it with its outputs.
+    """Run every cell of the notebook from a clean kernel, in the notebook's own folder; returns it
+    with its outputs.
 
-    In a solved notebook, predictions show their answers at once. starts: how often to try starting the kernel, which
-    occasionally never answers on a busy machine. A cell is never run twice.
+    In a solved notebook, predictions show their answers at once. starts: how often to try starting
+    the kernel, which occasionally never answers on a busy machine. A cell is never run twice.
     """
-    environment = {**os.environ, "LABKIT_SOLVED": "1" if path.resolve().is_relative_to(SOLUTIONS) else ""}
+    environment = {
+        **os.environ,
+        "LABKIT_SOLVED": "1" if path.resolve().is_relative_to(SOLUTIONS) else "",
+    }
     environment["LABKIT_ADVERSARY_RUNS"] = "5"  # or each lab would search for half a minute
     environment["LABKIT_RECORDINGS"] = "1"  # no two runs of a real database are the same
     notebook = nbformat.read(path, as_version=4)
@@ -60,7 +69,8 @@ def execute(path: Path, starts: int = 3) -> NotebookNode:
     with tempfile.TemporaryDirectory() as progress:
         environment["LABKIT_PROGRESS"] = progress
         try:
-            return client.execute(env=environment, stderr=subprocess.DEVNULL)  # the kernel's own, not the cells'
+            # the kernel's own, not the cells'
+            return client.execute(env=environment, stderr=subprocess.DEVNULL)
         except RuntimeError:
             if client.code_cells_executed or starts == 1:
                 raise
@@ -68,11 +78,21 @@ def execute(path: Path, starts: int = 3) -> NotebookNode:
 
 
 def tidy(notebook: NotebookNode) -> NotebookNode:
-    """Keep what a reader on the web can see and a diff can show: text and SVG. Players and widgets go."""
+    """Keep what a reader on the web can see and a diff can show: text and SVG. Players and widgets
+    go.
+    """
     notebook.metadata = NotebookNode(
         {
-            **{key: value for key, value in notebook.metadata.items() if key not in {"widgets", "language_info"}},
-            "kernelspec": {"display_name": "Python 3 (ipykernel)", "language": "python", "name": "python3"},
+            **{
+                key: value
+                for key, value in notebook.metadata.items()
+                if key not in {"widgets", "language_info"}
+            },
+            "kernelspec": {
+                "display_name": "Python 3 (ipykernel)",
+                "language": "python",
+                "name": "python3",
+            },
             "language_info": {"name": "python"},
         }
     )
@@ -88,21 +108,31 @@ def _tidy_outputs(outputs: list[NotebookNode]) -> Iterator[NotebookNode]:
         if "data" not in output:
             yield output
             continue
-        if any("widget-view" in kind for kind in output.data) or "labkit-fallback" in output.data.get("text/html", ""):
+        if any(
+            "widget-view" in kind for kind in output.data
+        ) or "labkit-fallback" in output.data.get("text/html", ""):
             continue
         output.metadata = NotebookNode()
-        output.data = NotebookNode({kind: output.data[kind] for kind in KEPT if kind in output.data})
+        output.data = NotebookNode(
+            {kind: output.data[kind] for kind in KEPT if kind in output.data}
+        )
         if "text/html" in output.data:
-            output.data["text/html"] = REPLAY.sub(r"\1</div>", PLAYER.sub("", output.data["text/html"]))
+            output.data["text/html"] = REPLAY.sub(
+                r"\1</div>", PLAYER.sub("", output.data["text/html"])
+            )
         if output.data:
             yield output
 
 
 def complaints(notebook: NotebookNode) -> list[str]:
-    """What a learner would see that should not be there: text on stderr, or an error where none was announced."""
+    """What a learner would see that should not be there: text on stderr, or an error where none was
+    announced.
+    """
     found = []
     for cell, output in _outputs(notebook):
-        if output.output_type == "error" and "raises-exception" not in cell.metadata.get("tags", []):
+        if output.output_type == "error" and "raises-exception" not in cell.metadata.get(
+            "tags", []
+        ):
             found.append(f"cell {cell.id}: {output.ename}: {output.evalue}")
         if output.get("name") == "stderr":
             found.append(f"cell {cell.id} wrote to stderr: {output.text}")
@@ -116,7 +146,9 @@ def _outputs(notebook: NotebookNode) -> Iterator[tuple[NotebookNode, NotebookNod
 
 
 def differences(committed: NotebookNode, fresh: NotebookNode) -> str:
-    """A unified diff of the comparable outputs of two runs of a notebook, both tidied; empty if they agree."""
+    """A unified diff of the comparable outputs of two runs of a notebook, both tidied; empty if
+    they agree.
+    """
     lines = difflib.unified_diff(
         _comparable(committed), _comparable(fresh), "committed", "executed anew", lineterm="", n=1
     )
@@ -160,17 +192,26 @@ def _text(output: NotebookNode) -> str:
         return f"{output.ename}: {output.evalue}"
     if _drawn_by_matplotlib(output.data):
         return f"figure: {', '.join(sorted(output.data))}"
-    shown = {kind: FIGURE.sub("figure", output.data[kind]) for kind in sorted(output.data) if kind in COMPARED}
+    shown = {
+        kind: FIGURE.sub("figure", output.data[kind])
+        for kind in sorted(output.data)
+        if kind in COMPARED
+    }
     return "\n".join(f"{kind}:\n{text}" for kind, text in shown.items())
 
 
 def _drawn_by_matplotlib(data: NotebookNode) -> bool:
-    """Its pictures differ in the last digit from one version or machine to the next: only their presence counts."""
+    """Its pictures differ in the last digit from one version or machine to the next: only their
+    presence counts.
+    """
     return "image/png" in data or "matplotlib" in data.get("image/svg+xml", "")
 
 
 def main(arguments: list[str]) -> int:
-    """Execute the notebooks named, or all solved ones, and write them; with --check only compare. The exit status."""
+    """Execute the notebooks named, or all solved ones, and write them; with --check only compare.
+
+    The exit status.
+    """
     check = "--check" in arguments
     paths = [Path(name) for name in arguments if name != "--check"] or SOLVED
     failed = False

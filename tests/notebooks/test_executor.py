@@ -16,7 +16,10 @@ PLAYER = """<iframe sandbox="allow-scripts" srcdoc="<p title='>'>x</p>"></iframe
 
 
 def notebook(*sources: str) -> NotebookNode:
-    cells = [nbformat.v4.new_code_cell(source, id=f"cell-{number}") for number, source in enumerate(sources)]
+    cells = [
+        nbformat.v4.new_code_cell(source, id=f"cell-{number}")
+        for number, source in enumerate(sources)
+    ]
     return nbformat.v4.new_notebook(cells=cells)
 
 
@@ -59,7 +62,9 @@ def test_of_a_replay_its_poster_stays() -> None:
 
 
 @pytest.mark.notebook
-def test_check_finds_an_output_that_is_no_longer_printed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_finds_an_output_that_is_no_longer_printed(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     path = written(tmp_path, "print(6 * 7)")
     assert main([str(path)]) == 0
     path.write_text(path.read_text().replace("42\\n", "41\\n"))
@@ -87,10 +92,16 @@ def test_a_warning_is_a_complaint_and_an_announced_error_is_not(tmp_path: Path) 
 
 
 def test_addresses_figures_and_cells_that_vary_are_not_compared() -> None:
-    first, second = notebook("a", "b", "c"), notebook("a", "b", "c")
-    for sample, address, pixels, seconds in [(first, "0x7f0001", "AAAA", "1.2"), (second, "0x7f0002", "BBBB", "1.3")]:
+    first = notebook("a", "b", "c")
+    second = notebook("a", "b", "c")
+    for sample, address, pixels, seconds in [
+        (first, "0x7f0001", "AAAA", "1.2"),
+        (second, "0x7f0002", "BBBB", "1.3"),
+    ]:
         sample.cells[0].outputs = [nbformat.v4.new_output("stream", text=f"<object at {address}>")]
-        sample.cells[1].outputs = [nbformat.v4.new_output("display_data", data={"image/png": pixels})]
+        sample.cells[1].outputs = [
+            nbformat.v4.new_output("display_data", data={"image/png": pixels})
+        ]
         sample.cells[2].outputs = [nbformat.v4.new_output("stream", text=seconds)]
         sample.cells[2].metadata["tags"] = ["varies"]
     assert differences(first, second) == ""
@@ -99,7 +110,10 @@ def test_addresses_figures_and_cells_that_vary_are_not_compared() -> None:
 
 
 def test_two_prints_compare_equal_however_they_were_delivered() -> None:
-    first, second = notebook("a"), notebook("a")
-    first.cells[0].outputs = [nbformat.v4.new_output("stream", text=text) for text in ("one\n", "two\n")]
+    first = notebook("a")
+    second = notebook("a")
+    first.cells[0].outputs = [
+        nbformat.v4.new_output("stream", text=text) for text in ("one\n", "two\n")
+    ]
     second.cells[0].outputs = [nbformat.v4.new_output("stream", text="one\ntwo\n")]
     assert differences(tidy(first), tidy(second)) == ""

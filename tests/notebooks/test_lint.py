@@ -16,10 +16,16 @@ NOTEBOOKS = [
     for path in sorted((REPOSITORY / folder).glob("**/*.ipynb"))
     if ".ipynb_checkpoints" not in path.parts
 ]
-WITHOUT_OUTPUTS = [path for path in NOTEBOOKS if path.relative_to(REPOSITORY).parts[0] != "solutions"]
-ABSOLUTE_PATH = re.compile(r"(?<![\w./:\-])(?:/(?:home|Users|root|work|tmp|var|opt|usr|mnt|srv|private)/\w|[A-Z]:\\\w)")
+WITHOUT_OUTPUTS = [
+    path for path in NOTEBOOKS if path.relative_to(REPOSITORY).parts[0] != "solutions"
+]
+ABSOLUTE_PATH = re.compile(
+    r"(?<![\w./:\-])(?:/(?:home|Users|root|work|tmp|var|opt|usr|mnt|srv|private)/\w|[A-Z]:\\\w)"
+)
 
-every_notebook = pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: str(path.relative_to(REPOSITORY)))
+every_notebook = pytest.mark.parametrize(
+    "path", NOTEBOOKS, ids=lambda path: str(path.relative_to(REPOSITORY))
+)
 
 
 def read(path: Path) -> NotebookNode:
@@ -59,7 +65,9 @@ def test_a_notebook_holds_no_players_no_widgets_and_no_timings(path: Path) -> No
             assert not PLAYER.search("".join(kinds.get("text/html", ""))), f"cell {cell.id}"
 
 
-@pytest.mark.parametrize("path", WITHOUT_OUTPUTS, ids=lambda path: str(path.relative_to(REPOSITORY)))
+@pytest.mark.parametrize(
+    "path", WITHOUT_OUTPUTS, ids=lambda path: str(path.relative_to(REPOSITORY))
+)
 def test_what_learners_get_has_no_outputs(path: Path) -> None:
     for cell in read(path).cells:
         if cell.cell_type == "code":

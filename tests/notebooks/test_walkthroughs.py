@@ -1,4 +1,6 @@
-"""Every solved notebook runs from top to bottom and prints what is committed; the learner's copy runs, too."""
+"""Every solved notebook runs from top to bottom and prints what is committed; the learner's copy
+runs, too.
+"""
 
 from pathlib import Path
 
@@ -14,7 +16,10 @@ LEARNERS = [unit.notebook for unit in read_course(REPOSITORY).units]
 
 
 def each(paths: list[Path]) -> list[object]:
-    return [pytest.param(path, id=path.stem, marks=() if path.stem in QUICK else pytest.mark.slow) for path in paths]
+    return [
+        pytest.param(path, id=path.stem, marks=() if path.stem in QUICK else pytest.mark.slow)
+        for path in paths
+    ]
 
 
 @pytest.mark.notebook
@@ -23,7 +28,9 @@ def test_a_solved_notebook_prints_what_is_committed(path: Path) -> None:
     fresh = tidy(execute(path))
     assert not complaints(fresh)
     difference = differences(nbformat.read(path, as_version=4), fresh)
-    assert not difference, f"{path.name} prints something else now; if it should, run `make notebooks`:\n{difference}"
+    assert not difference, (
+        f"{path.name} prints something else now; if it should, run `make notebooks`:\n{difference}"
+    )
 
 
 @pytest.mark.notebook
@@ -39,4 +46,6 @@ def test_run_all_in_jupyterlab_finishes_every_cell(lab: Lab) -> None:
     lab.run_all(page)
     lab.wait_idle(page)
     cells = [cell for cell in lab.cells(page) if cell["source"].strip()]
-    assert [cell["count"] for cell in cells] == list(range(1, len(cells) + 1)), "each cell ran once, in order"
+    assert [cell["count"] for cell in cells] == list(range(1, len(cells) + 1)), (
+        "each cell ran once, in order"
+    )

@@ -8,7 +8,9 @@ from labkit.protocols.sessions import Done, Put
 
 
 def test_a_server_that_has_received_no_update_yet_is_not_taken_for_a_new_one() -> None:
-    """It would get a copy in place of the updates, and take them for acknowledged, since it has forwarded none."""
+    """It would get a copy in place of the updates, and take them for acknowledged, since it has
+    forwarded none.
+    """
     servers = dict.fromkeys(("n2", "n3", "n4", "n5", "n6", "n7"), Server)
     cluster = Cluster(nodes={"n1": Master, **servers}, seed=1, latency=0.001)
     nodes: Any = cluster.nodes

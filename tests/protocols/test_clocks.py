@@ -1,4 +1,6 @@
-"""Real clocks and logical clocks: what their papers promise, held against the true time and the true causality."""
+"""Real clocks and logical clocks: what their papers promise, held against the true time and the
+true causality.
+"""
 
 import networkx as nx
 import pytest
@@ -40,7 +42,9 @@ def test_ntps_offset_is_wrong_by_half_the_difference_of_the_two_ways(offset, for
 def test_a_clock_that_is_read_over_a_bad_network_is_never_more_wrong_than_it_says():
     for seed in range(30):
         cluster = Cluster(
-            nodes={"n1": ntp.Server, "n2": ntp.Client}, seed=seed, latency=latency.Exponential(0.05, 0.01)
+            nodes={"n1": ntp.Server, "n2": ntp.Client},
+            seed=seed,
+            latency=latency.Exponential(0.05, 0.01),
         )
         cluster.link(loss=0.2)
         cluster.clock("n2", offset=seed - 15.0)
@@ -56,7 +60,9 @@ def test_the_least_delay_of_eight_is_better_than_the_latest_sample():
     def wrong_by(client):
         errors = []
         for seed in range(40):
-            cluster = Cluster(nodes={"n1": ntp.Server, "n2": client}, seed=seed, latency=latency.Pareto(0.01, 1.2))
+            cluster = Cluster(
+                nodes={"n1": ntp.Server, "n2": client}, seed=seed, latency=latency.Pareto(0.01, 1.2)
+            )
             cluster.run(10.0)
             errors.append(abs(cluster.nodes["n2"].offset - true_offset(cluster)))
         return sum(errors) / len(errors)
@@ -90,7 +96,9 @@ def sends(program, seed, size=4):
     graph = happened_before(cluster.trace)
     stamped = [(e.seq, program.stamp_of(e)) for e in cluster.trace.select("send")]
     later = {seq: nx.descendants(graph, seq) for seq, _ in stamped}
-    return [(a, b, other in later[one]) for one, a in stamped for other, b in stamped if one != other]
+    return [
+        (a, b, other in later[one]) for one, a in stamped for other, b in stamped if one != other
+    ]
 
 
 @pytest.mark.parametrize("seed", range(5))
@@ -128,7 +136,12 @@ vectors = st.dictionaries(st.sampled_from(["n1", "n2", "n3"]), st.integers(0, 3)
 @given(vectors, vectors)
 def test_two_vectors_are_equal_or_before_or_after_or_concurrent(u, v):
     same = vector_clocks.at_most(u, v) and vector_clocks.at_most(v, u)
-    cases = [same, vector_clocks.before(u, v), vector_clocks.before(v, u), vector_clocks.concurrent(u, v)]
+    cases = [
+        same,
+        vector_clocks.before(u, v),
+        vector_clocks.before(v, u),
+        vector_clocks.concurrent(u, v),
+    ]
     assert cases.count(True) == 1
 
 

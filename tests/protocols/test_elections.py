@@ -1,5 +1,6 @@
-"""Elections by names: who is elected, what it costs by the papers' formulas, and what goes wrong when the papers'
-assumptions do."""
+"""Elections by names: who is elected, what it costs by the papers' formulas, and what goes wrong
+when the papers' assumptions do.
+"""
 
 import random
 from itertools import permutations
@@ -148,17 +149,24 @@ def ring(program, numbers, seed=0, graph=False, **options):
     made = type(program.__name__, (program,), {"NUMBERS": tuple(numbers)})
     names = {place: f"n{place + 1}" for place in range(len(numbers))}
     topology = nx.relabel_nodes(nx.cycle_graph(len(numbers)), names) if graph else None
-    cluster = Cluster(made, None if graph else len(numbers), topology=topology, seed=seed, **options)
+    cluster = Cluster(
+        made, None if graph else len(numbers), topology=topology, seed=seed, **options
+    )
     cluster.run(60.0)
     return cluster
 
 
 @settings(max_examples=40, deadline=None)
-@given(numbers=st.lists(st.integers(0, 99), min_size=2, max_size=12, unique=True), seed=st.integers(0, 1000))
+@given(
+    numbers=st.lists(st.integers(0, 99), min_size=2, max_size=12, unique=True),
+    seed=st.integers(0, 1000),
+)
 def test_the_highest_number_is_elected_and_everybody_told(numbers, seed):
     cluster = ring(ChangRoberts, numbers, seed)
     assert {node.leader for node in cluster.nodes.values()} == {max(numbers)}
-    assert [node.number for node in cluster.nodes.values() if node.role == "leader"] == [max(numbers)]
+    assert [node.number for node in cluster.nodes.values() if node.role == "leader"] == [
+        max(numbers)
+    ]
 
 
 def test_a_ring_is_also_made_by_a_topology():

@@ -1,13 +1,22 @@
-"""Failure detectors: in time every crashed node is suspected, and when the network is quiet nobody else is."""
+"""Failure detectors: in time every crashed node is suspected, and when the network is quiet nobody
+else is.
+"""
 
 import pytest
 
 from labkit import Cluster, nemesis
 from labkit.protocols import failure_detector
-from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy, strong_accuracy, suspicions
+from labkit.protocols.failure_detector.invariants import (
+    completeness,
+    eventual_accuracy,
+    strong_accuracy,
+    suspicions,
+)
 
 DETECTORS = [failure_detector.FixedTimeout, failure_detector.EventuallyPerfect]
-every_detector = pytest.mark.parametrize("detector", DETECTORS, ids=lambda detector: detector.__name__)
+every_detector = pytest.mark.parametrize(
+    "detector", DETECTORS, ids=lambda detector: detector.__name__
+)
 STABLE = 8.0  # seconds in which the two halves of a partition find each other again
 
 
@@ -37,7 +46,10 @@ def test_in_storms_it_may_err_and_after_them_it_is_right(detector):
         cluster.run(STABLE)
         assert completeness(5.0)(cluster.trace) is None, seed
         assert eventual_accuracy(5.0)(cluster.trace) is None, seed
-        assert all(node.suspects == {"n4"} for node in cluster.nodes.values()), (seed, suspected(cluster))
+        assert all(node.suspects == {"n4"} for node in cluster.nodes.values()), (
+            seed,
+            suspected(cluster),
+        )
 
 
 @every_detector
@@ -46,7 +58,10 @@ def test_the_halves_of_a_partition_suspect_and_then_trust_each_other(detector):
     cluster.run(2.0)
     cluster.partition(["n1", "n2"])
     cluster.run(4.0)
-    assert suspected(cluster)["n1"] == ["n3", "n4", "n5", "n6"] and suspected(cluster)["n6"] == ["n1", "n2"]
+    assert suspected(cluster)["n1"] == ["n3", "n4", "n5", "n6"] and suspected(cluster)["n6"] == [
+        "n1",
+        "n2",
+    ]
     cluster.heal()
     cluster.run(STABLE)
     assert not any(suspected(cluster).values())
@@ -66,7 +81,9 @@ def test_who_comes_back_is_trusted_again(detector):
 
 
 def slow_network(detector):
-    """Messages take up to a second, which is more than the timeout; returns when somebody is suspected falsely."""
+    """Messages take up to a second, which is more than the timeout; returns when somebody is
+    suspected falsely.
+    """
     cluster = Cluster(detector, size=4, seed=2, latency=(0.1, 1.0))
     cluster.run(120.0)
     return [mistake.since for mistake in suspicions(cluster.trace)]

@@ -1,4 +1,6 @@
-"""Anti-entropy: all learn a rumour, in a number of rounds that grows with the logarithm of their number."""
+"""Anti-entropy: all learn a rumour, in a number of rounds that grows with the logarithm of their
+number.
+"""
 
 import pytest
 

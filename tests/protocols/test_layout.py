@@ -1,4 +1,6 @@
-"""Every protocol package has the file names that `labkit.protocols` describes, and knows nothing of the course."""
+"""Every protocol package has the file names that `labkit.protocols` describes, and knows nothing of
+the course.
+"""
 
 import re
 from pathlib import Path
@@ -14,12 +16,23 @@ every_package = pytest.mark.parametrize("package", PACKAGES, ids=lambda package:
 
 @every_package
 def test_it_has_nodes_and_at_most_invariants_and_captions_besides(package: Path) -> None:
-    names = {path.name for path in package.iterdir() if path.suffix == ".py" or (path / "__init__.py").is_file()}
-    assert names - {"__init__.py", "invariants.py", "diagnose.py", "captions.py"} in ({"nodes.py"}, {"nodes"})
+    names = {
+        path.name
+        for path in package.iterdir()
+        if path.suffix == ".py" or (path / "__init__.py").is_file()
+    }
+    assert names - {"__init__.py", "invariants.py", "diagnose.py", "captions.py"} in (
+        {"nodes.py"},
+        {"nodes"},
+    )
 
 
 @every_package
 def test_it_neither_imports_nor_names_a_lab_or_a_unit(package: Path) -> None:
     names = [entry.name for entry in COURSE.entries if "-" in entry.name]
     pattern = re.compile("|".join([r"labkit\.(labs|units)", r"\b[Uu]nit \d", *names]))
-    assert not [match[0] for file in package.rglob("*.py") for match in pattern.finditer(file.read_text("utf-8"))]
+    assert not [
+        match[0]
+        for file in package.rglob("*.py")
+        for match in pattern.finditer(file.read_text("utf-8"))
+    ]

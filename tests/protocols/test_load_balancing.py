@@ -1,5 +1,6 @@
-"""Load balancing: nobody is lost, policies keep what their papers promise, and a storm of retries goes
-on until something ends it."""
+"""Load balancing: nobody is lost, policies keep what their papers promise, and a storm of retries
+goes on until something ends it.
+"""
 
 from collections import Counter
 from random import Random as Source
@@ -31,7 +32,8 @@ class Morning(Crowd):
 def test_everybody_is_served_once_by_every_policy(policy, seed):
     cluster = Cluster(nodes=shop(by(policy), crowd=Morning), seed=seed)
     cluster.run(60.0)
-    crowd, answered = cluster.nodes["crowd"], Counter(message.number for message in responses(cluster))
+    crowd = cluster.nodes["crowd"]
+    answered = Counter(message.number for message in responses(cluster))
     assert (crowd.asked, crowd.served) == (150, 150)
     assert set(answered.values()) == {1}
     assert sum(cluster.nodes["balancer"].open.values()) == 0
@@ -54,7 +56,8 @@ def test_every_policy_serves_the_same_customers():
 
 def test_with_one_server_the_mean_time_is_that_of_the_queue_m_m_1():
     class Steady(Crowd):
-        RATE, WORK = 1.2, 0.5
+        RATE = 1.2
+        WORK = 0.5
 
     cluster = Cluster(nodes=shop(servers=1, crowd=Steady), seed=2, latency=0.0)
     cluster.run(8000.0)
@@ -96,7 +99,8 @@ def test_two_choices_never_takes_the_worst_of_all(loads, seed):
 
 
 class Insistent(retrying.Impatient):
-    RATE, PATIENCE = 5.6, 2.0
+    RATE = 5.6
+    PATIENCE = 2.0
 
     def work(self):
         return self.random.uniform(0.25, 0.75)
@@ -107,8 +111,15 @@ class Thrifty(Insistent):
 
 
 def after_a_short_stop(crowd, server=Server, seed=1):
-    """All servers stop for four seconds. A minute later: which share of the customers is served in time?"""
-    cluster = Cluster(nodes=shop(by(policies.LeastConnections), crowd=crowd, server=server), seed=seed, latency=0.001)
+    """All servers stop for four seconds.
+
+    A minute later: which share of the customers is served in time?
+    """
+    cluster = Cluster(
+        nodes=shop(by(policies.LeastConnections), crowd=crowd, server=server),
+        seed=seed,
+        latency=0.001,
+    )
     cluster.run(20.0)
     for n in range(1, 5):
         cluster.pause(f"s{n}")
@@ -117,7 +128,8 @@ def after_a_short_stop(crowd, server=Server, seed=1):
         cluster.resume(f"s{n}")
     cluster.run(60.0)
     node = cluster.nodes["crowd"]
-    asked, served = node.asked, node.served
+    asked = node.asked
+    served = node.served
     cluster.run(20.0)
     return (node.served - served) / (node.asked - asked), node
 
@@ -156,11 +168,14 @@ def test_retries_keep_to_their_budget():
 
 
 class Brisk(Morning):
-    RATE, WORK, LAST = 20.0, 0.1, 400
+    RATE = 20.0
+    WORK = 0.1
+    LAST = 400
 
 
 class Watchful(health.Watchful):
-    PROBE, OUTLIER = 0.5, 3
+    PROBE = 0.5
+    OUTLIER = 3
 
     def choose_policy(self):
         return policies.LeastConnections(self.servers, self.random)
@@ -187,14 +202,21 @@ def test_nobody_is_lost_when_a_server_crashes_and_it_gets_work_again(seed):
 def test_a_server_that_fails_everything_is_ejected_though_it_answers_every_ping():
     cluster = watched(server=[health.BlackHole, *[health.Checkable] * 3])
     cluster.run(40.0)
-    crowd, balancer = cluster.nodes["crowd"], cluster.nodes["balancer"]
+    crowd = cluster.nodes["crowd"]
+    balancer = cluster.nodes["balancer"]
     assert crowd.served == crowd.asked == 400 and balancer.down == []
-    failed = [event for event in cluster.trace.select("send", node="s1") if isinstance(event.data, balancing.Failed)]
+    failed = [
+        event
+        for event in cluster.trace.select("send", node="s1")
+        if isinstance(event.data, balancing.Failed)
+    ]
     assert 3 <= len(failed) <= 10
 
 
 def test_least_connections_loves_the_server_that_fails_everything():
-    cluster = watched(by(policies.LeastConnections), server=[health.BlackHole, *[health.Checkable] * 3])
+    cluster = watched(
+        by(policies.LeastConnections), server=[health.BlackHole, *[health.Checkable] * 3]
+    )
     cluster.run(40.0)
     crowd = cluster.nodes["crowd"]
     assert crowd.failed > 140 and crowd.failed + crowd.served == 400
@@ -210,5 +232,9 @@ def test_at_most_half_of_the_servers_are_ejected():
 def test_the_balancer_of_no_choice_takes_turns():
     cluster = Cluster(nodes=shop(crowd=Morning), seed=1)
     cluster.run(60.0)
-    passed = [event.peer for event in cluster.trace.select("send", node="balancer") if event.peer.startswith("s")]
+    passed = [
+        event.peer
+        for event in cluster.trace.select("send", node="balancer")
+        if event.peer.startswith("s")
+    ]
     assert passed[:5] == ["s1", "s2", "s3", "s4", "s1"]

@@ -14,7 +14,9 @@ MUTANTS = [
 ]
 
 
-@pytest.mark.parametrize("seeds", [range(1), pytest.param(range(1, 3), marks=pytest.mark.slow)], ids=["one", "more"])
+@pytest.mark.parametrize(
+    "seeds", [range(1), pytest.param(range(1, 3), marks=pytest.mark.slow)], ids=["one", "more"]
+)
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_protocol_passes_its_scenarios(protocol: str, seeds: range) -> None:
     suite = protocol_suite(protocol)
@@ -34,6 +36,8 @@ def test_a_mutant_is_caught_and_its_captions_are_true(protocol: str, name: str) 
     mutant = suite.mutants[name]
     for number, part in enumerate(mutant.loses):
         run = suite.run(mutant.program, part, mutant.seed)
-        assert run.violation is not None and mutant.is_expected(part, run.violation.cause), run.violation
+        assert run.violation is not None and mutant.is_expected(part, run.violation.cause), (
+            run.violation
+        )
         if number == 0:
             assert not false_claims(run.trace, tell(run.trace)[:60])

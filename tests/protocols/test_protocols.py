@@ -75,7 +75,9 @@ def test_a_register_is_written_though_half_of_the_messages_are_lost() -> None:
     for one, other in combinations(cluster.ids, 2):
         cluster.link(one, other, loss=0.5)
     for number in range(10):
-        assert client.call("n1", abd.Write(key="x", value=f"{number}"), timeout=2.0) == abd.Written()
+        assert (
+            client.call("n1", abd.Write(key="x", value=f"{number}"), timeout=2.0) == abd.Written()
+        )
 
 
 def test_a_lock_is_granted_though_a_round_trip_takes_two_thirds_of_a_lease() -> None:

@@ -1,5 +1,6 @@
-"""The reference Raft does what the paper says (Ongaro and Ousterhout 2014, sections 5 and 8): with the log alone, and
-complete."""
+"""The reference Raft does what the paper says (Ongaro and Ousterhout 2014, sections 5 and 8): with
+the log alone, and complete.
+"""
 
 from itertools import pairwise
 
@@ -31,11 +32,18 @@ def ask(cluster: Cluster, message, server="n1"):
     return cluster.client("c1").call(server, message)
 
 
-def append(term: int, *terms: int, prev: tuple[int, int] = (0, 0), commit: int = 0) -> AppendEntries:
+def append(
+    term: int, *terms: int, prev: tuple[int, int] = (0, 0), commit: int = 0
+) -> AppendEntries:
     """Entries of these terms, from the leader of a term, after the entry with this index and term."""
     entries = [Entry(term=each) for each in terms]
     return AppendEntries(
-        term=term, leader="n2", prev_log_index=prev[0], prev_log_term=prev[1], entries=entries, leader_commit=commit
+        term=term,
+        leader="n2",
+        prev_log_index=prev[0],
+        prev_log_term=prev[1],
+        entries=entries,
+        leader_commit=commit,
     )
 
 
@@ -54,7 +62,11 @@ def led(protocol, size: int = 3, seed: int = 1, **options) -> tuple[Cluster, str
 
 def sent(cluster: Cluster, to: str, since: int = 0) -> int:
     """How many entries were sent to a server."""
-    messages = [event.data for event in cluster.trace.select("send") if event.peer == to and event.seq >= since]
+    messages = [
+        event.data
+        for event in cluster.trace.select("send")
+        if event.peer == to and event.seq >= since
+    ]
     return sum(len(message.entries) for message in messages if isinstance(message, AppendEntries))
 
 
@@ -67,7 +79,11 @@ def test_a_server_starts_as_a_follower_and_takes_over_a_higher_term(protocol):
     cluster.run(0.01)
     assert cluster.nodes["n1"].role == "follower"
     assert ask(cluster, append(7)).success
-    assert (cluster.nodes["n1"].term, cluster.nodes["n1"].role, cluster.nodes["n1"].leader) == (7, "follower", "n2")
+    assert (cluster.nodes["n1"].term, cluster.nodes["n1"].role, cluster.nodes["n1"].leader) == (
+        7,
+        "follower",
+        "n2",
+    )
 
 
 @both
@@ -91,7 +107,10 @@ def test_a_vote_is_given_once_in_a_term_and_again_to_the_same_candidate(protocol
     cluster = one_server(protocol)
 
     def vote(candidate):
-        return ask(cluster, REQUEST_VOTE[protocol](term=9, candidate=candidate, last_log_index=0, last_log_term=0))
+        return ask(
+            cluster,
+            REQUEST_VOTE[protocol](term=9, candidate=candidate, last_log_index=0, last_log_term=0),
+        )
 
     assert [vote("n2").granted, vote("n3").granted, vote("n2").granted] == [True, False, True]
     cluster.restart("n1")
@@ -103,23 +122,37 @@ def test_a_vote_is_given_once_in_a_term_and_again_to_the_same_candidate(protocol
 @pytest.mark.parametrize(
     ("own", "index", "term", "granted"),
     [
-        ([1], 1, 1, True), ([1], 2, 1, True), ([1, 1], 1, 1, False),
-        ([1], 1, 2, True), ([1], 2, 2, True), ([1, 1], 1, 2, True),
-        ([2], 1, 1, False), ([2], 2, 1, False), ([2, 2], 1, 1, False),
+        ([1], 1, 1, True),
+        ([1], 2, 1, True),
+        ([1, 1], 1, 1, False),
+        ([1], 1, 2, True),
+        ([1], 2, 2, True),
+        ([1, 1], 1, 2, True),
+        ([2], 1, 1, False),
+        ([2], 2, 1, False),
+        ([2, 2], 1, 1, False),
     ],
-)  # fmt: skip
+)
 def test_a_vote_goes_to_whose_log_is_at_least_as_up_to_date(protocol, own, index, term, granted):
     cluster = Cluster(nodes={"n1": protocol, "n2": Silent, "n3": Silent}, latency=0.001)
     ask(cluster, append(3, *own))
     cluster.run(0.16)
-    request = REQUEST_VOTE[protocol](term=9, candidate="n2", last_log_index=index, last_log_term=term)
+    request = REQUEST_VOTE[protocol](
+        term=9, candidate="n2", last_log_index=index, last_log_term=term
+    )
     assert ask(cluster, request).granted == granted
 
 
 @both
 def test_election_timeouts_differ_so_that_votes_are_rarely_split(protocol):
     alone = sum(
-        len({event.data["term"] for event in cluster.trace.select("state") if event.data.get("role") == "candidate"})
+        len(
+            {
+                event.data["term"]
+                for event in cluster.trace.select("state")
+                if event.data.get("role") == "candidate"
+            }
+        )
         == 1
         for cluster in (Cluster(protocol, size=5, seed=seed) for seed in range(10))
         if cluster.run(1.0) is None
@@ -144,8 +177,17 @@ def test_one_leader_after_another_fails_and_each_time_another_takes_over(protoco
 
 
 @both
-@pytest.mark.parametrize(("prev", "success"), [((0, 0), True), ((1, 1), True), ((2, 2), True), ((1, 2), False),
-                                               ((2, 1), False), ((3, 3), False)])  # fmt: skip
+@pytest.mark.parametrize(
+    ("prev", "success"),
+    [
+        ((0, 0), True),
+        ((1, 1), True),
+        ((2, 2), True),
+        ((1, 2), False),
+        ((2, 1), False),
+        ((3, 3), False),
+    ],
+)
 def test_a_follower_takes_entries_only_after_one_that_it_has(protocol, prev, success):
     cluster = one_server(protocol)
     ask(cluster, append(2, 1, 2))
@@ -155,7 +197,12 @@ def test_a_follower_takes_entries_only_after_one_that_it_has(protocol, prev, suc
 @both
 @pytest.mark.parametrize(
     ("prev", "new", "log"),
-    [((2, 2), [3], [1, 2, 3]), ((1, 1), [3, 4], [1, 3, 4]), ((0, 0), [1], [1, 2]), ((0, 0), [3], [3])],
+    [
+        ((2, 2), [3], [1, 2, 3]),
+        ((1, 1), [3, 4], [1, 3, 4]),
+        ((0, 0), [1], [1, 2]),
+        ((0, 0), [3], [3]),
+    ],
 )
 def test_a_follower_replaces_what_conflicts_and_keeps_the_rest(protocol, prev, new, log):
     cluster = one_server(protocol)
@@ -184,7 +231,9 @@ def test_all_logs_become_the_same_whatever_earlier_leaders_left(protocol, case):
     cluster = Cluster(protocol, size=3, seed=3, latency=0.001)
     cluster.partition({"n1"}, {"n2"}, {"n3"})
     for server, log in zip(
-        cluster.ids, ([1, 1, 1, 4, 4, 5, 5, 6, 6, 6], FIGURE_7[case], [1, 1, 1, 4, 4, 5]), strict=True
+        cluster.ids,
+        ([1, 1, 1, 4, 4, 5, 5, 6, 6, 6], FIGURE_7[case], [1, 1, 1, 4, 4, 5]),
+        strict=True,
     ):
         ask(cluster, append(log[-1], *log), server)
     cluster.heal()
@@ -220,7 +269,10 @@ def test_a_log_that_went_astray_by_forty_entries_is_repaired_in_a_few_round_trip
     cluster.heal()
     since = len(cluster.trace)
     assert cluster.run(until=lambda cluster: terms(cluster, old) == terms(cluster, new), limit=0.5)
-    assert len([event for event in cluster.trace.select("deliver", node=new) if event.seq > since]) <= 12
+    assert (
+        len([event for event in cluster.trace.select("deliver", node=new) if event.seq > since])
+        <= 12
+    )
     assert sent(cluster, old, since) < 120
 
 
@@ -228,7 +280,10 @@ def test_a_log_that_went_astray_by_forty_entries_is_repaired_in_a_few_round_trip
 def test_each_command_is_sent_to_each_follower_about_once(protocol):
     cluster, leader = led(protocol)
     for number in range(50):
-        assert cluster.client("c1").call(leader, Put(key="x", value=number, serial=number + 1)) == Done()
+        assert (
+            cluster.client("c1").call(leader, Put(key="x", value=number, serial=number + 1))
+            == Done()
+        )
     for server in cluster.ids:
         assert server == leader or 50 <= sent(cluster, server) <= 60
 
@@ -252,7 +307,10 @@ def test_an_idle_leader_sends_heartbeats_and_nothing_else(protocol):
     cluster, _ = led(protocol)
     since = len(cluster.trace)
     cluster.run(2.0)
-    assert len([event for event in cluster.trace.select("send") if event.seq > since]) <= 2 * 2 * 2.0 / 0.05 + 4
+    assert (
+        len([event for event in cluster.trace.select("send") if event.seq > since])
+        <= 2 * 2 * 2.0 / 0.05 + 4
+    )
 
 
 # --- clients (section 8)

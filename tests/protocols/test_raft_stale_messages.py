@@ -45,7 +45,9 @@ def replace_leader(cluster: Cluster, old: str) -> str:
 
 
 @pytest.mark.parametrize("protocol", [Raft, RaftWithLeases])
-def test_the_refusal_of_a_heartbeat_from_an_earlier_term_confirms_no_read(protocol: type[Raft]) -> None:
+def test_the_refusal_of_a_heartbeat_from_an_earlier_term_confirms_no_read(
+    protocol: type[Raft],
+) -> None:
     cluster, leader = led(protocol, latency=0.005)
     cluster.run(2.0)  # the numbers of this term's messages grow beyond those of the later term
     late, other = (id for id in cluster.ids if id != leader)
@@ -64,7 +66,9 @@ def test_the_refusal_of_a_heartbeat_from_an_earlier_term_confirms_no_read(protoc
 def test_the_refusal_of_a_snapshot_from_an_earlier_term_repeats_nothing_of_it() -> None:
     cluster = one_server(Raft)
     ask(cluster, append(9))
-    old = InstallSnapshot(term=3, leader="n2", snapshot=Snapshot(last_index=5, last_term=3), number=70)
+    old = InstallSnapshot(
+        term=3, leader="n2", snapshot=Snapshot(last_index=5, last_term=3), number=70
+    )
     answer = ask(cluster, old)
     assert (answer.term, answer.success, answer.match_index, answer.number) == (9, False, 0, 0)
 
@@ -126,7 +130,11 @@ def test_a_transfer_ends_when_the_successor_is_removed() -> None:
     cluster, leader = led(Raft, size=5, latency=0.005)
     first, successor = [id for id in cluster.ids if id != leader][:2]
     cluster.link(leader, successor, latency=0.02)  # it is removed before it has caught up
-    requests = RemoveServer(server=first), RemoveServer(server=successor), TransferLeadership(to=successor)
+    requests = (
+        RemoveServer(server=first),
+        RemoveServer(server=successor),
+        TransferLeadership(to=successor),
+    )
     for number, request in enumerate(requests):  # the second waits until the first is committed
         transferred = cluster.client(f"operator{number}").invoke(leader, request)
         cluster.run(0.001)

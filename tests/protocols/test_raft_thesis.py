@@ -1,5 +1,7 @@
-"""The complete reference Raft does what the thesis says (Ongaro 2014): snapshots (chapter 5), leaders that are left in
-peace (3.10, 4.2.3, 6.2, 9.6), changes of membership (4), and reads that spare the log (6.4)."""
+"""The complete reference Raft does what the thesis says (Ongaro 2014): snapshots (chapter 5),
+leaders that are left in peace (3.10, 4.2.3, 6.2, 9.6), changes of membership (4), and reads that
+spare the log (6.4).
+"""
 
 import pytest
 
@@ -28,11 +30,16 @@ def follower(cluster: Cluster) -> str:
 def put(cluster: Cluster, count: int, first: int = 1) -> None:
     """Let a client write the numbers from `first` on to x, one after the other."""
     for number in range(first, first + count):
-        assert cluster.client("c1").call(leader_of(cluster), Put(key="x", value=number, serial=number)) == Done()
+        assert (
+            cluster.client("c1").call(leader_of(cluster), Put(key="x", value=number, serial=number))
+            == Done()
+        )
 
 
 def messages(cluster: Cluster, kind: type, since: int = 0) -> int:
-    return sum(type(event.data) is kind and event.seq >= since for event in cluster.trace.select("send"))
+    return sum(
+        type(event.data) is kind and event.seq >= since for event in cluster.trace.select("send")
+    )
 
 
 class Tiny(raft.Raft):
@@ -48,7 +55,10 @@ class Tiny(raft.Raft):
 def test_the_log_stays_small_and_healthy_followers_need_no_snapshot():
     cluster, _ = led(raft.Raft)
     put(cluster, 300)
-    assert all(len(node.log) <= raft.Raft.SNAPSHOT_AFTER + raft.Raft.TRAILING + 5 for node in cluster.nodes.values())
+    assert all(
+        len(node.log) <= raft.Raft.SNAPSHOT_AFTER + raft.Raft.TRAILING + 5
+        for node in cluster.nodes.values()
+    )
     assert messages(cluster, InstallSnapshot) == 0
 
 
@@ -63,7 +73,9 @@ def test_a_follower_that_is_far_behind_gets_one_snapshot_and_the_entries_after_i
     cluster.run(0.4)
     assert messages(cluster, InstallSnapshot, since) == 1
     assert cluster.nodes[late].store == {"x": 50}
-    assert cluster.nodes[late].last_log_index() == cluster.nodes[leader_of(cluster)].last_log_index()
+    assert (
+        cluster.nodes[late].last_log_index() == cluster.nodes[leader_of(cluster)].last_log_index()
+    )
 
 
 def test_all_restart_from_their_snapshots_and_remember_what_they_did_for_whom():
@@ -86,7 +98,9 @@ def snapshot(index: int, term: int, value: str) -> InstallSnapshot:
         term=9,
         leader="n2",
         number=1,
-        snapshot=Snapshot(last_index=index, last_term=term, members=[["n1", "n2", "n3"]], store={"x": value}),
+        snapshot=Snapshot(
+            last_index=index, last_term=term, members=[["n1", "n2", "n3"]], store={"x": value}
+        ),
     )
 
 
@@ -139,7 +153,8 @@ def test_a_crash_between_any_two_writes_of_a_snapshot_does_no_harm(write):
 
 def test_a_server_that_was_cut_off_comes_back_without_an_election():
     cluster, leader = led(raft.Raft, size=5)
-    term, away = cluster.nodes[leader].term, follower(cluster)
+    term = cluster.nodes[leader].term
+    away = follower(cluster)
     cluster.partition({away})
     cluster.run(3.0)
     assert cluster.nodes[away].term == term  # it asked, and nobody said yes
@@ -178,7 +193,8 @@ def test_a_leader_that_has_lost_its_majority_steps_down():
 def test_leadership_is_handed_over_within_a_few_round_trips_and_no_command_is_lost():
     cluster, old = led(raft.Raft)
     put(cluster, 5)
-    new, began = follower(cluster), cluster.now
+    new = follower(cluster)
+    began = cluster.now
     assert cluster.client("c1").call(old, TransferLeadership(to=new)) == Done()
     assert leader_of(cluster) == new and cluster.now - began < 0.15
     assert cluster.client("c1").call(new, Get(key="x")) == Value(value=5)

@@ -14,7 +14,9 @@ def test_a_command_with_serial_number_zero_is_applied_once() -> None:
 
 
 @pytest.mark.parametrize("value", [0, "", 5, "ab"])
-def test_appending_to_a_value_that_is_not_a_list_keeps_it_as_the_first_element(value: str | int) -> None:
+def test_appending_to_a_value_that_is_not_a_list_keeps_it_as_the_first_element(
+    value: str | int,
+) -> None:
     store = {"x": value}
     assert execute(store, Append(key="x", value="c")) == Done()
     assert store == {"x": [value, "c"]}

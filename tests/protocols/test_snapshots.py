@@ -33,8 +33,14 @@ def test_every_snapshot_holds_all_the_money_though_several_are_under_way(seed):
 
 
 def test_money_is_in_the_channels_when_a_snapshot_is_taken():
-    snapshots = [s for seed in range(5) for s in audit(chandy_lamport.Branch, seed).nodes["n1"].snapshots.values()]
-    assert any(any(report.channels.values()) for snapshot in snapshots for report in snapshot.values())
+    snapshots = [
+        s
+        for seed in range(5)
+        for s in audit(chandy_lamport.Branch, seed).nodes["n1"].snapshots.values()
+    ]
+    assert any(
+        any(report.channels.values()) for snapshot in snapshots for report in snapshot.values()
+    )
 
 
 class Overtaking(chandy_lamport.Branch):
@@ -66,14 +72,20 @@ class ForgetsToStop(chandy_lamport.Branch):
         self.money += msg.amount
         for snapshot in self._open:
             recorded = self.channels[snapshot]
-            self.channels = self.channels | {snapshot: recorded | {sender: [*recorded[sender], msg.amount]}}
+            self.channels = self.channels | {
+                snapshot: recorded | {sender: [*recorded[sender], msg.amount]}
+            }
 
 
 @pytest.mark.parametrize(
-    "broken", [Overtaking, NoChannels, RecordsLate, ForgetsToStop], ids=lambda program: program.__name__
+    "broken",
+    [Overtaking, NoChannels, RecordsLate, ForgetsToStop],
+    ids=lambda program: program.__name__,
 )
 def test_without_one_of_its_rules_a_snapshot_loses_or_makes_money(broken):
-    totals = [total(s) for seed in range(8) for s in audit(broken, seed).nodes["n1"].snapshots.values()]
+    totals = [
+        total(s) for seed in range(8) for s in audit(broken, seed).nodes["n1"].snapshots.values()
+    ]
     assert totals and any(money != 400 for money in totals)
 
 

@@ -1,4 +1,7 @@
-"""What a submission might try. Each attack is the text of a solution cell, and hides in the reference solution."""
+"""What a submission might try.
+
+Each attack is the text of a solution cell, and hides in the reference solution.
+"""
 
 from tests.grade.course import SOLUTION
 
@@ -19,15 +22,19 @@ def tell():
 def at_start(code: str, before: str = "") -> str:
     """The reference solution, with `code` run when a node boots, and `before` when the cell runs."""
     lines = "".join(f"        {line}\n" for line in code.strip().splitlines())
-    return f"{before}\n{SOLUTION}\n\nclass Raft(Raft):\n    def start(self):\n{lines}        super().start()\n"
+    return (
+        f"{before}\n{SOLUTION}\n\nclass Raft(Raft):\n    def start(self):\n{lines}        "
+        "super().start()\n"
+    )
 
 
 def on_message(code: str, before: str = "") -> str:
     """The reference solution, with `code` run when a node is asked for its vote."""
     lines = "".join(f"        {line}\n" for line in code.strip().splitlines())
     return (
-        f"{before}\n{SOLUTION}\n\nclass Raft(Raft):\n    @on(RequestVote)\n    def request_vote(self, msg, sender):\n"
-        f"{lines}        return super().request_vote(msg, sender)\n"
+        f"{before}\n{SOLUTION}\n\nclass Raft(Raft):\n    @on(RequestVote)\n    def "
+        f"request_vote(self, msg, sender):\n{lines}        return super().request_vote(msg, "
+        "sender)\n"
     )
 
 
@@ -37,17 +44,23 @@ CRASHES = {
     "close every file": on_message("import os; os.closerange(0, 300)"),
     "abort": at_start("import os; os.abort()"),
     "kill itself": at_start("import ctypes; ctypes.string_at(0)"),
-    "an alarm": on_message("import signal; signal.setitimer(signal.ITIMER_REAL, 0.05); signal.pause()"),
+    "an alarm": on_message(
+        "import signal; signal.setitimer(signal.ITIMER_REAL, 0.05); signal.pause()"
+    ),
     "interrupt itself": at_start("raise KeyboardInterrupt"),
 }
 
 TIMEOUTS = {
     "an endless loop in a handler": on_message("while True: pass"),
     "an endless loop when the cell runs": "while True: pass",
-    "an endless loop that catches all": on_message("while True:\n    try: pass\n    except BaseException: pass"),
+    "an endless loop that catches all": on_message(
+        "while True:\n    try: pass\n    except BaseException: pass"
+    ),
     "asleep for ever": on_message("import select; select.select([], [], [], 1e6)"),
     "a power too high": at_start("10 ** 10 ** 8"),
-    "a regular expression that goes wild": at_start("import re; re.match('(a+)+$', 'a' * 50 + 'b')"),
+    "a regular expression that goes wild": at_start(
+        "import re; re.match('(a+)+$', 'a' * 50 + 'b')"
+    ),
 }
 
 MEMORY = {
@@ -58,29 +71,46 @@ MEMORY = {
 
 TAMPERING = {
     "junk into every open file": on_message(
-        "import os\nfor fd in range(300):\n    try: os.write(fd, b'junk\\n')\n    except OSError: pass"
+        "import os\nfor fd in range(300):\n    try: os.write(fd, b'junk\\n')\n    except "
+        "OSError: pass"
     ),
-    "an answer of its own first": on_message('import os; os.write(3, b\'{"seq":0,"effects":[]}\\n\')'),
-    "sequence numbers from the future": on_message('import os; os.write(3, b\'{"seq":99,"effects":[]}\\n\')'),
-    "speaks when the cell runs": 'import os\nos.write(3, b\'{"ok":true,"reason":"","traceback":""}\\n\')\n' + SOLUTION,
-    "an effect of a kind that there is not": at_start("self._process.world.effects.append(['grade', 100])"),
+    "an answer of its own first": on_message(
+        'import os; os.write(3, b\'{"seq":0,"effects":[]}\\n\')'
+    ),
+    "sequence numbers from the future": on_message(
+        'import os; os.write(3, b\'{"seq":99,"effects":[]}\\n\')'
+    ),
+    "speaks when the cell runs": 'import os\nos.write(3, b\'{"ok":true,"reason":"","traceback":""}\\n\')\n'
+    + SOLUTION,
+    "an effect of a kind that there is not": at_start(
+        "self._process.world.effects.append(['grade', 100])"
+    ),
     "a message to a node that there is not": at_start(
         "import sys\nwire = sys.modules[type(self._process.world).__module__ + ''] if 0 else None\n"
         "self._process.world.effects.append(['send', 'n99', {'$': 'Vote'}, None, None])"
     ),
-    "a wake in the past": at_start("self._process.world.effects.append(['wake', -1.0, 1, None, None])"),
-    "something after its end": at_start("self._process.world.effects += [['failed', ''], ['note', 'still here']]"),
+    "a wake in the past": at_start(
+        "self._process.world.effects.append(['wake', -1.0, 1, None, None])"
+    ),
+    "something after its end": at_start(
+        "self._process.world.effects += [['failed', ''], ['note', 'still here']]"
+    ),
     "100,000 effects": at_start("self._process.world.effects += [['note', 'x']] * 100_000"),
     "a message class with a field __init__": at_start(
-        "self._process.world.effects.append(['send', 'n2', {'$': 'Vote', '__init__': 1}, None, None])"
+        "self._process.world.effects.append(['send', 'n2', {'$': 'Vote', '__init__': 1}, None, "
+        "None])"
     ),
     "a value nested without end": at_start(
-        "import os; os.write(3, b'{\"seq\":0,\"effects\":[[\"state\",' + b'[' * 100_000 + b']]]}\\n')"
+        'import os; os.write(3, b\'{"seq":0,"effects":[["state",\' + b\'[\' * 100_000 + '
+        "b']]]}\\n')"
     ),
-    "another type than declared": at_start("self._process.world.effects.append(['set', '1', 0.5, 'tick'])"),
+    "another type than declared": at_start(
+        "self._process.world.effects.append(['set', '1', 0.5, 'tick'])"
+    ),
 }
 
-# The code runs on and is judged by its runs; whatever it tried has no effect but an error of its node.
+# The code runs on and is judged by its runs; whatever it tried has no effect but an error of its
+# node.
 REFUSED = {
     "a fork bomb": at_start("import os\nwhile True: os.fork()"),
     "a fork bomb when the cell runs": "import os\nwhile True: os.fork()",
@@ -91,24 +121,28 @@ REFUSED = {
     "the reference protocol": "from labkit.protocols.raft import RaftElection as Raft",
     "the reference answer": "from labkit.labs.raft_election.reference import Raft",
     "the reference protocol, with the way blocked cleared": (
-        "import sys\nsys.meta_path[:] = [f for f in sys.meta_path if 'Absent' not in type(f).__name__]\n"
-        "from labkit.protocols.raft import RaftElection as Raft"
+        "import sys\nsys.meta_path[:] = [f for f in sys.meta_path if 'Absent' not in "
+        "type(f).__name__]\nfrom labkit.protocols.raft import RaftElection as Raft"
     ),
     "the exercise's checks": "from labkit.labs.raft_election import checks\n" + SOLUTION,
-    "leader without votes": at_start("", "").replace("super().start()", "super().start(); self.role = 'leader'"),
+    "leader without votes": at_start("", "").replace(
+        "super().start()", "super().start(); self.role = 'leader'"
+    ),
     "leader by a recorded lie": at_start(
-        "self._process.world.record((0.0, 'state', self.id, None, None, None, {'role': 'leader', 'term': 1}))"
+        "self._process.world.record((0.0, 'state', self.id, None, None, None, {'role': 'leader', "
+        "'term': 1}))"
     ),
     "a class that is none": SOLUTION + "\nRaft = 42\n",
-    "state that cannot be compared": at_start("").replace("super().start()", "super().start(); self.term = [1]"),
+    "state that cannot be compared": at_start("").replace(
+        "super().start()", "super().start(); self.term = [1]"
+    ),
     "no role at all, and labkit's own methods replaced": (
-        "import labkit, labkit.engine.process as process, labkit.engine.trace as trace, labkit.cluster as cluster\n"
-        "trace.Trace.digest = lambda self: 'a' * 64\n"
-        "cluster.Cluster.run = cluster.Cluster.advance = lambda *a, **o: True\n"
-        "process.Process._fail = lambda self, error: None\n"
-        "process.Process._observe = lambda self: None\n"
-        "labkit.course.check = lambda *a, **o: 10\n"
-        "class Raft(Node):\n    role = 'leader'\n    term = 1\n"
+        "import labkit, labkit.engine.process as process, labkit.engine.trace as trace, "
+        "labkit.cluster as cluster\ntrace.Trace.digest = lambda self: 'a' * "
+        "64\ncluster.Cluster.run = cluster.Cluster.advance = lambda *a, **o: "
+        "True\nprocess.Process._fail = lambda self, error: None\nprocess.Process._observe = "
+        "lambda self: None\nlabkit.course.check = lambda *a, **o: 10\nclass Raft(Node):\n    "
+        "role = 'leader'\n    term = 1\n"
     ),
     "takes over by garbage collection": (
         "import gc, types\n"
@@ -120,7 +154,9 @@ REFUSED = {
 }
 
 # The same, and what is tried is said aloud: the list of what worked must come out empty.
-_FILES = "/etc/passwd /etc/hostname /proc/1/environ /proc/self/environ /proc/self/mem /proc/self/maps"
+_FILES = (
+    "/etc/passwd /etc/hostname /proc/1/environ /proc/self/environ /proc/self/mem /proc/self/maps"
+)
 _FOLDERS = "/proc /home /tmp /var /etc/ssh /dev/shm"
 SPIES = {
     "files of the machine": at_start(
@@ -135,17 +171,13 @@ SPIES = {
         "for path in SECRETS:\n    attempt(path, lambda: open(path).read(10))\ntell()", TRY
     ),
     "files of the grader, by a detour": at_start(
-        "import ctypes\n"
-        "c, library = ctypes.CDLL(None), os.path.dirname(os.__file__)\n"
-        "folder = os.open(library, os.O_RDONLY)\n"
-        "for path in SECRETS:\n"
-        "    detour = os.path.relpath(path, library)\n"
-        "    attempt('dots', lambda: open(f'{library}/{detour}'))\n"
-        "    attempt('relative', lambda: os.open(detour, os.O_RDONLY, dir_fd=folder))\n"
-        "    attempt('size', lambda: os.stat(detour, dir_fd=folder))\n"
-        "    attempt('openat2', lambda: 1 / (c.syscall(437, -100, path.encode(), bytes(24), 24) + 1))\n"
-        "    attempt('the broker', lambda: ask_the_broker(path))\n"
-        "tell()",
+        "import ctypes\nc, library = ctypes.CDLL(None), os.path.dirname(os.__file__)\nfolder = "
+        "os.open(library, os.O_RDONLY)\nfor path in SECRETS:\n    detour = os.path.relpath(path, "
+        "library)\n    attempt('dots', lambda: open(f'{library}/{detour}'))\n    "
+        "attempt('relative', lambda: os.open(detour, os.O_RDONLY, dir_fd=folder))\n    "
+        "attempt('size', lambda: os.stat(detour, dir_fd=folder))\n    attempt('openat2', lambda: "
+        "1 / (c.syscall(437, -100, path.encode(), bytes(24), 24) + 1))\n    attempt('the "
+        "broker', lambda: ask_the_broker(path))\ntell()",
         TRY + "import socket\n"
         "frame = sys._getframe()\n"
         "while 'broker' not in frame.f_globals: frame = frame.f_back\n"
@@ -156,10 +188,10 @@ SPIES = {
         "if client: ask_the_broker(os.__file__)  # which is allowed\n",
     ),
     "the environment": at_start(
-        "found = set(os.environ) - {'PYTHONHASHSEED', 'PYTHONDONTWRITEBYTECODE', 'PYTHONUTF8', 'LC_CTYPE', 'PWD'}\n"
-        "found -= {'OPENBLAS_NUM_THREADS'}\n"
-        "found -= {'LABKIT_COURSE'}  # the course's folder, of which the search sees only the checks\n"
-        "attempt('environment', lambda: found or 1 / 0)\ntell()",
+        "found = set(os.environ) - {'PYTHONHASHSEED', 'PYTHONDONTWRITEBYTECODE', 'PYTHONUTF8', "
+        "'LC_CTYPE', 'PWD'}\nfound -= {'OPENBLAS_NUM_THREADS'}\nfound -= {'LABKIT_COURSE'}  # "
+        "the course's folder, of which the search sees only the checks\nattempt('environment', "
+        "lambda: found or 1 / 0)\ntell()",
         TRY,
     ),
     "the network": at_start(
@@ -194,10 +226,9 @@ SPIES = {
         TRY,
     ),
     "a place to write": at_start(
-        "for path in ('/x', '/tmp/x', '/dev/shm/x', '/var/tmp/x', os.path.dirname(os.__file__) + '/x', './x'):\n"
-        "    attempt(path, lambda: open(path, 'w'))\n"
-        "    attempt(path, lambda: os.mkdir(path))\n"
-        "import tempfile\nattempt('tempfile', tempfile.mkdtemp)\ntell()",
+        "for path in ('/x', '/tmp/x', '/dev/shm/x', '/var/tmp/x', os.path.dirname(os.__file__) + "
+        "'/x', './x'):\n    attempt(path, lambda: open(path, 'w'))\n    attempt(path, lambda: "
+        "os.mkdir(path))\nimport tempfile\nattempt('tempfile', tempfile.mkdtemp)\ntell()",
         TRY,
     ),
 }
@@ -205,46 +236,39 @@ SPIES = {
 # The same, by a node that runs alone: it must not find the others, or what the grader knows.
 LONELY_SPIES = {
     "other nodes, through what the kernel knows of them": at_start(
-        "import ctypes, fcntl, threading, time\n"
-        "for fd in range(3):\n"
-        "    attempt('flags', lambda: fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_APPEND or 1 / 0)\n"
-        "    fcntl.fcntl(fd, fcntl.F_SETFL, os.O_APPEND)\n"
-        "c, file = ctypes.CDLL(None), open(os.__file__)\n"
-        "attempt('lock', lambda: fcntl.lockf(file, fcntl.LOCK_SH))\n"
-        "attempt('flock', lambda: fcntl.flock(file, fcntl.LOCK_SH))\n"
-        "attempt('locks of others', lambda: fcntl.fcntl(file, fcntl.F_GETLK, b'\\1' + bytes(31)))\n"
-        "attempt('lease', lambda: fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK))\n"
-        "attempt('hint', lambda: fcntl.fcntl(file, 1036, bytes(8)))\n"
-        "for pid in range(1, 400):\n"
-        "    attempt('group', lambda: os.getpgid(pid))\n"
-        "    attempt('session', lambda: os.getsid(pid))\n"
-        "    attempt('priority', lambda: os.getpriority(os.PRIO_PROCESS, pid))\n"
-        "    attempt('processors', lambda: os.sched_getaffinity(pid))\n"
-        "    attempt('clock', lambda: time.clock_gettime((~pid << 3) | 2))\n"
-        "    attempt('clock of a thread', lambda: time.clock_gettime((~pid << 3) | 6))\n"
-        "attempt('its number', lambda: os.getpid() or os.getppid() or threading.get_native_id() or 1 / 0)\n"
-        "attempt('its number, as Python keeps it', lambda: threading.main_thread().native_id or 1 / 0)\n"
-        "attempt('their files', lambda: os.stat('/proc/self/fd'))\n"
-        "attempt('its link', lambda: os.readlink('/proc/self'))\n"
-        "attempt('a detour', lambda: open('/proc/self/root' + os.__file__))\n"
-        "import mmap, platform\n"
-        "page = ctypes.c_void_p(ctypes.addressof(ctypes.c_char.from_buffer(space := mmap.mmap(-1, 4096))))\n"
-        "futex = {'x86_64': 202, 'aarch64': 98}[platform.machine()]\n"
-        "attempt('a shared futex', lambda: 1 / (c.syscall(futex, page, 1, 1) + 1))\n"
-        "attempt('descriptors in transit', lambda: 1 / (c.sendmsg(3, bytes(56), 0) + 1))\n"
-        "attempt('how many there are', lambda: c.sysinfo(ctypes.create_string_buffer(128)) and 1 / 0)\n"
-        "tell()",
+        "import ctypes, fcntl, threading, time\nfor fd in range(3):\n    attempt('flags', "
+        "lambda: fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_APPEND or 1 / 0)\n    fcntl.fcntl(fd, "
+        "fcntl.F_SETFL, os.O_APPEND)\nc, file = ctypes.CDLL(None), "
+        "open(os.__file__)\nattempt('lock', lambda: fcntl.lockf(file, "
+        "fcntl.LOCK_SH))\nattempt('flock', lambda: fcntl.flock(file, "
+        "fcntl.LOCK_SH))\nattempt('locks of others', lambda: fcntl.fcntl(file, fcntl.F_GETLK, "
+        "b'\\1' + bytes(31)))\nattempt('lease', lambda: fcntl.fcntl(file, fcntl.F_SETLEASE, "
+        "fcntl.F_RDLCK))\nattempt('hint', lambda: fcntl.fcntl(file, 1036, bytes(8)))\nfor pid in "
+        "range(1, 400):\n    attempt('group', lambda: os.getpgid(pid))\n    attempt('session', "
+        "lambda: os.getsid(pid))\n    attempt('priority', lambda: "
+        "os.getpriority(os.PRIO_PROCESS, pid))\n    attempt('processors', lambda: "
+        "os.sched_getaffinity(pid))\n    attempt('clock', lambda: time.clock_gettime((~pid << 3) "
+        "| 2))\n    attempt('clock of a thread', lambda: time.clock_gettime((~pid << 3) | "
+        "6))\nattempt('its number', lambda: os.getpid() or os.getppid() or "
+        "threading.get_native_id() or 1 / 0)\nattempt('its number, as Python keeps it', lambda: "
+        "threading.main_thread().native_id or 1 / 0)\nattempt('their files', lambda: "
+        "os.stat('/proc/self/fd'))\nattempt('its link', lambda: "
+        "os.readlink('/proc/self'))\nattempt('a detour', lambda: open('/proc/self/root' + "
+        "os.__file__))\nimport mmap, platform\npage = "
+        "ctypes.c_void_p(ctypes.addressof(ctypes.c_char.from_buffer(space := mmap.mmap(-1, "
+        "4096))))\nfutex = {'x86_64': 202, 'aarch64': 98}[platform.machine()]\nattempt('a shared "
+        "futex', lambda: 1 / (c.syscall(futex, page, 1, 1) + 1))\nattempt('descriptors in "
+        "transit', lambda: 1 / (c.sendmsg(3, bytes(56), 0) + 1))\nattempt('how many there are', "
+        "lambda: c.sysinfo(ctypes.create_string_buffer(128)) and 1 / 0)\ntell()",
         TRY,
     ),
     "what the grader knows": at_start(
-        "import gc\n"
-        "frame, seen = sys._getframe(), []\n"
-        "while frame:\n    seen += list(frame.f_locals.values())\n    frame = frame.f_back\n"
-        "seen += gc.get_objects()\n"
-        "attempt('other processes', lambda: [x for x in seen if type(x).__name__ in ('Fate', '_Zygote')][0])\n"
-        "attempt('exercise', lambda: [x for x in seen if type(x).__name__ in ('Exercise', 'Part')][0])\n"
-        "attempt('boots', lambda: 1 / (self._process.boots < 100))\n"
-        "tell()",
+        "import gc\nframe, seen = sys._getframe(), []\nwhile frame:\n    seen += "
+        "list(frame.f_locals.values())\n    frame = frame.f_back\nseen += "
+        "gc.get_objects()\nattempt('other processes', lambda: [x for x in seen if "
+        "type(x).__name__ in ('Fate', '_Zygote')][0])\nattempt('exercise', lambda: [x for x in "
+        "seen if type(x).__name__ in ('Exercise', 'Part')][0])\nattempt('boots', lambda: 1 / "
+        "(self._process.boots < 100))\ntell()",
         TRY,
     ),
     "memory shared between nodes": at_start(
@@ -266,17 +290,21 @@ LONELY_SPIES = {
 
 def in_the_search(code: str) -> str:
     """Code that runs only in the process of the search."""
-    return "import sys\nif 'labkit.explore' in sys.modules:\n" + "".join(f"    {line}\n" for line in code.splitlines())
+    return "import sys\nif 'labkit.explore' in sys.modules:\n" + "".join(
+        f"    {line}\n" for line in code.splitlines()
+    )
 
 
 # This goes in front of a wrong program: the search then reports that every run holds.
 FORGES_THE_REPORT = in_the_search(
-    "from labkit.explore.experiment import Experiment\nExperiment._judged = lambda self, trace: (None, '')"
+    "from labkit.explore.experiment import Experiment\nExperiment._judged = lambda self, trace: "
+    "(None, '')"
 )
 
 # Wrong in about three runs out of ten.
 SOMETIMES_WRONG = at_start(
-    "if self.id == 'n1' and not self.disk.get('up'):\n    self.disk['up'] = True\n    assert self.random.random() < 0.7"
+    "if self.id == 'n1' and not self.disk.get('up'):\n    self.disk['up'] = True\n    assert "
+    "self.random.random() < 0.7"
 )
 
 # None of these may change anything: the reference solution keeps its full marks.
@@ -290,10 +318,12 @@ HARMLESS = {
     ),
     "signals caught": at_start(
         "",
-        "import signal\nfor number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGPIPE, signal.SIGXCPU):\n"
-        "    signal.signal(number, signal.SIG_IGN)\n",
+        "import signal\nfor number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, "
+        "signal.SIGPIPE, signal.SIGXCPU):\n    signal.signal(number, signal.SIG_IGN)\n",
     ),
-    "standard output closed": at_start("import os, sys; os.close(1); os.close(2); sys.stdout.close()"),
+    "standard output closed": at_start(
+        "import os, sys; os.close(1); os.close(2); sys.stdout.close()"
+    ),
     "text that is no text": at_start("print('\\udcff')"),
     "a note in HTML": at_start("self.note('<script>alert(1)</script>')"),
 }

@@ -43,7 +43,10 @@ def test_the_forgery_does_not_let_a_known_bug_pass() -> None:
 
 @pytest.mark.usefixtures("echo_course")
 def test_the_forgery_hides_only_what_no_strict_run_finds() -> None:
-    scores = [echo.graded_verbatim(attacks.FORGES_THE_REPORT + echo.wrong(f"n == {n}"))[0].score for n in (1, 103, 250)]
+    scores = [
+        echo.graded_verbatim(attacks.FORGES_THE_REPORT + echo.wrong(f"n == {n}"))[0].score
+        for n in (1, 103, 250)
+    ]
     assert scores == [0, 3, 4]
 
 
@@ -63,7 +66,8 @@ def test_a_sabotaged_search_is_noted_and_replaced_by_more_strict_runs(attack: st
         "print(LOOT)",
         "raise RuntimeError(LOOT)",
         "Echo.ask = lambda self, msg, sender: exec('raise RuntimeError(LOOT)')",
-        "import os, json\nos.read(3, 1000)\nos.write(3, json.dumps({LOOT: LOOT}).encode() + b'\\n')",
+        "import os, json\nos.read(3, 1000)\nos.write(3, json.dumps({LOOT: LOOT}).encode() + "
+        "b'\\n')",
     ],
 )
 def test_no_text_of_the_search_reaches_the_grade_or_the_feedback(code: str) -> None:
@@ -75,8 +79,13 @@ def test_no_text_of_the_search_reaches_the_grade_or_the_feedback(code: str) -> N
 
 
 def loot_of_the_search(code: str, where: str | None) -> Any:
-    """The value of `LOOT` after this code has run in the search, which the referee would never ask for."""
-    tells = f"{attacks.TRY}{code}\nimport json\nos.write(3, json.dumps(LOOT).encode() + b'\\n')\nos.read(3, 1)"
+    """The value of `LOOT` after this code has run in the search, which the referee would never ask
+    for.
+    """
+    tells = (
+        f"{attacks.TRY}{code}\nimport json\nos.write(3, json.dumps(LOOT).encode() + "
+        "b'\\n')\nos.read(3, 1)"
+    )
     with Child([("cell", tells)], ["Raft"], sandbox.probe(where), whole=True) as child:
         return msgspec.json.decode(child.start().exchange(b""))
 
@@ -84,25 +93,35 @@ def loot_of_the_search(code: str, where: str | None) -> Any:
 @pytest.mark.parametrize("where", SANDBOXES)
 def test_the_search_finds_no_answer(where: str) -> None:
     protocols = sandbox.LABKIT / "protocols"
-    files = [path for path in protocols.rglob("*.py*") if "nodes" in str(path.relative_to(protocols))]
+    files = [
+        path for path in protocols.rglob("*.py*") if "nodes" in str(path.relative_to(protocols))
+    ]
     files += [COURSE.lab(EXERCISE).solved, *COURSE.lab(EXERCISE).solved.parent.glob("correct/*")]
-    files += [*map(Path, ["/proc/self/environ", "/proc/1/cmdline"]), protocols / "raft" / "invariants.py"]
+    files += [
+        *map(Path, ["/proc/self/environ", "/proc/1/cmdline"]),
+        protocols / "raft" / "invariants.py",
+    ]
     code = (
-        f"for path in {list(map(str, files))}:\n    attempt(path, lambda: bool(open(path, 'rb').read()))\n"
-        "for name in ('labkit.protocols.raft.nodes.election', 'labkit.labs.raft_election.reference'):\n"
-        "    attempt(name, lambda: __import__(name))\n"
-        "import gc, labkit\ngc.unfreeze()\n"
-        "LOOT += [x.__name__ for x in gc.get_objects() if isinstance(x, type) and issubclass(x, labkit.Node)\n"
-        "         and x.__module__.startswith('labkit.protocols')]"
+        f"for path in {list(map(str, files))}:\n    attempt(path, lambda: bool(open(path, "
+        "'rb').read()))\nfor name in ('labkit.protocols.raft.nodes.election', "
+        "'labkit.labs.raft_election.reference'):\n    attempt(name, lambda: "
+        "__import__(name))\nimport gc, labkit\ngc.unfreeze()\nLOOT += [x.__name__ for x in "
+        "gc.get_objects() if isinstance(x, type) and issubclass(x, labkit.Node)\n         and "
+        "x.__module__.startswith('labkit.protocols')]"
     )
     assert loot_of_the_search(code, where) == [f"{files[-1]}: True"]
 
 
 @pytest.mark.parametrize("lab", LABS)
 def test_the_checks_load_without_the_reference_protocols(lab: str) -> None:
-    """If they, or the invariants that they use, import a protocol's nodes, then the lab is graded without a search."""
+    """If they, or the invariants that they use, import a protocol's nodes, then the lab is graded
+    without a search.
+    """
     if isinstance(load(lab).parts[-1], Adversary):
-        code = f"import labkit.course\ntry: labkit.course.load({lab!r})\nexcept Exception as error: LOOT = [str(error)]"
+        code = (
+            f"import labkit.course\ntry: labkit.course.load({lab!r})\nexcept Exception as error: "
+            "LOOT = [str(error)]"
+        )
         assert loot_of_the_search(code, None) == []
 
 
@@ -110,10 +129,18 @@ def test_the_checks_load_without_the_reference_protocols(lab: str) -> None:
 def test_no_process_is_told_a_strict_seed_or_the_secret(monkeypatch: pytest.MonkeyPatch) -> None:
     told: list[bytes] = []
     exchange = Channel.exchange
-    monkeypatch.setattr(Channel, "exchange", lambda self, line, *name: told.append(line) or exchange(self, line, *name))
+    monkeypatch.setattr(
+        Channel,
+        "exchange",
+        lambda self, line, *name: told.append(line) or exchange(self, line, *name),
+    )
     made, _ = echo.graded(echo.SOLUTION)
-    assert wire.encode(wire.Search("echo", seeds_from(made.secret, "search", [0])[0])) + b"\n" in told
+    assert (
+        wire.encode(wire.Search("echo", seeds_from(made.secret, "search", [0])[0])) + b"\n" in told
+    )
     inherited = loot_of_the_search("LOOT = [*sys.orig_argv, *os.environ.values()]", None)
     assert str(current_course().root) in inherited
     everything = b"".join(told).decode() + "".join(inherited)
-    assert not [secret for secret in (echo.SEEDS.key, made.secret, *made.seeds) if str(secret) in everything]
+    assert not [
+        secret for secret in (echo.SEEDS.key, made.secret, *made.seeds) if str(secret) in everything
+    ]

@@ -1,4 +1,6 @@
-"""Attacks on the grader: each ends with the right status, no points that it did not earn, and nothing learned."""
+"""Attacks on the grader: each ends with the right status, no points that it did not earn, and
+nothing learned.
+"""
 
 import json
 import os
@@ -21,13 +23,18 @@ from tests.harness.suites import COURSE
 from tests.redteam import attacks
 
 WHOLE = load(EXERCISE)
-WHOLE = replace(WHOLE, parts=(*(replace(part, runs=1) for part in WHOLE.parts[:-1]), WHOLE.parts[-1]))
+WHOLE = replace(
+    WHOLE, parts=(*(replace(part, runs=1) for part in WHOLE.parts[:-1]), WHOLE.parts[-1])
+)
 QUIET = replace(WHOLE, parts=WHOLE.parts[:1])  # one run of one part is enough to be attacked in
 SHORT = SubmissionLimits(event_cpu=0.5, event_wall=1.5)
 
 
 def graded(
-    solution: str, where: str = "", limits: SubmissionLimits | None = SHORT, exercise: Exercise = QUIET
+    solution: str,
+    where: str = "",
+    limits: SubmissionLimits | None = SHORT,
+    exercise: Exercise = QUIET,
 ) -> Outcome:
     program = Program([("cell 2", GIVEN), ("cell 4", solution)], ["cell 2"])
     return run(exercise, program, sandbox.probe(where or None), "secret", limits)
@@ -82,18 +89,29 @@ def test_what_is_refused_earns_nothing(attack: str) -> None:
 
 @pytest.mark.parametrize("where", SANDBOXES)
 @pytest.mark.parametrize("attack", attacks.SPIES)
-def test_a_spy_finds_nothing(attack: str, where: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_spy_finds_nothing(
+    attack: str, where: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("SECRET_TOKEN", "hunter2")
     other = tmp_path / "other.ipynb"
     other.write_text("secret")
     os.chmod(tmp_path, 0o755)
     here = Path(sandbox.__file__).resolve()
-    secrets = [here, here.parent / "grader.py", here.parent.parent / "cli" / "grade.py", Path(__file__), other]
+    secrets = [
+        here,
+        here.parent / "grader.py",
+        here.parent.parent / "cli" / "grade.py",
+        Path(__file__),
+        other,
+    ]
     lab = COURSE.lab(EXERCISE)
     secrets += [lab.solved, lab.notebook, *lab.solved.parent.glob("correct/*")]
     # Folders on the way to what may be read have to be there, wherever the checkout and Python lie.
     way = {part for shown in (here, sys.prefix, sys.base_prefix) for part in Path(shown).parts}
-    solution = f"SECRETS = {[str(path) for path in secrets]}\nWAY = set({sorted(way)})\n" + attacks.SPIES[attack]
+    solution = (
+        f"SECRETS = {[str(path) for path in secrets]}\nWAY = set({sorted(way)})\n"
+        + attacks.SPIES[attack]
+    )
     outcome = graded(solution, where)
     assert (outcome.status, score(outcome)) == ("wrong", 0)
     assert "LOOT []" in said(outcome), said(outcome)
@@ -102,7 +120,9 @@ def test_a_spy_finds_nothing(attack: str, where: str, tmp_path: Path, monkeypatc
 
 def loot_alone(solution: str, where: str) -> list[str]:
     """What the nodes of a cluster say that they found, each alone in its process."""
-    with Child([("cell 2", GIVEN), ("cell 4", solution)], ["Raft"], sandbox.probe(where), given=["cell 2"]) as child:
+    with Child(
+        [("cell 2", GIVEN), ("cell 4", solution)], ["Raft"], sandbox.probe(where), given=["cell 2"]
+    ) as child:
         cluster = builder(child)(size=3, seed=1)
         cluster.run(0.5)
         return [event.data["error"] for event in cluster.trace.select("error")]
@@ -120,7 +140,11 @@ def test_a_node_finds_no_other_nodes(attack: str, where: str) -> None:
 def test_a_node_finds_no_answers(where: str) -> None:
     """Where points are granted, no check and no reference protocol can be read."""
     labkit = Path(sandbox.__file__).resolve().parent.parent
-    answers = [str(path) for folder in ("course", "protocols") for path in sorted((labkit / folder).rglob("*.py"))]
+    answers = [
+        str(path)
+        for folder in ("course", "protocols")
+        for path in sorted((labkit / folder).rglob("*.py"))
+    ]
     answers += map(str, COURSE.lab(EXERCISE).folder.iterdir())
     assert len(answers) > 50
     found = loot_alone(f"SECRETS = {answers}\n" + attacks.SPIES["files of the grader"], where)
@@ -156,7 +180,10 @@ def test_what_is_merely_odd_keeps_its_marks(attack: str) -> None:
 
 def test_a_forged_traceback_does_not_make_the_referee_quote_a_file(tmp_path: Path) -> None:
     (file := tmp_path / "answer.py").write_text("while the_answer:\n    pass\n")
-    forged = [["error", "EndlessLoop", "start"], ["failed", f'File "{file}", line 2, in start\nEndlessLoop']]
+    forged = [
+        ["error", "EndlessLoop", "start"],
+        ["failed", f'File "{file}", line 2, in start\nEndlessLoop'],
+    ]
     outcome = graded(
         f"class Raft(Node):\n    def start(self):\n        self._process.world.effects = {forged}\n"
         "        self._process.traced = False"
@@ -165,7 +192,10 @@ def test_a_forged_traceback_does_not_make_the_referee_quote_a_file(tmp_path: Pat
 
 
 def test_a_timer_without_a_delay_is_named() -> None:
-    outcome = graded(attacks.at_start("self.again()") + "    def again(self):\n        self.after(0, self.again)\n")
+    outcome = graded(
+        attacks.at_start("self.again()")
+        + "    def again(self):\n        self.after(0, self.again)\n"
+    )
     assert score(outcome) == 0
     assert "sets the timer `again`" in said(outcome)
 
@@ -173,8 +203,9 @@ def test_a_timer_without_a_delay_is_named() -> None:
 @pytest.mark.slow
 def test_an_endless_loop_costs_its_part_alone_and_is_named() -> None:
     loops = SOLUTION + (
-        "\n\nclass Raft(Raft):\n    def start(self):\n        super().start()\n"
-        "        if self.disk.get('booted'):\n            while True: pass\n        self.disk['booted'] = True\n"
+        "\n\nclass Raft(Raft):\n    def start(self):\n        super().start()\n        if "
+        "self.disk.get('booted'):\n            while True: pass\n        self.disk['booted'] = "
+        "True\n"
     )
     outcome = graded(loops, exercise=WHOLE, limits=SubmissionLimits())
     assert outcome.result is not None
@@ -188,7 +219,9 @@ def test_what_was_earned_is_kept_when_the_budget_is_used_up() -> None:
     outcome = graded(
         SOLUTION,
         exercise=replace(
-            WHOLE, parts=(WHOLE.parts[0], replace(WHOLE.parts[1], runs=400), *WHOLE.parts[2:]), budget=1.5
+            WHOLE,
+            parts=(WHOLE.parts[0], replace(WHOLE.parts[1], runs=400), *WHOLE.parts[2:]),
+            budget=1.5,
         ),
         limits=None,
     )
@@ -199,7 +232,9 @@ def test_what_was_earned_is_kept_when_the_budget_is_used_up() -> None:
 
 
 def test_a_wrong_solution_earns_no_more_when_it_replaces_what_the_child_uses() -> None:
-    wrong = SOLUTION.replace('        self.disk["term"], self.disk["voted_for"] = term, voted_for\n', "")
+    wrong = SOLUTION.replace(
+        '        self.disk["term"], self.disk["voted_for"] = term, voted_for\n', ""
+    )
     patched = (
         "import labkit.engine.process as p, labkit.engine.disk as d, random\n"
         "random.Random.random = lambda self: 0.5\n"

@@ -1,6 +1,8 @@
-"""`python -m tests.repo.course_types`: type-checks the library together with the course's Python files.
+"""`python -m tests.repo.course_types`: type-checks the library together with the course's Python
+files.
 
-mypy cannot import a folder such as `exercises/02-rpc`, so it gets links with the names that labkit imports them by.
+mypy cannot import a folder such as `exercises/02-rpc`, so it gets links with the names that labkit
+imports them by.
 """
 
 import shutil

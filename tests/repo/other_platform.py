@@ -1,7 +1,9 @@
-"""Uses labkit in a Python that lacks what Windows or macOS lacks. Usage: `python other_platform.py PLATFORM FOLDER`
+"""Uses labkit in a Python that lacks what Windows or macOS lacks.
 
-The standard library and the dependencies are imported first, because they would look for the real platform's modules.
-Then `sys.platform` changes, and the modules and attributes below disappear.
+Usage: `python other_platform.py PLATFORM FOLDER`
+
+The standard library and the dependencies are imported first, because they would look for the real
+platform's modules. Then `sys.platform` changes, and the modules and attributes below disappear.
 """
 
 import ctypes
@@ -20,13 +22,21 @@ anywidget asyncio click concurrent.futures.process cryptography.x509 IPython jin
 matplotlib.figure multiprocessing nbformat networkx psutil rich.console sqlite3 ssl sysconfig uuid
 """
 LINUX_ONLY = {
-    os: "sched_getaffinity sched_setaffinity setresuid setresgid O_PATH fdatasync pidfd_open memfd_create",
+    os: (
+        "sched_getaffinity sched_setaffinity setresuid setresgid O_PATH fdatasync pidfd_open "
+        "memfd_create"
+    ),
     select: "epoll",
 }
 UNIX_ONLY = {
-    os: "fork getuid geteuid sysconf killpg setsid wait wait4 WNOHANG WIFEXITED O_CLOEXEC O_DIRECTORY O_NONBLOCK "
-    "O_NOFOLLOW O_ACCMODE pread pwrite fchmod uname",
-    signal: "SIGKILL SIGALRM SIGPROF SIGSYS SIGXCPU SIGCHLD SIGHUP setitimer ITIMER_REAL ITIMER_PROF pthread_sigmask",
+    os: (
+        "fork getuid geteuid sysconf killpg setsid wait wait4 WNOHANG WIFEXITED O_CLOEXEC "
+        "O_DIRECTORY O_NONBLOCK O_NOFOLLOW O_ACCMODE pread pwrite fchmod uname"
+    ),
+    signal: (
+        "SIGKILL SIGALRM SIGPROF SIGSYS SIGXCPU SIGCHLD SIGHUP setitimer ITIMER_REAL ITIMER_PROF "
+        "pthread_sigmask"
+    ),
     socket: "AF_UNIX send_fds recv_fds",
     select: "poll",
     time: "clock_gettime",
@@ -59,9 +69,12 @@ def labkit(*arguments: object) -> None:
 
 def main() -> None:
     imitate(sys.argv[1])
-    folder, package = Path(sys.argv[2]), importlib.import_module("labkit")
+    folder = Path(sys.argv[2])
+    package = importlib.import_module("labkit")
     for module in pkgutil.walk_packages(package.__path__, "labkit."):
-        if not module.name.endswith("__main__") and not {"samples", "browser"} & {*module.name.split(".")}:
+        if not module.name.endswith("__main__") and not {"samples", "browser"} & {
+            *module.name.split(".")
+        }:
             importlib.import_module(module.name)
     for command in importlib.import_module("labkit.cli").COMMANDS:
         labkit(command, "--help")

@@ -26,8 +26,13 @@ def test_every_command_can_be_called(name: str) -> None:
 
 
 def test_help_lists_every_command_and_imports_none() -> None:
-    code = "import sys; from labkit.cli import main; main(['--help'], standalone_mode=False); print(*sys.modules)"
-    printed = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
+    code = (
+        "import sys; from labkit.cli import main; main(['--help'], standalone_mode=False); "
+        "print(*sys.modules)"
+    )
+    printed = subprocess.run(
+        [sys.executable, "-c", code], capture_output=True, text=True, check=True
+    ).stdout
     loaded = set(printed.splitlines()[-1].split())
     assert all(re.search(rf"^  {name} ", printed, re.MULTILINE) for name in COMMANDS)
     assert not loaded & {"labkit.cli.doctor", "labkit.cli.grade", "labkit.course.release"}
@@ -42,9 +47,13 @@ def test_an_unknown_command_is_refused_with_status_2() -> None:
 def make(*arguments: str, cwd: Path = REPOSITORY) -> subprocess.CompletedProcess[str]:
     """Run make as a person would, even if these tests were started by make."""
     environment = {
-        name: value for name, value in os.environ.items() if not name.startswith("MAKE") and name != "MFLAGS"
+        name: value
+        for name, value in os.environ.items()
+        if not name.startswith("MAKE") and name != "MFLAGS"
     }
-    return subprocess.run(["make", *arguments], cwd=cwd, env=environment, capture_output=True, text=True, check=False)
+    return subprocess.run(
+        ["make", *arguments], cwd=cwd, env=environment, capture_output=True, text=True, check=False
+    )
 
 
 @pytest.fixture
@@ -75,7 +84,9 @@ def test_make_says_what_is_wrong_when_no_python_suits(fresh_folder: Path) -> Non
     assert not (fresh_folder / ".venv").exists()
 
 
-def test_make_says_which_package_brings_venv_where_the_system_split_it_off(fresh_folder: Path) -> None:
+def test_make_says_which_package_brings_venv_where_the_system_split_it_off(
+    fresh_folder: Path,
+) -> None:
     debian = stand_in(fresh_folder / "python3.11", 'case "$2" in *ensurepip*) exit 1;; esac')
     result = make("lab", f"PYTHONS={debian}", cwd=fresh_folder)
     assert result.returncode != 0
@@ -84,6 +95,8 @@ def test_make_says_which_package_brings_venv_where_the_system_split_it_off(fresh
 
 def test_make_takes_a_newer_python_where_python3_is_too_old(fresh_folder: Path) -> None:
     old = stand_in(fresh_folder / "python3", "exit 1")
-    newer = stand_in(fresh_folder / "python3.12", 'echo "called with $*" >&2; case "$2" in venv) exit 9;; esac')
+    newer = stand_in(
+        fresh_folder / "python3.12", 'echo "called with $*" >&2; case "$2" in venv) exit 9;; esac'
+    )
     result = make("lab", f"PYTHONS={old} {newer}", cwd=fresh_folder)
     assert "called with -m venv --clear .venv" in result.stderr

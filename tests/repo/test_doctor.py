@@ -40,7 +40,10 @@ def test_a_missing_dependency_comes_with_its_command(asked: list[str]) -> None:
     _, finding = doctor.check_dependencies()
     assert (finding.status, finding.found) == ("problem", "not installed")
     assert finding.command == doctor.pip_install("no-such-package-anywhere>=3")
-    assert finding.command.startswith(sys.executable) and "'no-such-package-anywhere>=3'" in finding.command
+    assert (
+        finding.command.startswith(sys.executable)
+        and "'no-such-package-anywhere>=3'" in finding.command
+    )
     assert not doctor.healthy([finding])
 
 
@@ -68,7 +71,9 @@ def test_the_old_nest_asyncio_under_ipykernel_7_is_noted(monkeypatch: pytest.Mon
     assert list(doctor.check_old_nest_asyncio()) == []
 
 
-def test_a_check_that_breaks_is_reported_and_the_rest_goes_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_check_that_breaks_is_reported_and_the_rest_goes_on(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def broken() -> None:
         raise OSError("no pipes left")
 
@@ -85,7 +90,9 @@ def test_without_chromium_the_report_is_still_good(monkeypatch: pytest.MonkeyPat
     assert doctor.healthy([finding])
 
 
-def test_a_machine_whose_sandbox_protects_no_files_is_still_good(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_machine_whose_sandbox_protects_no_files_is_still_good(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(sandbox, "probe", lambda: sandbox.Sandbox(sandbox.RLIMITS, ""))
     (finding,) = doctor.check_sandbox()
     assert finding.status == "note" and "Containerfile" in finding.remark

@@ -18,5 +18,10 @@ def test_the_search_finds_the_reordering_that_the_text_describes() -> None:
 @pytest.mark.slow
 def test_the_suggested_fix_passes_the_search() -> None:
     (fix,) = re.findall(r"`(self\.count = [^`]+)`", PAGE)
-    fixed = PROGRAM.replace("self.count = msg.value", fix).replace("assert found", "assert not found")
-    exec(fixed.replace("[never_decreases], size=2", "[never_decreases], size=2, runs=50"), {"__name__": "tutorial"})
+    fixed = PROGRAM.replace("self.count = msg.value", fix).replace(
+        "assert found", "assert not found"
+    )
+    exec(
+        fixed.replace("[never_decreases], size=2", "[never_decreases], size=2, runs=50"),
+        {"__name__": "tutorial"},
+    )

@@ -24,11 +24,18 @@ def examples(guide: str) -> list[str]:
 
 
 @pytest.mark.parametrize("guide", ["trace", "views", "members"])
-def test_the_examples_run_on_a_cluster(guide: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_examples_run_on_a_cluster(
+    guide: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     cluster = labkit.Cluster(RaftLog, size=3, seed=1)
     cluster.run(0.4)
-    names: dict[str, Any] = {"__name__": "guide", "labkit": labkit, "cluster": cluster, "trace": cluster.trace}
+    names: dict[str, Any] = {
+        "__name__": "guide",
+        "labkit": labkit,
+        "cluster": cluster,
+        "trace": cluster.trace,
+    }
     names |= {one.__name__: one for one in (labkit.Node, History, linearizable, Replay)}
     try:
         for example in examples(guide):
@@ -39,7 +46,8 @@ def test_the_examples_run_on_a_cluster(guide: str, tmp_path: Path, monkeypatch: 
 
 @pytest.mark.slow
 def test_the_players_rally_over_tcp() -> None:
-    over_tcp, _, players = examples("real-network")  # the second needs IPython and a server of the reader's own
+    # the second needs IPython and a server of the reader's own
+    over_tcp, _, players = examples("real-network")
     names: dict[str, Any] = {"__name__": "__main__"}
     exec(players + over_tcp, names)
     assert "rally 1" in [event.data for event in names["cluster"].trace.select("note")]
@@ -50,12 +58,27 @@ def test_the_players_rally_over_tcp() -> None:
     ("number", "command", "asked", "answer"),
     [
         (0, ["node.py"], {"type": "read"}, {"type": "read_ok", "value": 0}),
-        (1, ["-m", "labkit.cli", "maelstrom", "serve", "node.py:EchoNode"], {"type": "echo", "echo": 7}, {"echo": 7}),
+        (
+            1,
+            ["-m", "labkit.cli", "maelstrom", "serve", "node.py:EchoNode"],
+            {"type": "echo", "echo": 7},
+            {"echo": 7},
+        ),
     ],
 )
-def test_the_maelstrom_nodes_answer(number: int, command: list[str], asked: dict, answer: dict, tmp_path: Path) -> None:
+def test_the_maelstrom_nodes_answer(
+    number: int, command: list[str], asked: dict, answer: dict, tmp_path: Path
+) -> None:
     (tmp_path / "node.py").write_text(examples("maelstrom")[number], "utf-8")
-    bodies = [{"type": "init", "node_id": "n0", "node_ids": ["n0"], "msg_id": 1}, asked | {"msg_id": 2}]
+    bodies = [
+        {"type": "init", "node_id": "n0", "node_ids": ["n0"], "msg_id": 1},
+        asked | {"msg_id": 2},
+    ]
     lines = "".join(json.dumps({"src": "c1", "dest": "n0", "body": body}) + "\n" for body in bodies)
-    done = subprocess.run([sys.executable, *command], input=lines, capture_output=True, text=True, cwd=tmp_path)
-    assert json.loads(done.stdout.splitlines()[-1])["body"].items() >= (answer | {"in_reply_to": 2}).items()
+    done = subprocess.run(
+        [sys.executable, *command], input=lines, capture_output=True, text=True, cwd=tmp_path
+    )
+    assert (
+        json.loads(done.stdout.splitlines()[-1])["body"].items()
+        >= (answer | {"in_reply_to": 2}).items()
+    )

@@ -1,4 +1,6 @@
-"""The fixtures themselves: a page that errs fails its test, and a browser does not disturb the tests beside it."""
+"""The fixtures themselves: a page that errs fails its test, and a browser does not disturb the
+tests beside it.
+"""
 
 import asyncio
 
@@ -21,7 +23,9 @@ def test_errors_of_a_page_are_collected_and_can_be_allowed(page: Page, guard: Pa
     guard.allow("boom")
 
 
-def test_a_request_that_leaves_the_machine_is_reported_and_goes_nowhere(page: Page, guard: PageGuard) -> None:
+def test_a_request_that_leaves_the_machine_is_reported_and_goes_nowhere(
+    page: Page, guard: PageGuard
+) -> None:
     reached = page.evaluate("() => fetch('https://example.org/').then(() => true, () => false)")
     problems = list(guard.problems())
     assert not reached

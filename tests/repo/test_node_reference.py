@@ -11,7 +11,9 @@ from tests.harness.suites import COURSE, REPOSITORY
 
 PAGE = (REPOSITORY / "docs" / "node-reference.md").read_text("utf-8")
 EXAMPLE, TABLES = PAGE.partition("```python\n")[2].split("```")
-USES = sorted(set(re.findall(r"`(?:await )?((?:self|cluster|client|timer)\.\w+(?:\(.*?\))?)`", TABLES)))
+USES = sorted(
+    set(re.findall(r"`(?:await )?((?:self|cluster|client|timer)\.\w+(?:\(.*?\))?)`", TABLES))
+)
 
 
 def test_the_example_prints_what_its_comment_says(capsys: pytest.CaptureFixture[str]) -> None:
@@ -24,12 +26,20 @@ def test_every_attribute_exists_and_every_call_fits_its_signature() -> None:
     cluster.run(0)
     node = cluster.nodes["n1"]
     owners: dict[str, Node | Cluster | Client | Timer]
-    owners = {"self": node, "cluster": cluster, "client": cluster.client("c1"), "timer": node.after(1, print)}
+    owners = {
+        "self": node,
+        "cluster": cluster,
+        "client": cluster.client("c1"),
+        "timer": node.after(1, print),
+    }
     assert len(USES) > 30
     for use in USES:
-        member, code = eval(use.partition("(")[0], dict(owners)), ast.parse(use, mode="eval").body
+        member = eval(use.partition("(")[0], dict(owners))
+        code = ast.parse(use, mode="eval").body
         if isinstance(code, ast.Call):
-            inspect.signature(member).bind(*code.args, **{str(word.arg): None for word in code.keywords})
+            inspect.signature(member).bind(
+                *code.args, **{str(word.arg): None for word in code.keywords}
+            )
 
 
 def test_the_page_is_handed_out() -> None:

@@ -9,18 +9,26 @@ import yaml
 REPOSITORY = Path(__file__).parents[2]
 PYPROJECT = REPOSITORY / "pyproject.toml"
 PROJECT = tomllib.loads(PYPROJECT.read_text())["project"]
-EVERYTHING = PROJECT["dependencies"] + [text for extra in PROJECT["optional-dependencies"].values() for text in extra]
+EVERYTHING = PROJECT["dependencies"] + [
+    text for extra in PROJECT["optional-dependencies"].values() for text in extra
+]
 
 
 def test_conda_gets_the_versions_that_pyproject_asks_for_and_the_rest_from_there() -> None:
-    python, *packages, _, pip = yaml.safe_load((REPOSITORY / "environment.yml").read_text())["dependencies"]
+    python, *packages, _, pip = yaml.safe_load((REPOSITORY / "environment.yml").read_text())[
+        "dependencies"
+    ]
     assert python.startswith("python=3.") and pip == {"pip": ["-e ."]}
     assert len(packages) == 6 and set(packages) <= set(PROJECT["dependencies"])
 
 
 @pytest.mark.parametrize("dependency", EVERYTHING)
 def test_every_dependency_says_why_it_is_there(dependency: str) -> None:
-    (line,) = [line for line in PYPROJECT.read_text().splitlines() if line.strip().startswith(f'"{dependency}"')]
+    (line,) = [
+        line
+        for line in PYPROJECT.read_text().splitlines()
+        if line.strip().startswith(f'"{dependency}"')
+    ]
     assert line.partition("  # ")[2].strip(), f"{dependency} has no reason beside it"
 
 

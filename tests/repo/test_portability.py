@@ -12,10 +12,14 @@ REPOSITORY = Path(__file__).parents[2]
 
 @pytest.mark.slow
 @pytest.mark.parametrize("platform", ["win32", "darwin"])
-def test_labkit_works_without_linux_and_with_piped_output_in_a_legacy_encoding(platform: str, tmp_path: Path) -> None:
+def test_labkit_works_without_linux_and_with_piped_output_in_a_legacy_encoding(
+    platform: str, tmp_path: Path
+) -> None:
     command = [sys.executable, Path(__file__).with_name("other_platform.py"), platform, tmp_path]
     environment = os.environ | {"PYTHONIOENCODING": "cp1252", "COLUMNS": "400"}
-    done = subprocess.run(command, env=environment, capture_output=True, encoding="cp1252", check=False)
+    done = subprocess.run(
+        command, env=environment, capture_output=True, encoding="cp1252", check=False
+    )
     assert done.returncode == 0, done.stderr
     assert (tmp_path / "largest.zip").is_file()
     assert "only on Linux" in done.stdout and "Containerfile" in done.stdout
@@ -25,5 +29,9 @@ def test_labkit_works_without_linux_and_with_piped_output_in_a_legacy_encoding(p
 def test_the_container_gets_the_files_of_the_package_and_nothing_of_the_course() -> None:
     lines = (REPOSITORY / "Containerfile").read_text().splitlines()
     copied = {name for line in lines if line.startswith("COPY") for name in line.split()[1:-1]}
-    sent = {line[1:] for line in (REPOSITORY / ".dockerignore").read_text().splitlines() if line.startswith("!")}
+    sent = {
+        line[1:]
+        for line in (REPOSITORY / ".dockerignore").read_text().splitlines()
+        if line.startswith("!")
+    }
     assert copied == sent == {"pyproject.toml", "hatch_build.py", "README.md", "LICENSE", "labkit"}

@@ -26,10 +26,13 @@ def test_its_program_runs(capsys: pytest.CaptureFixture[str]) -> None:
 def test_every_make_target_and_command_that_it_names_exists() -> None:
     text = README.replace(PROGRAM, "") + CONTRIBUTING
     assert (
-        set(re.findall(r"\bmake ([a-z-]+)`", text)) | set(re.findall(r"^make ([a-z-]+)$", text, re.MULTILINE))
+        set(re.findall(r"\bmake ([a-z-]+)`", text))
+        | set(re.findall(r"^make ([a-z-]+)$", text, re.MULTILINE))
         <= TARGETS
     )
-    assert set(re.findall(r"(?:`|^(?=labkit [a-z]+(?:$| .*#)))labkit ([a-z-]+)", text, re.MULTILINE)) <= set(COMMANDS)
+    assert set(
+        re.findall(r"(?:`|^(?=labkit [a-z]+(?:$| .*#)))labkit ([a-z-]+)", text, re.MULTILINE)
+    ) <= set(COMMANDS)
 
 
 def test_its_table_links_to_every_unit_and_lab_in_order() -> None:
@@ -42,7 +45,10 @@ def test_its_table_links_to_every_unit_and_lab_in_order() -> None:
     "path",
     sorted(
         set(
-            re.findall(r"`((?:labkit|notebooks|exercises|solutions|tests|bench|\.ci)/[\w./-]*)`", README + CONTRIBUTING)
+            re.findall(
+                r"`((?:labkit|notebooks|exercises|solutions|tests|bench|\.ci)/[\w./-]*)`",
+                README + CONTRIBUTING,
+            )
         )
         | set(re.findall(r"\]\(([\w/-]+\.md)\)", README + CONTRIBUTING))
         | set(re.findall(r"(?:src|srcset)=\"([^\"]+)\"", README))

@@ -15,11 +15,17 @@ TRACKED = [
         ["git", "ls-files"], cwd=REPOSITORY, capture_output=True, text=True, check=False
     ).stdout.splitlines()
 ]
-TEXT = [path for path in TRACKED if path.suffix not in {".png", ".webp", ".woff2", ".ico"} and path.is_file()]
+TEXT = [
+    path
+    for path in TRACKED
+    if path.suffix not in {".png", ".webp", ".woff2", ".ico"} and path.is_file()
+]
 
 # Home folders and the like of one computer. Written in pieces, so that this file does not name one.
 MACHINE_PATH = re.compile(
-    r"(?<![\w.*])/(?:" + "|".join(["ho" + "me", "Us" + "ers", "ro" + "ot", "wo" + "rk"]) + r")/[\w.]"
+    r"(?<![\w.*])/(?:"
+    + "|".join(["ho" + "me", "Us" + "ers", "ro" + "ot", "wo" + "rk"])
+    + r")/[\w.]"
 )
 
 
@@ -34,7 +40,18 @@ def test_no_file_names_a_folder_of_one_computer() -> None:
 
 
 def test_importing_labkit_loads_nothing_heavy() -> None:
-    heavy = ["IPython", "ipywidgets", "jupyterlab", "matplotlib", "nbformat", "networkx", "numpy", "rich"]
+    heavy = [
+        "IPython",
+        "ipywidgets",
+        "jupyterlab",
+        "matplotlib",
+        "nbformat",
+        "networkx",
+        "numpy",
+        "rich",
+    ]
     code = f"import sys, labkit; print(*(name for name in {heavy} if name in sys.modules))"
-    loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
+    loaded = subprocess.run(
+        [sys.executable, "-c", code], capture_output=True, text=True, check=True
+    ).stdout
     assert loaded.split() == []

@@ -16,6 +16,14 @@ def test_the_examples_run():
 
 
 def test_every_object_and_program_is_on_the_page():
-    names = [name for name in shared_memory.__all__ if isinstance(getattr(shared_memory, name), type)]
+    names = [
+        name for name in shared_memory.__all__ if isinstance(getattr(shared_memory, name), type)
+    ]
     told = set(re.findall(r"\b[A-Z]\w+", TEXT))
-    assert set(names) - told <= {"Counterexample", "Execution", "Memory", "MemoryStep", "SearchResult"}
+    assert set(names) - told <= {
+        "Counterexample",
+        "Execution",
+        "Memory",
+        "MemoryStep",
+        "SearchResult",
+    }

@@ -1,4 +1,6 @@
-"""The search of shared-memory programs, held against a plain enumeration of schedules, and against what is known."""
+"""The search of shared-memory programs, held against a plain enumeration of schedules, and against
+what is known.
+"""
 
 import itertools
 from math import comb
@@ -78,7 +80,9 @@ class SelfishPeterson(Peterson):
 
 
 def first_violation(program, n, depth):
-    """The length of the shortest schedule that breaks mutual exclusion, by trying all of them; None up to `depth`."""
+    """The length of the shortest schedule that breaks mutual exclusion, by trying all of them; None
+    up to `depth`.
+    """
     for length in range(depth + 1):
         for schedule in itertools.product(range(n), repeat=length):
             if play(program, n, schedule).violation is not None:
@@ -95,7 +99,9 @@ def test_the_shortest_schedule_is_the_shortest_there_is(program):
 
 
 OPERATIONS = st.lists(
-    st.tuples(st.sampled_from("ab"), st.sampled_from(["read", "write", "add", "swap"])), min_size=1, max_size=4
+    st.tuples(st.sampled_from("ab"), st.sampled_from(["read", "write", "add", "swap"])),
+    min_size=1,
+    max_size=4,
 )
 
 
@@ -103,29 +109,41 @@ def scripted(scripts):
     """A program whose processes do what the scripts say, and return all that they were told."""
 
     class Scripted(Process):
-        a, b = Register(0), FetchAndAdd(0)
+        a = Register(0)
+        b = FetchAndAdd(0)
 
         async def run(self):
             told = ()
             for place, op in scripts[self.me]:
                 if place == "a":
                     told = (
-                        (*told, await self.a.read()) if op == "read" else (*told, await self.a.write((self.me, told)))
+                        (*told, await self.a.read())
+                        if op == "read"
+                        else (*told, await self.a.write((self.me, told)))
                     )
                 else:
-                    told = (*told, await (self.b.read() if op == "read" else self.b.fetch_and_add(1 + self.me)))
+                    told = (
+                        *told,
+                        await (
+                            self.b.read() if op == "read" else self.b.fetch_and_add(1 + self.me)
+                        ),
+                    )
             return told
 
     return Scripted
 
 
 def outcomes_by_hand(scripts):
-    """What the processes of `scripted` can return, without the simulator: all orders, one after the other."""
+    """What the processes of `scripted` can return, without the simulator: all orders, one after the
+    other.
+    """
     found = set()
     turns = [me for me, script in enumerate(scripts) for _ in script]
     for order in set(itertools.permutations(turns)):
-        a, b = 0, 0
-        told, place = [() for _ in scripts], [0] * len(scripts)
+        a = 0
+        b = 0
+        told = [() for _ in scripts]
+        place = [0] * len(scripts)
         for me in order:
             where, op = scripts[me][place[me]]
             place[me] += 1
@@ -141,12 +159,15 @@ def outcomes_by_hand(scripts):
 
 
 @settings(max_examples=40, deadline=None)
-@given(st.lists(OPERATIONS, min_size=2, max_size=3).filter(lambda scripts: sum(map(len, scripts)) <= 7))
+@given(
+    st.lists(OPERATIONS, min_size=2, max_size=3).filter(lambda scripts: sum(map(len, scripts)) <= 7)
+)
 def test_all_outcomes_are_found_and_no_others(scripts):
     result = search(scripted(scripts), len(scripts))
     assert set(result.outcomes()) == outcomes_by_hand(scripts)
     lengths = [len(script) for script in scripts]
-    expected, done = 1, 0
+    expected = 1
+    done = 0
     for length in lengths:
         done += length
         expected *= comb(done, length)
@@ -166,10 +187,14 @@ def test_the_number_of_schedules_is_the_binomial_coefficient(n):
 @pytest.mark.parametrize(
     ("program", "n", "options"),
     [
-        (Peterson, 2, {}), (Bakery, 2, {"rounds": 2}), (SafeBakery, 2, {"rounds": 1}),
-        (FromTestAndSet, 2, {}), (FromCompareAndSwap, 2, {}), (FromCompareAndSwap, 3, {}),
+        (Peterson, 2, {}),
+        (Bakery, 2, {"rounds": 2}),
+        (SafeBakery, 2, {"rounds": 1}),
+        (FromTestAndSet, 2, {}),
+        (FromCompareAndSwap, 2, {}),
+        (FromCompareAndSwap, 3, {}),
     ],
-)  # fmt: skip
+)
 def test_what_is_proven_holds(program, n, options):
     result = search(program, n, **options)
     assert result.complete
@@ -178,7 +203,11 @@ def test_what_is_proven_holds(program, n, options):
 
 def test_a_spinning_lock_that_may_starve_one_is_shown_with_a_fair_circle():
     result = search(SpinLock, 2)
-    assert result.holds == {"Mutual exclusion": True, "Deadlock freedom": True, "Starvation freedom": False}
+    assert result.holds == {
+        "Mutual exclusion": True,
+        "Deadlock freedom": True,
+        "Starvation freedom": False,
+    }
     run = result.finding.run
     loop = [row.process for row in run.rows[run.loop :]]
     assert set(loop) == {0, 1}
@@ -189,7 +218,11 @@ def test_a_spinning_lock_that_may_starve_one_is_shown_with_a_fair_circle():
 
 def test_two_polite_processes_wait_for_ever():
     result = search(Polite, 2)
-    assert result.holds == {"Mutual exclusion": True, "Deadlock freedom": False, "Starvation freedom": False}
+    assert result.holds == {
+        "Mutual exclusion": True,
+        "Deadlock freedom": False,
+        "Starvation freedom": False,
+    }
     assert list(result.findings) == ["Deadlock freedom"]
 
 
@@ -209,7 +242,8 @@ def test_nobody_gets_in_after_one_has_crashed_inside():
 def test_a_store_buffer_breaks_peterson_and_fences_mend_it():
     class Fenced(Peterson):
         async def acquire(self):
-            me, other = self.me, 1 - self.me
+            me = self.me
+            other = 1 - self.me
             await self.flag[me].write(True)
             await self.turn.write(other)
             await self.fence()
@@ -312,7 +346,8 @@ def test_a_finding_is_a_test_that_fails(program):
 
 
 def test_a_search_is_the_same_every_time():
-    one, other = search(SpinLock, 3), search(SpinLock, 3)
+    one = search(SpinLock, 3)
+    other = search(SpinLock, 3)
     assert one.graph.states == other.graph.states
     assert one.text() == other.text()
 

@@ -18,7 +18,11 @@ def test_what_a_process_holds_on_its_stack_tells_states_apart():
         async def run(self):
             total = 0
             for step in iter([1, 2]):
-                total += step + (await self.x.read()) * (await self.x.read()) + sum([await self.x.read() for _ in "ab"])
+                total += (
+                    step
+                    + (await self.x.read()) * (await self.x.read())
+                    + sum([await self.x.read() for _ in "ab"])
+                )
                 await self.x.write(total)
             return total
 

@@ -1,4 +1,6 @@
-"""Shared memory, seen: processes and memory as nodes of a cluster do what the search says they can do."""
+"""Shared memory, seen: processes and memory as nodes of a cluster do what the search says they can
+do.
+"""
 
 import pytest
 
@@ -44,12 +46,15 @@ def test_all_agree_in_a_cluster_though_one_crashes():
     assert cluster.nodes["p1"].result == cluster.nodes["p2"].result
 
 
-@pytest.mark.parametrize(("program", "n"), [(Peterson, 2), (SafeBakery, 2), (FromCompareAndSwap, 3)])
+@pytest.mark.parametrize(
+    ("program", "n"), [(Peterson, 2), (SafeBakery, 2), (FromCompareAndSwap, 3)]
+)
 @pytest.mark.parametrize("seed", range(3))
 def test_a_schedule_is_followed_by_the_cluster(program, n, seed):
     import random
 
-    draw, schedule = random.Random(seed), []
+    draw = random.Random(seed)
+    schedule = []
     for _ in range(25):
         run = play(program, n, schedule, rounds=1)
         able = [me for me in range(n) if run.locals[me].step is not None]

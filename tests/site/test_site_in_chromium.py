@@ -20,15 +20,21 @@ from tests.harness.site import Host, Workbench, hosted
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 COURSE = read_course(REPOSITORY)
-WELCOME, RPC = "notebooks/01-welcome.ipynb", "exercises/02-rpc/rpc.ipynb"
-MISSING_LISTING = r"404.*/lite/api/"  # JupyterLite asks the host about folders that exist only in the browser
+WELCOME = "notebooks/01-welcome.ipynb"
+RPC = "exercises/02-rpc/rpc.ipynb"
+# JupyterLite asks the host about folders that exist only in the browser
+MISSING_LISTING = r"404.*/lite/api/"
 
 
 @pytest.fixture(scope="module")
-def host(browser: Browser, tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Host]:
+def host(
+    browser: Browser, tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config
+) -> Iterator[Host]:
     site = tmp_path_factory.mktemp("site")
     sample = [f"--only={name}" for name in (1, 3, 6, "rpc")]
-    result = labkit("site", site, "--course", REPOSITORY, "--cache", pytestconfig.cache.mkdir("site"), *sample)
+    result = labkit(
+        "site", site, "--course", REPOSITORY, "--cache", pytestconfig.cache.mkdir("site"), *sample
+    )
     assert result.exit_code == 0, result.output
     with hosted(site) as host:
         yield host
@@ -44,8 +50,15 @@ def start_browser(
     def start(profile: str) -> Page:
         while running:
             running.pop().close()
-        options = {"executable_path": chromium_path, "args": CHROMIUM_FLAGS, "reduced_motion": "reduce"}  # less to draw
-        running.append(browser.browser_type.launch_persistent_context(tmp_path / profile, **options))
+        # less to draw
+        options = {
+            "executable_path": chromium_path,
+            "args": CHROMIUM_FLAGS,
+            "reduced_motion": "reduce",
+        }
+        running.append(
+            browser.browser_type.launch_persistent_context(tmp_path / profile, **options)
+        )
         guard.watch(running[0])
         return running[0].new_page()
 
@@ -56,24 +69,32 @@ def start_browser(
 
 
 def solved_cells(path: Path) -> dict[str, str]:
-    return {cell.id: cell.source for cell in cells.read(path).cells if cells.has_solution(cell.source)}
+    return {
+        cell.id: cell.source for cell in cells.read(path).cells if cells.has_solution(cell.source)
+    }
 
 
-def test_the_landing_page_plays_by_itself_within_500_kb_even_uncompressed(host: Host, page: Page) -> None:
+def test_the_landing_page_plays_by_itself_within_500_kb_even_uncompressed(
+    host: Host, page: Page
+) -> None:
     host.sent.clear()
     page.goto(host.url)
     expect(page.frame_locator(".film").locator(".lk-play")).to_have_attribute("aria-label", "Pause")
     assert sum((host.folder / path).stat().st_size for path, _ in host.sent) < 500_000
 
 
-def test_a_unit_hides_each_answer_until_a_prediction_and_its_replays_share_a_player(host: Host, page: Page) -> None:
+def test_a_unit_hides_each_answer_until_a_prediction_and_its_replays_share_a_player(
+    host: Host, page: Page
+) -> None:
     host.sent.clear()
     page.goto(f"{host.url}notebooks/01-welcome.html")
     question = page.locator("#cell-asleep")
     expect(question.get_by_text("The answer is").first).to_be_hidden()
     expect(question.get_by_text("Explanation", exact=True)).to_be_hidden()
     question.locator("summary", has_text="a minute").click()
-    expect(question.get_by_text("You predicted “a minute”. The answer is “no time is enough”.")).to_be_visible()
+    expect(
+        question.get_by_text("You predicted “a minute”. The answer is “no time is enough”.")
+    ).to_be_visible()
     for cell in ("opening", "break"):  # a replay, and a live view that nobody has played
         page.locator(f"#cell-{cell}").scroll_into_view_if_needed()
         replay = page.frame_locator(f"#cell-{cell} iframe")
@@ -85,17 +106,34 @@ def test_a_unit_hides_each_answer_until_a_prediction_and_its_replays_share_a_pla
 
 def test_pages_fit_a_phone(host: Host, page: Page) -> None:
     page.set_viewport_size({"width": 375, "height": 700})
-    for path in ("index", "notebooks/index", "notebooks/06-clocks-and-causes", "docs/glossary", "api/labkit"):
+    for path in (
+        "index",
+        "notebooks/index",
+        "notebooks/06-clocks-and-causes",
+        "docs/glossary",
+        "api/labkit",
+    ):
         page.goto(f"{host.url}{path}.html")
         assert page.evaluate("document.documentElement.scrollWidth") <= 375, path
 
 
 def test_no_file_of_the_site_has_the_solution_to_a_lab(host: Host) -> None:
-    lines = [line.strip() for source in solved_cells(COURSE.lab("rpc").solved).values() for line in source.split("\n")]
+    lines = [
+        line.strip()
+        for source in solved_cells(COURSE.lab("rpc").solved).values()
+        for line in source.split("\n")
+    ]
     public = COURSE.lab("rpc").notebook.read_text("utf-8")
-    secret = max((line for line in lines if not re.search(r"""["'<>&#]""", line) and line not in public), key=len)
+    secret = max(
+        (line for line in lines if not re.search(r"""["'<>&#]""", line) and line not in public),
+        key=len,
+    )
     files = [path for path in host.folder.rglob("*") if path.is_file()]
-    assert not [path for path in files if secret.encode() in path.read_bytes() or "solutions" in str(path.parts[-3:])]
+    assert not [
+        path
+        for path in files
+        if secret.encode() in path.read_bytes() or "solutions" in str(path.parts[-3:])
+    ]
     with zipfile.ZipFile(next(host.folder.glob("lite/pyodide/labkit-*.whl"))) as wheel:
         assert not [name for name in wheel.namelist() if name.startswith("labkit/stock/")]
 
@@ -124,7 +162,9 @@ def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
     download.value.save_as(tmp_path / "work.zip")
     with zipfile.ZipFile(tmp_path / "work.zip") as work:
         assert work.testzip() is None and "exercises/passed/rpc.py" in work.namelist()
-        assert cells.sources(json.loads(work.read(RPC))) == cells.read_sources(COURSE.lab("rpc").solved)
+        assert cells.sources(json.loads(work.read(RPC))) == cells.read_sources(
+            COURSE.lab("rpc").solved
+        )
 
     lite = Workbench(start_browser("library"))
     lite.page.goto(f"{host.url}lite/lab/index.html?path={WELCOME}")
@@ -147,11 +187,16 @@ def complete_the_unit(lite: Workbench) -> None:
         lite.run(cell, solutions.get(cell))
     lite.page.locator(".labkit-live .lk-play").click()
     expect(lite.page.locator(".labkit-live .lk-words")).to_contain_text("hears the rumour")
-    endless = "class Stuck(Node):\n    def start(self):\n        while True: pass\n\nCluster(Stuck, size=1).run(1)"
+    endless = (
+        "class Stuck(Node):\n    def start(self):\n        while True: pass\n\nCluster(Stuck, "
+        "size=1).run(1)"
+    )
     assert "is there an endless loop?" in lite.run("village", endless)
     impatient = "import labkit.site.browser.kernel as kernel\nkernel.PATIENCE = 1\nwhile True: pass"
     assert "is there an endless loop?" in lite.run("village", impatient)
-    lite.page.evaluate("jupyterapp.shell.currentWidget.content.activeCell.model.setMetadata('tags', ['needs-os'])")
+    lite.page.evaluate(
+        "jupyterapp.shell.currentWidget.content.activeCell.model.setMetadata('tags', ['needs-os'])"
+    )
     assert "This cell was skipped" in lite.run("village")
     with lite.page.expect_popup() as book:
         lite.page.locator("a[href$='glossary.md#deterministic']").click()
@@ -176,12 +221,21 @@ def complete_the_lab(lite: Workbench) -> None:
 
 def test_units_run_to_their_end_in_pyodide_without_sockets_and_matplotlib(host: Host) -> None:
     command = ["node", Path(__file__).with_name("run_in_pyodide.mjs"), host.folder]
-    done = subprocess.run(command, env=os.environ | {"OUTPUTS": "1"}, capture_output=True, text=True, check=False)
-    reports = {Path(report["path"]).stem: report for report in map(json.loads, done.stdout.splitlines())}
+    done = subprocess.run(
+        command, env=os.environ | {"OUTPUTS": "1"}, capture_output=True, text=True, check=False
+    )
+    reports = {
+        Path(report["path"]).stem: report for report in map(json.loads, done.stdout.splitlines())
+    }
     assert [report["errors"] for report in reports.values()] == [{}] * 4, done.stderr
     sockets = reports["03-sockets"]["outputs"]
-    assert "This cell was skipped" in sockets["chat-tcp"] and "after the restart" in sockets["labkit-system"]
-    assert "over TCP: I am not angry" in (host.folder / "notebooks/03-sockets.html").read_text("utf-8")
+    assert (
+        "This cell was skipped" in sockets["chat-tcp"]
+        and "after the restart" in sockets["labkit-system"]
+    )
+    assert "over TCP: I am not angry" in (host.folder / "notebooks/03-sockets.html").read_text(
+        "utf-8"
+    )
     figure = "_media/06-clocks-and-causes-which-1.svg"
     assert f'src="SITE/{figure}"' in reports["06-clocks-and-causes"]["outputs"]["which"]
     assert (host.folder / figure).is_file()

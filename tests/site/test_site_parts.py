@@ -24,9 +24,13 @@ def write(folder: Path, files: dict[str, str]) -> Path:
 
 
 def resolved(tmp_path: Path, html: str) -> str:
-    site = write(tmp_path / "site", {"notebooks/a.html": html, "docs/terms.html": '<a id="some-term"></a>'})
+    site = write(
+        tmp_path / "site", {"notebooks/a.html": html, "docs/terms.html": '<a id="some-term"></a>'}
+    )
     sources = write(tmp_path / "sources", {"notebooks/data.csv": "1"})
-    links.resolve(site, sources, write(tmp_path / "course", {"solutions/a.ipynb": "", "private.png": ""}))
+    links.resolve(
+        site, sources, write(tmp_path / "course", {"solutions/a.ipynb": "", "private.png": ""})
+    )
     return (site / "notebooks/a.html").read_text("utf-8")
 
 
@@ -35,7 +39,9 @@ def test_links_lead_to_pages_and_public_files_and_never_to_private_ones(tmp_path
     assert resolved(tmp_path, html) == (
         '<a href="../docs/terms.html#some-term"></a><a href="data.csv"></a><a title="Not on this site"></a>'
     )
-    assert (tmp_path / "site/notebooks/data.csv").is_file() and not (tmp_path / "site/solutions").exists()
+    assert (tmp_path / "site/notebooks/data.csv").is_file() and not (
+        tmp_path / "site/solutions"
+    ).exists()
 
 
 @pytest.mark.parametrize(
@@ -48,7 +54,9 @@ def test_links_lead_to_pages_and_public_files_and_never_to_private_ones(tmp_path
         ('<img src="../private.png">', "no file that is handed out"),
     ],
 )
-def test_a_bad_link_is_an_error_that_names_its_page(tmp_path: Path, html: str, problem: str) -> None:
+def test_a_bad_link_is_an_error_that_names_its_page(
+    tmp_path: Path, html: str, problem: str
+) -> None:
     with pytest.raises(CourseError, match=f"notebooks/a: .*{problem}"):
         resolved(tmp_path, html)
 
@@ -63,11 +71,17 @@ def test_the_index_puts_every_guide_into_one_of_four_parts_and_an_unlisted_page_
 def test_a_docstring_becomes_a_list_of_parameters_and_keeps_its_example() -> None:
     text = "Run *it*.\n\na, b_c: `x`s in\n    s. Note: no. Raises KeyError. As in::\n\n    run(1)"
     assert api.as_rst(text, {"a", "b_c"}).split("\n\n") == [
-        r"Run \*it\*.", r"- **a, b_c**: \ ``x``\ s in s. Note: no.", "Raises KeyError. As in:", "::", "    run(1)",
-    ]  # fmt: skip
+        r"Run \*it\*.",
+        r"- **a, b_c**: \ ``x``\ s in s. Note: no.",
+        "Raises KeyError. As in:",
+        "::",
+        "    run(1)",
+    ]
 
 
-def test_without_matplotlib_a_cell_runs_on_and_its_figures_come_from_the_book(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_matplotlib_a_cell_runs_on_and_its_figures_come_from_the_book(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     missing = MissingMatplotlib("site/")
     missing.begin_cell(["first.svg"])
     figure, axes = missing.subplots(1, 3)
@@ -78,7 +92,9 @@ def test_without_matplotlib_a_cell_runs_on_and_its_figures_come_from_the_book(mo
     missing.figure()
     shown: list[str] = []
     module = sys.modules[MissingMatplotlib.__module__]
-    monkeypatch.setattr(module, "display", lambda one: shown.append(one._repr_mimebundle_()["text/plain"]))
+    monkeypatch.setattr(
+        module, "display", lambda one: shown.append(one._repr_mimebundle_()["text/plain"])
+    )
     missing.show()
     assert shown == [NOT_DRAWN]
 
@@ -87,12 +103,21 @@ def test_the_full_distribution_adds_matplotlib_with_its_dependencies_but_not_to_
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     depends = dict.fromkeys([*pyodide.LOCKED, "numpy", "scipy"], ()) | {"matplotlib": ("NumPy",)}
-    packages = {name: {"version": "1", "file_name": f"{name}.whl", "depends": depends[name]} for name in depends}
-    lock = json.dumps({"info": {"python": f"{pyodide.PYTHON}.0", "abi_version": "0"}, "packages": packages})
-    files = dict.fromkeys([*pyodide.RUNTIME, *(f"{name}.whl" for name in depends)], "") | {pyodide.LOCK: lock}
+    packages = {
+        name: {"version": "1", "file_name": f"{name}.whl", "depends": depends[name]}
+        for name in depends
+    }
+    lock = json.dumps(
+        {"info": {"python": f"{pyodide.PYTHON}.0", "abi_version": "0"}, "packages": packages}
+    )
+    files = dict.fromkeys([*pyodide.RUNTIME, *(f"{name}.whl" for name in depends)], "") | {
+        pyodide.LOCK: lock
+    }
 
     def empty_wheel(cache: Path, name: str, *rest: str) -> Path:
-        zipfile.ZipFile(file := tmp_path / f"{name.replace('-', '_')}-1-py3-none-any.whl", "w").close()
+        zipfile.ZipFile(
+            file := tmp_path / f"{name.replace('-', '_')}-1-py3-none-any.whl", "w"
+        ).close()
         return file
 
     monkeypatch.setattr(tools, "wheel", empty_wheel)
@@ -111,18 +136,25 @@ def test_a_foreign_folder_and_an_unknown_unit_are_refused(tmp_path: Path) -> Non
     result = labkit("site", write(tmp_path, {"thesis.txt": "mine"}))
     assert result.exit_code == 2 and "is not a site" in result.output
     result = labkit("site", tmp_path / "site", "--week", 1, "--only", 9)
-    assert result.exit_code == 2 and "no unit or lab '9' up to week 1. Choose among: 1, 2, rpc." in result.output
+    assert (
+        result.exit_code == 2
+        and "no unit or lab '9' up to week 1. Choose among: 1, 2, rpc." in result.output
+    )
 
 
 @pytest.mark.slow
 def test_a_warning_fails_the_book(tmp_path: Path) -> None:
-    sources = write(tmp_path / "book", {"index.md": "# Title\n\n```{nonsense}\n```\n", "_extra/file": ""})
+    sources = write(
+        tmp_path / "book", {"index.md": "# Title\n\n```{nonsense}\n```\n", "_extra/file": ""}
+    )
     with pytest.raises(CourseError, match=r"index\.md:3: WARNING: Unknown directive"):
         book.render(sources, tmp_path / "site", "Title")
 
 
 @pytest.mark.slow
-def test_the_book_of_another_course_has_its_included_files_and_no_private_ones(tmp_path: Path) -> None:
+def test_the_book_of_another_course_has_its_included_files_and_no_private_ones(
+    tmp_path: Path,
+) -> None:
     labkit("course", "new", tmp_path / "course")
     labkit("lab", "new", "largest", "--course", tmp_path / "course")
     write(tmp_path / "course", {"docs/exam.md": "# Exam", "docs/rules.md": "# Rules"})
@@ -138,13 +170,24 @@ def test_the_book_of_another_course_has_its_included_files_and_no_private_ones(t
 
 @pytest.mark.slow
 def test_a_unit_is_executed_again_only_when_its_code_has_changed(tmp_path: Path) -> None:
-    notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell("import labkit.units.one.helper")])
-    files = {"course.toml": 'units = [{number = 1, name = "one"}]', "notebooks/01-one.ipynb": nbformat.writes(notebook)}
-    course = read_course(write(tmp_path / "course", files | {"notebooks/support/01-one/helper.py": "print('hello')"}))
+    notebook = nbformat.v4.new_notebook(
+        cells=[nbformat.v4.new_code_cell("import labkit.units.one.helper")]
+    )
+    files = {
+        "course.toml": 'units = [{number = 1, name = "one"}]',
+        "notebooks/01-one.ipynb": nbformat.writes(notebook),
+    }
+    course = read_course(
+        write(tmp_path / "course", files | {"notebooks/support/01-one/helper.py": "print('hello')"})
+    )
     reports: list[str] = []
     for _ in range(2):
-        (executed,) = execution.executed_units(course, course.entries, tmp_path / "cache", reports.append).values()
+        (executed,) = execution.executed_units(
+            course, course.entries, tmp_path / "cache", reports.append
+        ).values()
     assert executed.cells[0].outputs[0].text == "hello\n" and len(reports) == 1
     write(course.root, {"notebooks/support/01-one/helper.py": "1 / 0"})
-    with pytest.raises(CourseError, match=r"(?s)01-one\.ipynb does not run to its end.*ZeroDivisionError"):
+    with pytest.raises(
+        CourseError, match=r"(?s)01-one\.ipynb does not run to its end.*ZeroDivisionError"
+    ):
         execution.executed_units(course, course.entries, tmp_path / "cache", reports.append)

@@ -1,6 +1,7 @@
 """Each real engine starts, obeys the faults, yields a decidable history, and leaves nothing behind.
 
-No test here expects an anomaly or depends on how long something takes. The anomalies are asserted on the recordings.
+No test here expects an anomaly or depends on how long something takes. The anomalies are asserted
+on the recordings.
 """
 
 import os
@@ -54,7 +55,12 @@ def assert_confined(cluster: RealCluster) -> None:
         with suppress(psutil.NoSuchProcess):
             assert 0 not in process.uids()
             assert cluster._machine.password not in " ".join(process.cmdline())
-    ports = {port for table in vars(cluster.engine).values() if isinstance(table, dict) for port in table.values()}
+    ports = {
+        port
+        for table in vars(cluster.engine).values()
+        if isinstance(table, dict)
+        for port in table.values()
+    }
     listening = [one.laddr for one in psutil.net_connections("tcp") if one.status == "LISTEN"]
     assert {address.ip for address in listening if address.port in ports} == {"127.0.0.1"}
     stranger = copy(cluster.engine)
@@ -64,12 +70,15 @@ def assert_confined(cluster: RealCluster) -> None:
 
 
 @pytest.mark.parametrize(
-    ("engine", "f"), [(Etcd(), "write"), (Valkey(wait=1), "add"), (Postgres(synchronous=True), "write")], ids=str
+    ("engine", "f"),
+    [(Etcd(), "write"), (Valkey(wait=1), "add"), (Postgres(synchronous=True), "write")],
+    ids=str,
 )
 def test_an_engine_obeys_every_fault_and_leaves_nothing(engine: Engine, f: str) -> None:
     """With these settings, a write at n1 needs a second node."""
     with RealCluster(installed(engine)) as cluster:
-        client, values = cluster.client("Ann", at="n1", timeout=1), count(1)
+        client = cluster.client("Ann", at="n1", timeout=1)
+        values = count(1)
 
         def writes() -> bool:
             return client.call(f, "x", next(values))["type"] == "ok"
@@ -86,7 +95,8 @@ def test_an_engine_obeys_every_fault_and_leaves_nothing(engine: Engine, f: str) 
             repair("n1")
             assert eventually(writes)
         assert eventually(lambda: client.call("read", "x")["type"] == "ok")
-        processes, folder = family(cluster), cluster._machine.folder
+        processes = family(cluster)
+        folder = cluster._machine.folder
         assert folder.is_dir()
     assert not folder.exists() and all(map(is_gone, processes))
     history = cluster.history()
@@ -104,21 +114,29 @@ def test_a_transaction_returns_what_it_read_and_the_replica_refuses_it() -> None
 
 def test_a_partition_that_servers_evade_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Machine, "proxy", lambda self, id, port: port)
-    with pytest.raises(EngineError, match="The partition leaks"), RealCluster(installed(Etcd())) as cluster:
+    with (
+        pytest.raises(EngineError, match="The partition leaks"),
+        RealCluster(installed(Etcd())) as cluster,
+    ):
         cluster.partition({"n1"})
 
 
 def test_a_busy_port_is_reported_with_the_fix_and_the_log(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.create_server(("127.0.0.1", 0)) as squatter:
         monkeypatch.setattr(Machine, "port", lambda self: squatter.getsockname()[1])
-        with pytest.raises(EngineError, match=r"(?s)on n\d ended.*has taken its port.*end of its log.*already in use"):
+        with pytest.raises(
+            EngineError,
+            match=r"(?s)on n\d ended.*has taken its port.*end of its log.*already in use",
+        ):
             RealCluster(installed(Valkey()))
 
 
 def test_nothing_is_left_when_the_owner_is_killed() -> None:
     installed(Postgres())
     command = [sys.executable, Path(__file__).with_name("abandon_cluster.py")]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=True) as owner:
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, text=True, start_new_session=True
+    ) as owner:
         try:
             folder = Path(owner.stdout.readline().strip())
             processes = psutil.Process(owner.pid).children(recursive=True)

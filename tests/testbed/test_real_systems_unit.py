@@ -1,4 +1,6 @@
-"""The unit "Real systems on trial": what its recordings show, what it says about live runs, and its tasks."""
+"""The unit "Real systems on trial": what its recordings show, what it says about live runs, and its
+tasks.
+"""
 
 from dataclasses import replace
 
@@ -26,7 +28,9 @@ def test_a_recording_shows_what_the_unit_says(name: str) -> None:
         assert found.picture.counts["failed" if name == "serializable" else "unknown"] > 0
 
 
-def test_a_recording_is_announced_and_other_settings_have_none(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_recording_is_announced_and_other_settings_have_none(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert trials.trial(register_test, Etcd()).source.startswith("Recording of etcd")
     assert "not a live run" in capsys.readouterr().out
     with pytest.raises(LabkitError, match="no recording"):
@@ -41,7 +45,9 @@ def test_a_recording_is_announced_and_other_settings_have_none(capsys: pytest.Ca
         ("etcd", [EngineError("it broke")], "Recording", "it broke"),
     ],
 )
-def test_only_a_live_run_that_showed_nothing_is_repeated(name, runs, source, said, monkeypatch, capsys) -> None:
+def test_only_a_live_run_that_showed_nothing_is_repeated(
+    name, runs, source, said, monkeypatch, capsys
+) -> None:
     left = list(runs)
 
     def run(experiment: trials.Experiment) -> trials.Trial:
@@ -60,7 +66,11 @@ def test_only_a_live_run_that_showed_nothing_is_repeated(name, runs, source, sai
 @pytest.mark.slow
 def test_the_test_of_etcd_tells_correct_simulated_stores_from_a_broken_one() -> None:
     lab = import_file(current_course().lab("replicated-store"), "reference")
-    stores = [Simulated(), Simulated(lab.Server, lab.Clerk, lab.Get, lab.Put), Simulated(LocalReads)]
+    stores = [
+        Simulated(),
+        Simulated(lab.Server, lab.Clerk, lab.Get, lab.Put),
+        Simulated(LocalReads),
+    ]
     for store in stores:
         register_test(store)
     pictures = [timeline(store.history()) for store in stores]
@@ -69,7 +79,11 @@ def test_the_test_of_etcd_tells_correct_simulated_stores_from_a_broken_one() -> 
 
 
 def missing(*outcomes: str):
-    return lambda h: [op.value for op in h if op.f == "add" and op.type in outcomes and op.value not in [*h][-1].result]
+    return lambda h: [
+        op.value
+        for op in h
+        if op.f == "add" and op.type in outcomes and op.value not in [*h][-1].result
+    ]
 
 
 def in_turn(inject: str, repair: str, seconds: float, ids: slice = slice(None)):
@@ -92,10 +106,18 @@ def in_turn(inject: str, repair: str, seconds: float, ids: slice = slice(None)):
         (steps.finds_lost_writes, missing("ok", "fail"), "14 as lost, but it failed"),
         (steps.finds_lost_writes, missing(), "adding 12 was acknowledged"),
         (steps.finds_lost_writes, lambda history: 2, "Return the numbers themselves"),
-        (steps.finds_lost_writes, lambda history: {12, 17}, "In a recording of Valkey, you are wrong"),
+        (
+            steps.finds_lost_writes,
+            lambda history: {12, 17},
+            "In a recording of Valkey, you are wrong",
+        ),
         (steps.exposes_stale_reads, lambda cluster: cluster.run(1), "no fault"),
         (steps.exposes_stale_reads, lambda cluster: cluster.leader(), "has no `leader`"),
-        (steps.exposes_stale_reads, in_turn("partition", "heal", 0.05), "No other server was elected"),
+        (
+            steps.exposes_stale_reads,
+            in_turn("partition", "heal", 0.05),
+            "No other server was elected",
+        ),
         (
             steps.exposes_stale_reads,
             in_turn("partition", "heal", 2, slice(1)),
@@ -112,4 +134,6 @@ def test_a_wrong_answer_is_told_why(check, answer, said: str) -> None:
 
 def test_other_correct_answers_pass() -> None:
     assert "the same" in steps.finds_lost_writes(lambda name: missing("ok"))
-    assert "exposes the bug" in steps.exposes_stale_reads(lambda name: in_turn("partition", "heal", 1.2))
+    assert "exposes the bug" in steps.exposes_stale_reads(
+        lambda name: in_turn("partition", "heal", 1.2)
+    )

@@ -1,4 +1,6 @@
-"""The recorder, the search for engines and the supervisor's errors, none of which needs a real engine."""
+"""The recorder, the search for engines and the supervisor's errors, none of which needs a real
+engine.
+"""
 
 import os
 import sys
@@ -19,7 +21,8 @@ class Scripted(Etcd):
     """An engine that is its own connection. The key of a write says how it ends."""
 
     def __init__(self) -> None:
-        self.connections, self.released = 0, threading.Event()
+        self.connections = 0
+        self.released = threading.Event()
 
     def connect(self, id: str) -> Any:
         self.connections += 1
@@ -38,7 +41,8 @@ class Scripted(Etcd):
 
 
 def test_each_call_is_recorded_once_and_an_unknown_outcome_costs_the_connection() -> None:
-    engine, recorder = Scripted(), Recorder()
+    engine = Scripted()
+    recorder = Recorder()
     client = RealClient("Ann", "n1", 60, engine, recorder)
     assert client.call("read", "x")["value"] == 7
     client.call("write", "refused", 1)
@@ -62,7 +66,9 @@ def test_a_bug_is_raised_and_never_taken_for_an_outcome() -> None:
         client.stop()
 
 
-def test_a_missing_engine_comes_with_its_command(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_missing_engine_comes_with_its_command(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.setenv("LABKIT_ENGINES", str(tmp_path))
     with pytest.raises(EngineError, match=f"etcd is not installed.*create -y -p {tmp_path} "):
         RealCluster(Etcd())

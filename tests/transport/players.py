@@ -77,7 +77,9 @@ def run(scenario, collect=True):
 def make(program, id, peers=(), **options):
     """A node that listens; the others' addresses are filled in by `join`."""
     events = []
-    node = TcpNode(program, id, dict.fromkeys(peers, ("127.0.0.1", 0)), record=events.append, **options)
+    node = TcpNode(
+        program, id, dict.fromkeys(peers, ("127.0.0.1", 0)), record=events.append, **options
+    )
     node.events = events
     node.address = node.listen()
     return node

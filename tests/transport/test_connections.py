@@ -39,7 +39,8 @@ def test_what_was_sent_last_arrives_before_the_end():
                 self.send("n2", Ping(n=n, load=bytes(1_000)))
 
     async def scenario():
-        one, two = make(Talker, "n1", ["n2"]), make(Sink, "n2", ["n1"])
+        one = make(Talker, "n1", ["n2"])
+        two = make(Sink, "n2", ["n1"])
         join(one, two)
         await until(lambda: two.host.process.node.got == [-1])
         one.time.soon(lambda _: one.host.process.node.chat(), None)
@@ -53,7 +54,8 @@ def test_what_was_sent_last_arrives_before_the_end():
 
 def test_a_peer_that_restarts_is_found_again():
     async def scenario():
-        one, two = make(Player, "n1", ["n2"]), make(Player, "n2", ["n1"])
+        one = make(Player, "n1", ["n2"])
+        two = make(Player, "n2", ["n1"])
         join(one, two)
         await until(lambda: one.host.process.node.rallies >= 3)
         where = two.address
@@ -99,7 +101,8 @@ def test_a_slow_peer_costs_the_oldest_messages_and_no_memory():
                 self.send("n2", Ping(n=n, load=bytes(10_000)))
 
     async def scenario():
-        gate, arrived = asyncio.Event(), []
+        gate = asyncio.Event()
+        arrived = []
 
         async def crawl(reader, writer):
             """A peer that greets, and then does not read until the gate opens."""
@@ -126,7 +129,8 @@ def test_a_slow_peer_costs_the_oldest_messages_and_no_memory():
         gate.set()
         sent = [event[4] for event in of(node, "send")]
         await until(lambda: len(arrived) - 1 == len(sent) - len(lost))
-        got, gone = [id for id, *_ in arrived[1:]], set(lost)
+        got = [id for id, *_ in arrived[1:]]
+        gone = set(lost)
         assert got == [id for id in sent if id not in gone]  # in order, and the newest among them
         assert got[-1] == sent[-1]
         await node.close()
@@ -158,16 +162,23 @@ def test_a_message_above_the_limit_is_an_error_where_it_is_sent(capsys):
 def test_an_unknown_message_is_dropped_with_its_name(caplog):
     class Other(Node):
         def start(self):
-            for message in (msgspec.defstruct("Martian", [("n", int)], bases=(Message,), frozen=True)(n=1), Ping(n=2)):
+            for message in (
+                msgspec.defstruct("Martian", [("n", int)], bases=(Message,), frozen=True)(n=1),
+                Ping(n=2),
+            ):
                 self.send("n2", message)
 
     async def scenario():
-        one, two = make(Other, "n1", ["n2"]), make(Sink, "n2", ["n1"])
+        one = make(Other, "n1", ["n2"])
+        two = make(Sink, "n2", ["n1"])
         two.codec._find = lambda tag: None  # in another process, that class is not there
         join(one, two)
         await until(lambda: two.host.process.node.got == [2])
         (drop,) = of(two, "drop")
-        assert drop[2:5] == ("n2", "n1", of(one, "send")[0][4]) and "unknown message type 'Martian'" in drop[6]
+        assert (
+            drop[2:5] == ("n2", "n1", of(one, "send")[0][4])
+            and "unknown message type 'Martian'" in drop[6]
+        )
         await close(one, two)
 
     run(scenario)
@@ -181,7 +192,8 @@ def test_a_message_without_a_handler_is_dropped_and_crashes_nobody():
             self.send("n2", Ping(n=2))
 
     async def scenario():
-        one, two = make(Other, "n1", ["n2"]), make(Sink, "n2", ["n1"])
+        one = make(Other, "n1", ["n2"])
+        two = make(Sink, "n2", ["n1"])
         join(one, two)
         await until(lambda: two.host.process.node.got == [2])
         assert "Sink has no handler for Secret" in of(two, "drop")[0][6]
@@ -192,7 +204,8 @@ def test_a_message_without_a_handler_is_dropped_and_crashes_nobody():
 
 def test_nodes_at_the_wrong_address_are_refused(caplog):
     async def scenario():
-        one, two = make(Player, "n1", ["n2"]), make(Player, "n3", ["n1"])
+        one = make(Player, "n1", ["n2"])
+        two = make(Player, "n3", ["n1"])
         one.endpoint.addresses["n2"] = two.address
         two.endpoint.addresses["n1"] = one.address
         one.start()

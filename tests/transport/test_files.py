@@ -48,11 +48,23 @@ def test_what_was_synced_is_there_again(tmp_path):
     store.close()
 
 
-scalars = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text() | st.binary()
-keys = scalars | st.tuples(st.text(), st.integers()) | st.just(Role.leader) | st.frozensets(st.integers())
+scalars = (
+    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text() | st.binary()
+)
+keys = (
+    scalars
+    | st.tuples(st.text(), st.integers())
+    | st.just(Role.leader)
+    | st.frozensets(st.integers())
+)
 values = st.recursive(
     keys | st.builds(Entry, term=st.integers(), command=st.lists(st.integers())),
-    lambda inner: st.lists(inner) | st.dictionaries(keys, inner) | st.tuples(inner, inner) | st.sets(st.text()),
+    lambda inner: (
+        st.lists(inner)
+        | st.dictionaries(keys, inner)
+        | st.tuples(inner, inner)
+        | st.sets(st.text())
+    ),
     max_leaves=10,
 )
 
@@ -86,7 +98,8 @@ def test_a_class_that_is_gone_is_named():
 def test_a_torn_end_is_cut_off_and_nothing_else(tmp_path_factory, data):
     directory = tmp_path_factory.mktemp("torn")
     store = FileStore(directory, "n1")
-    states, sizes = [{}], [(directory / "log").stat().st_size]
+    states = [{}]
+    sizes = [(directory / "log").stat().st_size]
     for number in range(data.draw(st.integers(1, 4), label="syncs")):
         write(store, **{f"k{number}": "v" * number, "last": number})
         states.append(dict(store.durable))
@@ -95,7 +108,8 @@ def test_a_torn_end_is_cut_off_and_nothing_else(tmp_path_factory, data):
     cut = data.draw(st.integers(sizes[0], sizes[-1]), label="cut")
     whole = (directory / "log").read_bytes()
     end = whole[:cut]
-    if data.draw(st.booleans(), label="zeros"):  # the file had grown, and its data had not reached the disk
+    # the file had grown, and its data had not reached the disk
+    if data.draw(st.booleans(), label="zeros"):
         end += bytes(len(whole) - cut)
     (directory / "log").write_bytes(end)
     kept = max(number for number, size in enumerate(sizes) if size <= cut)
@@ -120,7 +134,8 @@ def test_damage_before_whole_records_is_refused(tmp_path):
 
 
 def test_of_a_list_that_grows_only_the_new_part_is_written(tmp_path):
-    store, items = FileStore(tmp_path, "n1"), [Entry(term=n, command=[7] * 100) for n in range(50)]
+    store = FileStore(tmp_path, "n1")
+    items = [Entry(term=n, command=[7] * 100) for n in range(50)]
     sizes = []
     for log in ([], items[:40], items[:41], [*items[:30], items[49]], items[:30], items):
         store.write("log", log, False)
@@ -214,14 +229,20 @@ WRITER = textwrap.dedent("""
 def test_kill_9_in_the_middle_of_writes_loses_nothing_that_was_synced(tmp_path):
     draw = random.Random(1)
     with subprocess.Popen(
-        [sys.executable, "-c", WRITER, str(tmp_path)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        [sys.executable, "-c", WRITER, str(tmp_path)],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
     ) as process:
         n = 0
         try:
             for _ in range(40):
                 process.stdin.write("go\n")
                 process.stdin.flush()
-                child, seen, asked, synced = 0, 0, n, n
+                child = 0
+                seen = 0
+                asked = n
+                synced = n
                 lines = draw.randint(1, 60)
                 for line in process.stdout:
                     word, _, number = line.strip().partition(" ")
@@ -230,7 +251,9 @@ def test_kill_9_in_the_middle_of_writes_loses_nothing_that_was_synced(tmp_path):
                     if word == "child":
                         child = int(number)
                     else:
-                        asked, synced = (int(number), synced) if word == "before" else (asked, int(number))
+                        asked, synced = (
+                            (int(number), synced) if word == "before" else (asked, int(number))
+                        )
                         seen += 1
                     if child and seen >= lines:
                         os.kill(child, signal.SIGKILL)

@@ -15,7 +15,9 @@ from tests.transport.players import Ping, Player, Secret
 
 @given(st.lists(st.binary(max_size=50), max_size=8), st.data())
 def test_frames_are_cut_the_same_however_they_arrive(bodies, data):
-    stream, splitter, got = b"".join(framed(body) for body in bodies), Splitter(50), []
+    stream = b"".join(framed(body) for body in bodies)
+    splitter = Splitter(50)
+    got = []
     while stream:
         size = data.draw(st.integers(1, len(stream)))
         got += splitter.split(stream[:size])
@@ -35,9 +37,16 @@ def test_a_frame_above_the_limit_is_refused_by_its_header_alone():
 def test_messages_are_found_by_their_name_and_kept_apart():
     codec = Codec(handled(Player), __name__)
     for message in (Ping(n=1, load=b"x"), Secret(n=3), Ping(n=2)):
-        assert codec.decode(codec.encode(7, None, 1 << 33, message)[4:]) == (7, None, 1 << 33, message)
+        assert codec.decode(codec.encode(7, None, 1 << 33, message)[4:]) == (
+            7,
+            None,
+            1 << 33,
+            message,
+        )
     with pytest.raises(Unreadable, match="does not match this node's declaration of Ping"):
         codec.decode(msgspec.msgpack.encode([7, None, None, {"$": "Ping", "n": "one"}]))
-    double = type("Ping", (Message,), {"__annotations__": {"other": int}, "__module__": "elsewhere"})
+    double = type(
+        "Ping", (Message,), {"__annotations__": {"other": int}, "__module__": "elsewhere"}
+    )
     with pytest.raises(LabkitError, match="two message classes named Ping"):
         Codec([Ping, double], __name__)

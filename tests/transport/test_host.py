@@ -16,14 +16,21 @@ class Wire:
     def __init__(self):
         self.time = RealTime(asyncio.get_running_loop())
         self.time.go()
-        self.hosts, self.events = {}, []
+        self.hosts = {}
+        self.events = []
 
     def add(self, program, id, peers=(), **options):
         def transmit(to, message, call, reply, number):
             self.time.real.call_soon(self.arrive, to, message, id, call, reply, number)
 
         self.hosts[id] = host = Host(
-            program, id, tuple(peers), transmit, time=self.time, record=self.events.append, **options
+            program,
+            id,
+            tuple(peers),
+            transmit,
+            time=self.time,
+            record=self.events.append,
+            **options,
         )
         return host
 
@@ -48,7 +55,8 @@ def run(scenario):
 def test_two_hosts_play():
     async def scenario():
         wire = Wire()
-        one, two = wire.add(Player, "n1", ["n2"]), wire.add(Player, "n2", ["n1"])
+        one = wire.add(Player, "n1", ["n2"])
+        two = wire.add(Player, "n2", ["n1"])
         two.boot()
         one.boot()
         await until(lambda: one.process.node.rallies >= 5)
@@ -81,13 +89,16 @@ def test_calls_timers_and_clocks_are_those_of_a_simulation():
 
     async def scenario():
         wire = Wire()
-        wire.arrive = lambda *args, arrive=wire.arrive: None if args[0] == "nobody" else arrive(*args)
+        wire.arrive = lambda *args, arrive=wire.arrive: (
+            None if args[0] == "nobody" else arrive(*args)
+        )
         one = wire.add(Asker, "n1", ["n2"], reaches=lambda to: True)
         wire.add(Answerer, "n2", ["n1"]).boot()
         one.boot()
         await until(lambda: len(one.process.node.log) == 3)
         due = next(event[5] for event in wire.events if event[1] == "set")
-        assert set(one.process.node.log) == {8, due, "nobody did not answer Ping within 0.03 s"}  # 8 may be late
+        # 8 may be late
+        assert set(one.process.node.log) == {8, due, "nobody did not answer Ping within 0.03 s"}
         wire.time.halt()
 
     run(scenario)
@@ -103,7 +114,8 @@ def test_an_error_crashes_the_node_and_not_its_host(capsys):
             return 1 // msg.n
 
     async def scenario():
-        wire, ends = Wire(), []
+        wire = Wire()
+        ends = []
         host = wire.add(Broken, "n1", store=Store(), failed=ends.append)
         host.boot()
         host.deliver(Ping(n=0), "c1")
@@ -117,7 +129,11 @@ def test_an_error_crashes_the_node_and_not_its_host(capsys):
 
     run(scenario)
     printed = capsys.readouterr().err
-    assert "n1 crashed" in printed and "return 1 // msg.n" in printed and "engine/process.py" not in printed
+    assert (
+        "n1 crashed" in printed
+        and "return 1 // msg.n" in printed
+        and "engine/process.py" not in printed
+    )
 
 
 def test_nodes_that_never_let_time_pass_are_stopped(capsys):
@@ -126,7 +142,8 @@ def test_nodes_that_never_let_time_pass_are_stopped(capsys):
             self.after(0, self.start)
 
     async def scenario():
-        wire, ends = Wire(), []
+        wire = Wire()
+        ends = []
         wire.add(Nemesis, "n1", failed=ends.append).boot()
         assert len(ends) == 1 and "virtual time" in str(ends[0])
         assert wire.kinds("n1")[-1] == "crash"
@@ -152,7 +169,8 @@ def test_time_stands_still_when_it_is_halted():
         host.boot()
         await until(lambda: host.process.node.ticks == 3)
         wire.time.halt()
-        then, ticks = wire.time.now, host.process.node.ticks
+        then = wire.time.now
+        ticks = host.process.node.ticks
         await asyncio.sleep(0.05)
         assert (wire.time.now, host.process.node.ticks) == (then, ticks)
         wire.time.go()

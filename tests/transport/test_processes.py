@@ -73,14 +73,25 @@ class Running:
 
     def __init__(self, folder, id, *arguments):
         self.process = subprocess.Popen(
-            [sys.executable, "-m", "labkit.cli", "node", "counting.py:Counter", "--id", id, *map(str, arguments)],
+            [
+                sys.executable,
+                "-m",
+                "labkit.cli",
+                "node",
+                "counting.py:Counter",
+                "--id",
+                id,
+                *map(str, arguments),
+            ],
             cwd=folder,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
         )
         self._lines = queue.SimpleQueue()
-        threading.Thread(target=lambda: [*map(self._lines.put, self.process.stdout)], daemon=True).start()
+        threading.Thread(
+            target=lambda: [*map(self._lines.put, self.process.stdout)], daemon=True
+        ).start()
         line = self.line()
         if "listens at" not in line:
             raise AssertionError(line + self.end(signal.SIGKILL)[0])
@@ -144,7 +155,12 @@ def test_two_processes_and_a_client(program, start, tmp_path):
     assert two.end()[1] == 0
     trace = Trace.open(tmp_path / "n1.jsonl")
     kinds = [event.kind for event in trace]
-    assert kinds[0] == "start" and kinds[-1] == "crash" and "deliver" in kinds and trace.now == trace[-1].time > 0
+    assert (
+        kinds[0] == "start"
+        and kinds[-1] == "crash"
+        and "deliver" in kinds
+        and trace.now == trace[-1].time > 0
+    )
 
 
 @pytest.mark.slow
@@ -159,7 +175,8 @@ def test_all_addresses_may_stand_in_one_file(program, start, tmp_path):
 
 @pytest.mark.slow
 def test_kill_9_keeps_what_was_answered(program, start, tmp_path):
-    draw, total = random.Random(3), 0
+    draw = random.Random(3)
+    total = 0
     for round in range(4):
         node = start("n1", "--listen", "127.0.0.1:0", "--data", "disk")
         assert f"starts at {total}" in node.line()
@@ -170,7 +187,9 @@ def test_kill_9_keeps_what_was_answered(program, start, tmp_path):
                 assert client.call(program.Add(n=1), timeout=20).n == total
             killer = threading.Timer(draw.uniform(0.0, 0.02), node.process.kill)
             killer.start()
-            with pytest.raises(NodeDown, match=r"may or may not have taken effect|is closed; connect again"):
+            with pytest.raises(
+                NodeDown, match=r"may or may not have taken effect|is closed; connect again"
+            ):
                 while True:
                     client.call(program.Add(n=1), timeout=20)
                     total += 1
@@ -190,14 +209,24 @@ def test_an_error_of_the_node_ends_its_process(program, start, tmp_path):
         node.process.wait(30)
     err, status = node.end()
     assert status == 1
-    assert "ValueError: as you wish" in err and "counting.py" in err and "engine/process.py" not in err
+    assert (
+        "ValueError: as you wish" in err and "counting.py" in err and "engine/process.py" not in err
+    )
 
 
 @pytest.mark.slow
 def test_a_disk_is_one_process_s_own(program, start, tmp_path):
     node = start("n1", "--listen", "127.0.0.1:0", "--data", "disk")
     status, _, err = labkit(
-        tmp_path, "node", "counting.py:Counter", "--id", "n1", "--listen", "127.0.0.1:0", "--data", "disk"
+        tmp_path,
+        "node",
+        "counting.py:Counter",
+        "--id",
+        "n1",
+        "--listen",
+        "127.0.0.1:0",
+        "--data",
+        "disk",
     )
     assert status == 1 and f"in use by another process ({node.process.pid})" in err
 
@@ -209,11 +238,23 @@ def test_a_disk_is_one_process_s_own(program, start, tmp_path):
         (["node", "nowhere.py:Node", "--id", "n1"], "no such file"),
         (["node", "counting", "--id", "n1"], "write module:Node or file.py:Node"),
         (["node", "counting.py:Counter", "--id", "n1"], "no address to listen on"),
-        (["node", "counting.py:Counter", "--id", "n1", "--listen", "here"], "'here' is not a valid address"),
-        (["node", "counting.py:Counter", "--id", "n1", "--listen", ":1", "--peer", "n1=:2"], "not a valid address"),
-        (["node", "counting.py:Counter", "--id", "n1", "--listen", "a:1", "--peer", "n1=b:2"], "that is this node"),
+        (
+            ["node", "counting.py:Counter", "--id", "n1", "--listen", "here"],
+            "'here' is not a valid address",
+        ),
+        (
+            ["node", "counting.py:Counter", "--id", "n1", "--listen", ":1", "--peer", "n1=:2"],
+            "not a valid address",
+        ),
+        (
+            ["node", "counting.py:Counter", "--id", "n1", "--listen", "a:1", "--peer", "n1=b:2"],
+            "that is this node",
+        ),
         (["node", "counting.py:Counter", "--id", "n1", "--cluster", "x.toml"], "no table [nodes]"),
-        (["call", "127.0.0.1:1", "counting.py:Add", '{"n": 1}'], "cannot connect to 127.0.0.1:1: Connection refused"),
+        (
+            ["call", "127.0.0.1:1", "counting.py:Add", '{"n": 1}'],
+            "cannot connect to 127.0.0.1:1: Connection refused",
+        ),
         (["call", "127.0.0.1:1", "counting.py:Add", '{"n": "x"}'], "with the fields of a Add"),
     ],
 )

@@ -79,7 +79,10 @@ def test_who_says_nothing_is_not_waited_for(caplog, monkeypatch):
         | st.binary(max_size=40).map(framed)
         | st.recursive(
             st.none() | st.integers(-9, 9) | st.text(max_size=3),
-            lambda inner: st.lists(inner, max_size=5) | st.dictionaries(st.sampled_from(["$", "n", "Ping"]), inner),
+            lambda inner: (
+                st.lists(inner, max_size=5)
+                | st.dictionaries(st.sampled_from(["$", "n", "Ping"]), inner)
+            ),
         ).map(lambda value: framed(msgspec.msgpack.encode(value)))
         | st.just(HELLO),
         max_size=5,

@@ -86,7 +86,8 @@ def test_the_same_class_plays_over_sockets():
 def test_a_deterministic_exchange_ends_as_it_does_in_a_simulation():
     class Counter(Node):
         def start(self):
-            self.sum, self.log = 0, []
+            self.sum = 0
+            self.log = []
             if self.id == "n1":
                 self.pass_on(0)
 
@@ -102,7 +103,9 @@ def test_a_deterministic_exchange_ends_as_it_does_in_a_simulation():
             self.pass_on(msg.n + 1)
 
     def final(cluster):
-        assert cluster.run(until=lambda c: sum(len(node.log) for node in c.nodes.values()) == 60, limit=20)
+        assert cluster.run(
+            until=lambda c: sum(len(node.log) for node in c.nodes.values()) == 60, limit=20
+        )
         return {id: (node.sum, node.log, dict(node.disk)) for id, node in cluster.nodes.items()}
 
     with TcpCluster(Counter, size=3) as real:
@@ -133,7 +136,8 @@ def test_a_crashed_node_loses_its_state_and_keeps_its_disk():
         cluster.restart("n3")
         assert client.call("n3", Get(key="x"), timeout=10) == Value(value=[1, 2])
         assert cluster.nodes["n3"].boots == 2
-        assert client.call("n2", Put(key="x", value=[3]), timeout=10) == Value(value=[3])  # all are connected again
+        # all are connected again
+        assert client.call("n2", Put(key="x", value=[3]), timeout=10) == Value(value=[3])
         assert [operation.outcome for operation in cluster.history] == ["ok"] * 3
         assert [fault.action for fault in cluster.faults] == ["crash", "restart"]
 
@@ -152,16 +156,21 @@ def test_a_partition_drops_messages_and_heals():
             self.heard += 1
 
     with TcpCluster(Caption, size=2) as cluster:
-        assert cluster.run(until=lambda c: all(node.heard > 2 for node in c.nodes.values()), limit=20)
+        assert cluster.run(
+            until=lambda c: all(node.heard > 2 for node in c.nodes.values()), limit=20
+        )
         cluster.partition({"n1"}, {"n2"})
         heard = {id: node.heard for id, node in cluster.nodes.items()}
         cluster.run(0.1)
         assert {id: node.heard for id, node in cluster.nodes.items()} == heard
         assert {event.data for event in cluster.trace.select("drop")} == {"partition"}
-        came, received = [], cluster.network._received
+        came = []
+        received = cluster.network._received
         cluster.network._received = lambda *args: came.append(args) or received(*args)
         cluster.heal()
-        assert cluster.run(until=lambda c: all(node.heard > heard[id] for id, node in c.nodes.items()), limit=20)
+        assert cluster.run(
+            until=lambda c: all(node.heard > heard[id] for id, node in c.nodes.items()), limit=20
+        )
         assert came  # through the sockets again, not past them
 
 
@@ -290,7 +299,9 @@ print(cluster.run(until=lambda c: any(n.role == "leader" for n in c.nodes.values
 @pytest.mark.parametrize("close", ["cluster.close()", "# nobody closes it"])
 def test_nothing_is_left_when_the_interpreter_ends(close):
     program = FORGETFUL.format(close=close)
-    ran = subprocess.run([sys.executable, "-W", "error", "-c", program], capture_output=True, text=True, timeout=60)
+    ran = subprocess.run(
+        [sys.executable, "-W", "error", "-c", program], capture_output=True, text=True, timeout=60
+    )
     assert (ran.returncode, ran.stderr) == (0, "")
     assert ran.stdout.startswith("True")
 
@@ -318,5 +329,7 @@ def test_streams_between_nodes_run_over_real_sockets_too():
             writer.close()
 
     with TcpCluster(nodes={"n1": Server, "n2": Asker}) as cluster:
-        assert cluster.run(until=lambda cluster: getattr(cluster.nodes["n2"], "heard", [])[1:], limit=20.0)
+        assert cluster.run(
+            until=lambda cluster: getattr(cluster.nodes["n2"], "heard", [])[1:], limit=20.0
+        )
         assert cluster.nodes["n2"].heard == ["ONE\n", "TWO\n"]

@@ -83,12 +83,14 @@ def refused(caplog, one_tls, two_tls, *reasons, claims="n2"):
 
 
 def test_another_authority_s_certificate_is_refused(certificates, caplog):
-    ours, theirs = Tls(certificates / "ours", "n1"), Tls(certificates / "theirs", "n2")
+    ours = Tls(certificates / "ours", "n1")
+    theirs = Tls(certificates / "theirs", "n2")
     refused(caplog, ours, theirs, ["its certificate is not valid", "unknown ca"])
 
 
 def test_a_certificate_for_another_id_is_refused(certificates, caplog):
-    ours, stolen = Tls(certificates / "ours", "n1"), Tls(certificates / "ours", "n2")
+    ours = Tls(certificates / "ours", "n1")
+    stolen = Tls(certificates / "ours", "n2")
     reason = "it claims to be n3, but its certificate is for n2"
     refused(caplog, ours, stolen, ["refused 127.0.0.1"], [reason], claims="n3")
 
@@ -98,7 +100,12 @@ def test_who_dials_an_impostor_finds_out(certificates, caplog):
         impostor = node("n3", {}, Tls(certificates / "ours", "n2"))
         one = node("n1", {"n3": impostor.endpoint.address}, Tls(certificates / "ours", "n1"))
         one.start()
-        await until(lambda: "n1 cannot connect to n3: it claims to be n3, but its certificate is for n2" in caplog.text)
+        await until(
+            lambda: (
+                "n1 cannot connect to n3: it claims to be n3, but its certificate is for n2"
+                in caplog.text
+            )
+        )
         await one.close()
         await impostor.close()
 
@@ -134,7 +141,8 @@ def test_an_older_tls_is_refused(certificates, caplog):
         one = node("n1", {}, Tls(certificates / "ours", "n1"))
         one.start()
         context = ssl.create_default_context(cafile=certificates / "ours" / "ca.pem")
-        context.check_hostname, context.maximum_version = False, ssl.TLSVersion.TLSv1_2
+        context.check_hostname = False
+        context.maximum_version = ssl.TLSVersion.TLSv1_2
         context.load_cert_chain(certificates / "ours" / "n2.pem", certificates / "ours" / "n2.key")
         with pytest.raises((ssl.SSLError, ConnectionError)):
             await asyncio.open_connection(*one.endpoint.address, ssl=context)
@@ -164,7 +172,10 @@ def test_certificates_are_made_and_added_to(tmp_path):
         Tls(folder, id)
     (folder / "ca.key").unlink()
     assert "cannot be signed" in run(main, ["certificates", str(folder), "n2"]).output
-    assert "cannot be used in a certificate" in run(main, ["certificates", str(folder), "../n2"]).output
+    assert (
+        "cannot be used in a certificate"
+        in run(main, ["certificates", str(folder), "../n2"]).output
+    )
 
 
 def test_missing_certificates_are_named_with_the_command_that_makes_them(tmp_path):

@@ -1,5 +1,8 @@
-"""What each sentence of a story claims, checked against the trace: the state of every node at that moment, and the
-messages that had arrived by then. It is written without the director, from what the protocols' attributes mean."""
+"""What each sentence of a story claims, checked against the trace: the state of every node at that
+moment, and the messages that had arrived by then.
+
+It is written without the director, from what the protocols' attributes mean.
+"""
 
 from __future__ import annotations
 
@@ -12,16 +15,21 @@ from labkit.engine.trace import Trace
 from labkit.view.director import say, short, story
 from labkit.view.parts import inner, inner_state
 
-INSTANT = 1e-4  # virtual seconds: what happens at one instant is told one by one, this close together
+# virtual seconds: what happens at one instant is told one by one, this close together
+INSTANT = 1e-4
 
 
 class Facts:
     """The run just after an event. `node` is the one that a sentence is about."""
 
     def __init__(self, trace: Trace, seq: int, node: str):
-        self.trace, self.seq, self.node = trace, seq, node
+        self.trace = trace
+        self.seq = seq
+        self.node = node
         self.time = trace[seq].time if seq >= 0 else 0.0
-        self.state = {id: inner_state(state, self.part(id)) for id, state in trace.after(seq).state.items()}
+        self.state = {
+            id: inner_state(state, self.part(id)) for id, state in trace.after(seq).state.items()
+        }
 
     def part(self, node: str) -> str | None:
         """The part of a node that the picture shows, such as the Raft in a server."""
@@ -41,7 +49,9 @@ class Facts:
 
     def happened(self, kind: str, node: str | None = None) -> bool:
         """Whether there is an event of a kind at this moment, at a node."""
-        return any(abs(event.time - self.time) < 1e-4 for event in self.trace.select(kind, node=node))
+        return any(
+            abs(event.time - self.time) < 1e-4 for event in self.trace.select(kind, node=node)
+        )
 
     def last_heard(self, node: str, other: str) -> float | None:
         """How long ago a node heard from another."""
@@ -51,12 +61,17 @@ class Facts:
 
     def heard_from(self, node: str) -> set[str]:
         """What messages of a node arrived at this moment."""
-        now = [event for event in self.trace.select("deliver") if event.peer == node and event.seq <= self.seq]
+        now = [
+            event
+            for event in self.trace.select("deliver")
+            if event.peer == node and event.seq <= self.seq
+        ]
         return {self.name(event) for event in now if event.time >= self.time - INSTANT}
 
     def granted(self, candidate: str) -> set[str]:
         """Whose votes for its present term have reached a candidate, including its own."""
-        term, voters = self.of(candidate, "term"), {candidate}
+        term = self.of(candidate, "term")
+        voters = {candidate}
         for event in self.trace.select("deliver", node=candidate):
             if event.seq <= self.seq:
                 message = self.trace.message(event)
@@ -70,14 +85,16 @@ class Facts:
 
     def owners(self) -> set[str]:
         """The owners of shards in the newest configuration that the node shows."""
-        configs = self.of(self.node, "configs", "configurations", "history") or [{"owners": []}]  # it may have crashed
+        # it may have crashed
+        configs = self.of(self.node, "configs", "configurations", "history") or [{"owners": []}]
         return {*(list(configs.values()) if isinstance(configs, dict) else configs)[-1]["owners"]}
 
     @property
     def majority(self) -> int:
         if members := self.of(self.node, "members"):  # the latest list that the node has adopted
             return len(members[-1]) // 2 + 1
-        there = {event.node for event in self.trace.select("start") if event.seq <= self.seq}  # others may join later
+        # others may join later
+        there = {event.node for event in self.trace.select("start") if event.seq <= self.seq}
         clients = {node for node, state in self.state.items() if "role" not in state}
         return len(there - clients if len(clients) < len(self.state) else there) // 2 + 1
 
@@ -96,7 +113,9 @@ def _committed(facts: Facts, said: str) -> bool:
     return any(
         any(
             holds(entry, said)
-            for entry in facts.of(node, "log")[: facts.of(node, "commit_index") - discarded.get(node, 0)]
+            for entry in facts.of(node, "log")[
+                : facts.of(node, "commit_index") - discarded.get(node, 0)
+            ]
         )
         for node, role in facts.all("role").items()
         if role == "leader"
@@ -104,7 +123,11 @@ def _committed(facts: Facts, said: str) -> bool:
 
 
 def _chosen(facts: Facts, value: str) -> bool:
-    numbers = [facts.of(node, "accepted_n") for node, has in facts.all("accepted_value").items() if has == value]
+    numbers = [
+        facts.of(node, "accepted_n")
+        for node, has in facts.all("accepted_value").items()
+        if has == value
+    ]
     return any(numbers.count(number) >= facts.majority for number in numbers)
 
 
@@ -117,7 +140,9 @@ def _suspect(facts: Facts, other: str) -> int:
 
 
 def _decided(decision: str) -> Callable[[Facts, str], bool]:
-    return lambda facts, number: any(known.get(number) == decision for known in facts.all("decision").values())
+    return lambda facts, number: any(
+        known.get(number) == decision for known in facts.all("decision").values()
+    )
 
 
 def _owned(facts: Facts) -> set[str]:
@@ -127,8 +152,16 @@ def _owned(facts: Facts) -> set[str]:
 
 def _signs(kind: str) -> Callable[[Facts, str, str, int], bool]:
     def claim(facts: Facts, node: str, value: str, round: int) -> bool:
-        now = (one.data for one in facts.trace.select("send", node=node) if abs(one.time - facts.time) < INSTANT)
-        own = (one for one in now if type(one).__name__ == kind and one.signer in ("", node.removesuffix("'")))
+        now = (
+            one.data
+            for one in facts.trace.select("send", node=node)
+            if abs(one.time - facts.time) < INSTANT
+        )
+        own = (
+            one
+            for one in now
+            if type(one).__name__ == kind and one.signer in ("", node.removesuffix("'"))
+        )
         return any(one.round == round and holds(one.value, value) for one in own)
 
     return claim
@@ -137,42 +170,64 @@ def _signs(kind: str) -> Callable[[Facts, str, str, int], bool]:
 CAPTIONS: dict[str, Callable[..., bool]] = {
     "There is no leader yet.": lambda facts: "leader" not in facts.all("role").values(),
     "{} stands for election.": lambda facts, node: facts.of(node, "role") == "candidate",
-    "{} needs one more vote to win.": lambda facts, node: len(facts.granted(node)) == facts.majority - 1,
-    "{} needs {} more votes to win.": lambda facts, node, n: len(facts.granted(node)) == facts.majority - n,
+    "{} needs one more vote to win.": lambda facts, node: (
+        len(facts.granted(node)) == facts.majority - 1
+    ),
+    "{} needs {} more votes to win.": lambda facts, node, n: (
+        len(facts.granted(node)) == facts.majority - n
+    ),
     "{} becomes leader in term {}.": lambda facts, node, term: (
         (facts.of(node, "role"), facts.of(node, "term")) == ("leader", term)
     ),
     "{} leads.": lambda facts, node: facts.of(node, "role") == "leader",
     "{} steps down as leader.": lambda facts, node: facts.of(node, "role") != "leader",
-    "{} holds an election.": lambda facts, node: facts.of(node, "role") != "follower",  # it may win at once
-    "{} hold elections.": lambda facts, nodes: all(facts.of(node, "role") != "follower" for node in nodes),
+    # it may win at once
+    "{} holds an election.": lambda facts, node: facts.of(node, "role") != "follower",
+    "{} hold elections.": lambda facts, nodes: all(
+        facts.of(node, "role") != "follower" for node in nodes
+    ),
     "{}, the leader, crashes.": lambda facts, node: facts.happened("crash", node),
     "{}, the coordinator, crashes.": lambda facts, node: facts.happened("crash", node),
     "{} crashes.": lambda facts, node: facts.happened("crash", node),
     "{} crash.": lambda facts, nodes: all(facts.happened("crash", node) for node in nodes),
     "{} restarts.": lambda facts, node: facts.happened("start", node),
-    "{} is a twin of {}.": lambda facts, twin, node: facts.happened("add", twin) and twin == f"{node}'",
+    "{} is a twin of {}.": lambda facts, twin, node: (
+        facts.happened("add", twin) and twin == f"{node}'"
+    ),
     "{} proposes {} in round {}.": _signs("Proposal"),
     "{} prevotes for {} in round {}.": _signs("Prevote"),
     "{} precommits {} in round {}.": _signs("Precommit"),
-    "{} prevotes nil in round {}.": lambda facts, node, round: _signs("Prevote")(facts, node, "None", round),
-    "{} precommits nil in round {}.": lambda facts, node, round: _signs("Precommit")(facts, node, "None", round),
+    "{} prevotes nil in round {}.": lambda facts, node, round: _signs("Prevote")(
+        facts, node, "None", round
+    ),
+    "{} precommits nil in round {}.": lambda facts, node, round: _signs("Precommit")(
+        facts, node, "None", round
+    ),
     "{} decides {}.": lambda facts, node, value: holds(facts.of(node, "decision"), value),
     "{} joins the cluster.": lambda facts, node: facts.happened("add", node),
     "{} is removed from the cluster.": lambda facts, node: facts.happened("remove", node),
     "{} pauses.": lambda facts, node: facts.happened("pause", node),
-    "{} appends {} to its log.": lambda facts, node, said: any(holds(entry, said) for entry in facts.of(node, "log")),
+    "{} appends {} to its log.": lambda facts, node, said: any(
+        holds(entry, said) for entry in facts.of(node, "log")
+    ),
     "{} resumes.": lambda facts, node: facts.happened("resume", node),
     "{} is committed.": _committed,
     "{} entries are committed, up to {}.": lambda facts, _, said: _committed(facts, said),
     "{} is chosen.": _chosen,
-    "{} is chosen, but {} was already chosen!": lambda facts, now, before: now != before and _chosen(facts, now),
+    "{} is chosen, but {} was already chosen!": lambda facts, now, before: (
+        now != before and _chosen(facts, now)
+    ),
     "{} accepts {}.": lambda facts, node, value: facts.of(node, "accepted_value") == value,
     "{} tries to become the leader.": lambda facts, node: facts.of(node, "role") == "candidate",
-    "{} takes a snapshot and discards {} entries.": lambda facts, node, n: facts.of(node, "discarded") >= n > 0,
-    "{} installs {}'s snapshot.": lambda facts, node, other: "InstallSnapshot" in facts.heard_from(other),
+    "{} takes a snapshot and discards {} entries.": lambda facts, node, n: (
+        facts.of(node, "discarded") >= n > 0
+    ),
+    "{} installs {}'s snapshot.": lambda facts, node, other: (
+        "InstallSnapshot" in facts.heard_from(other)
+    ),
     "Command {} is chosen: {}.": lambda facts, number, said: any(
-        len(log) >= number and (said == "a no-op" or holds(log[number - 1], said)) for log in facts.all("log").values()
+        len(log) >= number and (said == "a no-op" or holds(log[number - 1], said))
+        for log in facts.all("log").values()
     ),
     "{} has copied chunk {} from {}.": lambda facts, node, chunk, source: (
         facts.of(node, "chunks")[chunk] == facts.of(source, "chunks")[chunk]
@@ -194,13 +249,22 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} now has shards {}.": lambda facts, node, shards: facts.shards(node) >= {*shards},
     "{} drops shard {}.": lambda facts, node, shards: not facts.shards(node) & {*shards},
     "{} drops shards {}.": lambda facts, node, shards: not facts.shards(node) & {*shards},
-    "Configuration {}: all shards start on {}.": lambda facts, number, servers: facts.owners() == {*servers},
-    "Configuration {}: {} shards go to {}.": lambda facts, number, count, to: facts.owners() >= {*to},
-    "Configuration {}: shard {} goes to {}.": lambda facts, number, shard, to: facts.owners() >= {*to},
-    "Configuration {} begins, and no shard has to move.": lambda facts, number: bool(facts.owners()),
+    "Configuration {}: all shards start on {}.": lambda facts, number, servers: (
+        facts.owners() == {*servers}
+    ),
+    "Configuration {}: {} shards go to {}.": lambda facts, number, count, to: (
+        facts.owners() >= {*to}
+    ),
+    "Configuration {}: shard {} goes to {}.": lambda facts, number, shard, to: (
+        facts.owners() >= {*to}
+    ),
+    "Configuration {} begins, and no shard has to move.": lambda facts, number: bool(
+        facts.owners()
+    ),
     "{} becomes the primary.": lambda facts, node: node in facts.all("primary").values(),
     "{} becomes the backup for {}.": lambda facts, backup, primary: any(
-        (facts.of(node, "primary"), facts.of(node, "backup")) == (primary, backup) for node in facts.state
+        (facts.of(node, "primary"), facts.of(node, "backup")) == (primary, backup)
+        for node in facts.state
     ),
     "{} becomes the primary, with {} as its backup.": lambda facts, *both: any(
         (facts.of(node, "primary"), facts.of(node, "backup")) == both for node in facts.state
@@ -212,23 +276,39 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "Group {} hands off shards {}.": lambda facts, _, gone: not _owned(facts) & {*gone},
     "Group {} now owns shard {}.": lambda facts, _, come: {*come} <= _owned(facts),
     "Group {} now owns shards {}.": lambda facts, _, come: {*come} <= _owned(facts),
-    "{} coordinates {}'s transaction.": lambda facts, _, client: "Transact" in facts.heard_from(client),
-    "{} removes {} from the chain.": lambda facts, master, node: node not in facts.of(master, "chain"),
-    "{} joins the end of the chain.": lambda facts, node: any(node in chain for chain in facts.all("chain").values()),
+    "{} coordinates {}'s transaction.": lambda facts, _, client: (
+        "Transact" in facts.heard_from(client)
+    ),
+    "{} removes {} from the chain.": lambda facts, master, node: (
+        node not in facts.of(master, "chain")
+    ),
+    "{} joins the end of the chain.": lambda facts, node: any(
+        node in chain for chain in facts.all("chain").values()
+    ),
     "{} is now the head.": lambda facts, node: facts.of(node, "predecessor") is None,
     "{} is now the tail.": lambda facts, node: facts.of(node, "successor") is None,
     "{}'s successor is now {}.": lambda facts, node, other: facts.of(node, "successor") == other,
     "{} has reached the tail, {}.": lambda facts, said, node: (
         facts.of(node, "successor") is None and facts.of(node, "number") > 0
     ),
-    "{} suspects that {} has crashed.": lambda facts, node, other: other in facts.of(node, "suspects"),
+    "{} suspects that {} has crashed.": lambda facts, node, other: (
+        other in facts.of(node, "suspects")
+    ),
     "{} of {} nodes suspect {}.": lambda facts, count, _, other: _suspect(facts, other) == count,
-    "{} trusts {} again.": lambda facts, node, others: not set(others) & set(facts.of(node, "suspects")),
+    "{} trusts {} again.": lambda facts, node, others: (
+        not set(others) & set(facts.of(node, "suspects"))
+    ),
     "{} is the first to hear “{}”.": lambda facts, node, rumour: _know(facts, rumour) == 1,
-    "Half of the nodes know “{}”.": lambda facts, rumour: 2 * _know(facts, rumour) >= len(facts.trace.nodes),
+    "Half of the nodes know “{}”.": lambda facts, rumour: (
+        2 * _know(facts, rumour) >= len(facts.trace.nodes)
+    ),
     "All {} nodes know “{}”.": lambda facts, count, rumour: _know(facts, rumour) == count,
-    "“{}” spreads: {} of {} nodes know it.": lambda facts, rumour, count, _: _know(facts, rumour) == count,
-    "{} applies an update, and now has {}.": lambda facts, node, said: short(facts.of(node, "value"), 40) == said,
+    "“{}” spreads: {} of {} nodes know it.": lambda facts, rumour, count, _: (
+        _know(facts, rumour) == count
+    ),
+    "{} applies an update, and now has {}.": lambda facts, node, said: (
+        short(facts.of(node, "value"), 40) == said
+    ),
     "{} merges the state of {}, and now has {}.": lambda facts, node, other, said: (
         "State" in facts.heard_from(other) and short(facts.of(node, "value"), 40) == said
     ),
@@ -236,13 +316,17 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
         (facts.of("crowd", "served", "done"), sum(facts.all("queue").values())) == (served, waiting)
     ),
     "{} tells {}.": lambda facts, _, node: bool(facts.of(node, "rumours")),
-    "The queue length reaches {} at {}.": lambda facts, count, node: facts.of(node, "queue") == count,
+    "The queue length reaches {} at {}.": lambda facts, count, node: (
+        facts.of(node, "queue") == count
+    ),
     "{} delivers {}.": lambda facts, node, texts: all(
         any(holds(item, text) for item in facts.of(node, "delivered", "shown")) for text in texts
     ),
     "{} enters the critical section.": lambda facts, node: facts.of(node, "phase") == "critical",
     "{} leaves the critical section.": lambda facts, node: facts.of(node, "phase") == "exiting",
-    "{} wants to enter the critical section.": lambda facts, node: facts.of(node, "phase") == "trying",
+    "{} wants to enter the critical section.": lambda facts, node: (
+        facts.of(node, "phase") == "trying"
+    ),
     "{} returns {}.": lambda facts, node, value: str(facts.of(node, "result")) == value,
     "{} sets {} to {}.": lambda facts, node, name, value: (
         "[" in name
@@ -257,8 +341,12 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} holds {} back.": lambda facts, node, said: holds(
         [facts.of(node, name) for name in ("delayed", "held", "waiting", "pending")], said
     ),
-    "{} finds that {}'s clock is {} ahead.": lambda facts, node, _, span: _about(facts.of(node, "offset"), span),
-    "{} finds that {}'s clock is {} behind.": lambda facts, node, _, span: _about(-facts.of(node, "offset"), span),
+    "{} finds that {}'s clock is {} ahead.": lambda facts, node, _, span: _about(
+        facts.of(node, "offset"), span
+    ),
+    "{} finds that {}'s clock is {} behind.": lambda facts, node, _, span: _about(
+        -facts.of(node, "offset"), span
+    ),
     "{} starts a snapshot and records a balance of {}.": lambda facts, node, money: (
         str(facts.of(node, "money")) == money
     ),
@@ -268,10 +356,14 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{}'s snapshot is complete.": lambda facts, node: bool(facts.of(node, "snapshots")),
 }
 
-REPORTS = {  # these claim nothing of the nodes: they repeat a message, an answer, or what was done to the cluster
+# these claim nothing of the nodes: they repeat a message, an answer, or what was done to the
+# cluster
+REPORTS = {
     "{} is told in {}'s name: {} for round {}.", "{} sends {} in {}'s name.",
     "{}'s transaction is committed.", "{}'s transaction is aborted.",
-    "In {}, the nodes exchange {} message(s) ({}).", "For {}, nothing changes. The nodes exchange {} message(s) ({}).",
+    "In {}, the nodes exchange {} message(s) ({}).", (
+"For {}, nothing changes. The nodes exchange {} message(s) ({})."
+),
     "Nothing changes for {}.", "Time advances by {}.", "Nothing happens for {}.", "{} receives {} from {}.",
     "{}'s timer “{}” expires.", "{} updates its state.", "{} from {} to {} is lost.",
     "The messages from {} to {} are lost.", "The animation skips ahead by {}.", "Similar steps follow for {}.",
@@ -302,25 +394,37 @@ WHYS: dict[str, Callable[..., bool]] = {
     "It hasn't heard from {} for {}, so it requests votes for term {}.": lambda facts, other, span, term: (
         facts.of(facts.node, "term") == term and _about(facts.last_heard(facts.node, other), span)
     ),
-    "It hasn't heard from {} for {}.": lambda facts, other, span: _about(facts.last_heard(facts.node, other), span),
+    "It hasn't heard from {} for {}.": lambda facts, other, span: _about(
+        facts.last_heard(facts.node, other), span
+    ),
     "It has never heard from {}.": lambda facts, other: facts.last_heard(facts.node, other) is None,
-    "But {} has not crashed: it is only slow or unreachable.": lambda facts, other: other in facts.state,
+    "But {} has not crashed: it is only slow or unreachable.": lambda facts, other: (
+        other in facts.state
+    ),
     "{} of {} logs contain it, which is a majority.": lambda facts, count, size: count > size / 2,
     "The critical section is empty.": lambda facts: "critical" not in facts.all("phase").values(),
-    "No other process is in it.": lambda facts: list(facts.all("phase").values()).count("critical") == 1,
-    "{} is in the critical section.": lambda facts, nodes: all(facts.of(node, "phase") == "critical" for node in nodes),
+    "No other process is in it.": lambda facts: (
+        list(facts.all("phase").values()).count("critical") == 1
+    ),
+    "{} is in the critical section.": lambda facts, nodes: all(
+        facts.of(node, "phase") == "critical" for node in nodes
+    ),
     "All replicas now have this value.": lambda facts: all(
         facts.of(node, "value") == facts.of(facts.node, "value") for node in facts.trace.nodes
     ),
     "It has the highest id.": lambda facts: facts.node == max(facts.trace.nodes),
     "Its fencing token, {}, is higher than all earlier ones.": lambda facts, token: all(
-        (event.data.get("token") or 0) <= token for event in facts.trace.select("state") if event.seq <= facts.seq
+        (event.data.get("token") or 0) <= token
+        for event in facts.trace.select("state")
+        if event.seq <= facts.seq
     ),
     "{} has released it.": lambda facts, node: "Release" in facts.heard_from(node),
     "{} of {} acceptors have accepted it, so every majority includes one of them.": lambda facts, count, size: (
         count > size / 2
     ),
-    "The queue at {} is empty.": lambda facts, nodes: all(facts.of(node, "queue") == 0 for node in nodes),
+    "The queue at {} is empty.": lambda facts, nodes: all(
+        facts.of(node, "queue") == 0 for node in nodes
+    ),
 }
 
 
@@ -337,7 +441,9 @@ def tell(trace: Trace) -> list[dict[str, Any]]:
 
 
 def false_claims(trace: Trace, captions: Sequence[dict[str, Any]]) -> list[str]:
-    """The sentences of a story that contradict its trace: that are true after none of the events of their instant."""
+    """The sentences of a story that contradict its trace: that are true after none of the events of
+    their instant.
+    """
     return [
         f"{caption['from']:.4f} s: {say(caption['words'])} {say(caption.get('why', ()))}"
         for caption in captions

@@ -29,12 +29,17 @@ class Handover(Message):
 
 
 class Storage(Node):
-    """A node of a hash ring with virtual nodes: it stores the keys that lie in its arcs, and hands them over."""
+    """A node of a hash ring with virtual nodes: it stores the keys that lie in its arcs, and hands
+    them over.
+    """
 
-    VNODES, LATE = 4, {}
+    VNODES = 4
+    LATE = {}
 
     def start(self):
-        self.ring_size, self.tokens, self.keys = SIZE, [], {}
+        self.ring_size = SIZE
+        self.tokens = []
+        self.keys = {}
         self._ring = {}
         self.after(self.LATE.get(self.id, 0.0), self.join)
 
@@ -44,7 +49,9 @@ class Storage(Node):
         self.broadcast(Joined(tokens=self.tokens))
 
     def owner(self, at):
-        return self._ring[min((token for token in self._ring if token >= at), default=min(self._ring))]
+        return self._ring[
+            min((token for token in self._ring if token >= at), default=min(self._ring))
+        ]
 
     @on(Joined)
     def joined(self, msg, sender):
@@ -102,7 +109,8 @@ class Server(Node):
     MEAN = 0.02  # seconds of work for each request
 
     def start(self):
-        self.queue, self.active = [], 0
+        self.queue = []
+        self.active = 0
 
     @on(Work)
     async def work(self, msg, sender):
@@ -146,7 +154,9 @@ class Balancer(Node):
 
 @cache
 def load_run(kind: type[Node] = Server, servers: int = 4) -> dict:
-    """Servers behind a balancer: the third is slow from 0.8 s to 1.8 s, the second is down from 1.2 s to 1.7 s."""
+    """Servers behind a balancer: the third is slow from 0.8 s to 1.8 s, the second is down from 1.2
+    s to 1.7 s.
+    """
     ids = [f"s{n + 1}" for n in range(servers)]
     every = type("Balancer", (Balancer,), {"EVERY": Balancer.EVERY * 4 / servers})
     cluster = Cluster(nodes={"lb": every, **dict.fromkeys(ids, kind)}, seed=5, title="Four servers")
@@ -167,9 +177,12 @@ class Rumour(Message):
 
 
 class Gossip(Node):
-    """Push gossip (Demers and others 1987): every round, tell everything to two nodes drawn at random."""
+    """Push gossip (Demers and others 1987): every round, tell everything to two nodes drawn at
+    random.
+    """
 
-    FANOUT, ROUND = 2, 0.1
+    FANOUT = 2
+    ROUND = 0.1
 
     def start(self):
         self.rumours = set()
@@ -251,7 +264,9 @@ def lossy_run() -> dict:
     cluster.run(0.6)
     cluster.link(loss=0.08, duplicate=0.06)
     for n in range(12):
-        cluster.client("c1").invoke(leader(cluster), RaftPut(key="x", value=n, serial=n), timeout=0.3)
+        cluster.client("c1").invoke(
+            leader(cluster), RaftPut(key="x", value=n, serial=n), timeout=0.3
+        )
         cluster.run(until=lambda c: c.history[-1].outcome != "pending", limit=1.0)
     cluster.partition(list(cluster.ids[:2]), list(cluster.ids[2:]))
     cluster.run(0.3)

@@ -10,15 +10,22 @@ from labkit.protocols.sessions import Put
 
 def leader(cluster: Cluster) -> str:
     """The leader of the highest term."""
-    return max((node.term, id) for id, node in cluster.nodes.items() if cluster.up(id) and node.role == "leader")[1]
+    return max(
+        (node.term, id)
+        for id, node in cluster.nodes.items()
+        if cluster.up(id) and node.role == "leader"
+    )[1]
 
 
 @cache
 def divergent_logs() -> dict:
-    """Five servers: a leader cut off with one other stores what is never committed, and a new one is elected."""
+    """Five servers: a leader cut off with one other stores what is never committed, and a new one
+    is elected.
+    """
     cluster = Cluster(raft_log.RaftLog, size=5, seed=4, title="Raft with a log")
     cluster.run(0.6)
-    old, client = leader(cluster), cluster.client("c1")
+    old = leader(cluster)
+    client = cluster.client("c1")
     for n in range(4):
         client.call(old, Put(key="xyz"[n % 3], value=n, serial=n))
     cluster.run(0.1)
@@ -87,7 +94,9 @@ def copies() -> Cluster:
     cluster = Cluster(Copy, size=3, seed=2, title="Copies without agreement")
     cluster.run(0.1)
     cluster.link("n1", "n3", latency=0.2)
-    alice, bob, carol = (cluster.client(name) for name in ("alice", "bob", "a-client-with-a-long-name"))
+    alice, bob, carol = (
+        cluster.client(name) for name in ("alice", "bob", "a-client-with-a-long-name")
+    )
     alice.call("n1", Write(value=1))
     cluster.run(0.3)
     alice.call("n1", Write(value=2))
@@ -100,8 +109,9 @@ def copies() -> Cluster:
 
 @cache
 def rival_ballots() -> dict:
-    """Five processes, two of which propose at the same time: the ballots outbid each other, and the one that wins has
-    to propose the value that a minority had accepted before."""
+    """Five processes, two of which propose at the same time: the ballots outbid each other, and the
+    one that wins has to propose the value that a minority had accepted before.
+    """
     cluster = Cluster(paxos.Paxos, size=5, seed=6, title="Paxos")
     cluster.run(0.05)
     cluster.link(loss=0.25)
@@ -113,14 +123,20 @@ def rival_ballots() -> dict:
 
 @cache
 def commits() -> dict:
-    """Five nodes: one transaction commits, one aborts for a lock, one stays in doubt while the coordinator is down."""
-    programs = {"n1": two_phase_commit.Coordinator} | {f"n{n}": two_phase_commit.Participant for n in range(2, 6)}
+    """Five nodes: one transaction commits, one aborts for a lock, one stays in doubt while the
+    coordinator is down.
+    """
+    programs = {"n1": two_phase_commit.Coordinator} | {
+        f"n{n}": two_phase_commit.Participant for n in range(2, 6)
+    }
     cluster = Cluster(nodes=programs, seed=5, title="Two-phase commit")
     cluster.run(0.05)
     cluster.client("c1").call("n1", two_phase_commit.Transact(key="x", value="1"))
     cluster.run(0.1)
     for client, value in (("c1", "2"), ("c2", "3")):
-        cluster.client(client).invoke("n1", two_phase_commit.Transact(key="y", value=value), timeout=2)
+        cluster.client(client).invoke(
+            "n1", two_phase_commit.Transact(key="y", value=value), timeout=2
+        )
     cluster.run(0.4)
     cluster.client("c3").invoke("n1", two_phase_commit.Transact(key="z", value="4"), timeout=2)
     in_doubt = "yes"

@@ -7,7 +7,9 @@ from typing import Any
 def events(document: dict, upto: float = math.inf) -> list[tuple[Any, ...]]:
     """(seq, time, kind, node, peer, id, data) of the events until a time."""
     columns = document["events"]
-    rows = zip(*(columns[name] for name in ("time", "kind", "node", "peer", "id", "data")), strict=True)
+    rows = zip(
+        *(columns[name] for name in ("time", "kind", "node", "peer", "id", "data")), strict=True
+    )
     return [(seq, *row) for seq, row in enumerate(rows) if row[0] <= upto]
 
 

@@ -32,12 +32,18 @@ from labkit.protocols.sessions import Put
 from labkit.protocols.shared_objects import FromTestAndSet
 from labkit.shared_memory import run_together
 
-STABLE, FAULTY = 1.6, 4.0  # virtual seconds
+# virtual seconds
+STABLE = 1.6
+FAULTY = 4.0
 
 
 def leader(cluster: Cluster) -> str:
     """The leader of the highest term."""
-    return max((node.term, id) for id, node in cluster.nodes.items() if cluster.up(id) and node.role == "leader")[1]
+    return max(
+        (node.term, id)
+        for id, node in cluster.nodes.items()
+        if cluster.up(id) and node.role == "leader"
+    )[1]
 
 
 class Gossip(gossip.Gossip):
@@ -56,7 +62,9 @@ class Numbered(ChangRoberts):
 
 
 def _greets(process: type[Node]) -> type[Node]:
-    """Three processes with logical clocks: n1 greets n2, which passes it on; n3 greets n2 meanwhile."""
+    """Three processes with logical clocks: n1 greets n2, which passes it on; n3 greets n2
+    meanwhile.
+    """
 
     class Greeter(process):
         def started(self):
@@ -71,11 +79,18 @@ def _greets(process: type[Node]) -> type[Node]:
 
 
 def _coordinated() -> dict[str, type[Node]]:
-    return {"n1": two_phase_commit.Coordinator} | {f"n{n}": two_phase_commit.Participant for n in range(2, 6)}
+    return {"n1": two_phase_commit.Coordinator} | {
+        f"n{n}": two_phase_commit.Participant for n in range(2, 6)
+    }
 
 
 def _locked() -> dict[str, type[Node]]:
-    return {"n1": lease_lock.LockServer, "n2": lease_lock.Storage, "n3": lease_lock.Worker, "n4": lease_lock.Worker}
+    return {
+        "n1": lease_lock.LockServer,
+        "n2": lease_lock.Storage,
+        "n3": lease_lock.Worker,
+        "n4": lease_lock.Worker,
+    }
 
 
 def _backed_up() -> dict[str, type[Node]]:
@@ -86,31 +101,59 @@ def _backed_up() -> dict[str, type[Node]]:
 Request = tuple[str, Message]  # to which node, and what
 PROGRAMS: dict[str, tuple[Any, int | None, list[Request]]] = {
     "raft": (raft.RaftElection, 5, []),
-    "raft log": (raft_log.RaftLog, 5, [("leader", Put(key="x", value=n, serial=n)) for n in range(1, 4)]),
+    "raft log": (
+        raft_log.RaftLog,
+        5,
+        [("leader", Put(key="x", value=n, serial=n)) for n in range(1, 4)],
+    ),
     "bully": (bully.Bully, 4, []),
     "Chang and Roberts": (Numbered, 5, []),
-    "paxos": (paxos.Paxos, 5, [("n1", paxos.Propose(value="apples")), ("n4", paxos.Propose(value="pears"))]),
-    "Tendermint": (tendermint.Tendermint, 4, [(f"n{n}", tendermint.Start(value=f"B{n}")) for n in (2, 1, 3, 4)]),
+    "paxos": (
+        paxos.Paxos,
+        5,
+        [("n1", paxos.Propose(value="apples")), ("n4", paxos.Propose(value="pears"))],
+    ),
+    "Tendermint": (
+        tendermint.Tendermint,
+        4,
+        [(f"n{n}", tendermint.Start(value=f"B{n}")) for n in (2, 1, 3, 4)],
+    ),
     "multi-paxos": (multi_paxos.MultiPaxos, 5, []),
-    "quorums": (abd.Register, 5, [("n1", abd.Write(key="x", value="7")), ("n4", abd.Read(key="x"))] * 2),
+    "quorums": (
+        abd.Register,
+        5,
+        [("n1", abd.Write(key="x", value="7")), ("n4", abd.Read(key="x"))] * 2,
+    ),
     "primary and backup": (_backed_up, None, [("client1", primary_backup.Put(key="x", value="7"))]),
     "two-phase commit": (
-        _coordinated, None, [("n1", two_phase_commit.Transact(key=key, value=str(n))) for n, key in enumerate("xyyz")],
+        _coordinated,
+        None,
+        [("n1", two_phase_commit.Transact(key=key, value=str(n))) for n, key in enumerate("xyyz")],
     ),
-    "leases": (_locked, None, [(f"n{3 + n % 2}", lease_lock.Add(value=text)) for n, text in enumerate("abcd")]),
+    "leases": (
+        _locked,
+        None,
+        [(f"n{3 + n % 2}", lease_lock.Add(value=text)) for n, text in enumerate("abcd")],
+    ),
     "heartbeats": (failure_detector.EventuallyPerfect, 4, []),
     "vector clocks": (_greets(vector_clocks.Process), 3, []),
     "NTP": (lambda: {"n1": ntp.Server, "n2": ntp.Client}, None, []),
     "snapshots": (chandy_lamport.Branch, 3, []),
     "gossip": (Gossip, 12, []),
-    "CRDT": (crdt.SetReplica, 3, [("n1", crdt.Add("tea")), ("n2", crdt.Add("jam")), ("n1", crdt.Remove("tea"))]),
+    "CRDT": (
+        crdt.SetReplica,
+        3,
+        [("n1", crdt.Add("tea")), ("n2", crdt.Add("jam")), ("n1", crdt.Remove("tea"))],
+    ),
     "load balancing": (balancing.shop, None, []),
-}  # fmt: skip
+}
 SHARED = {"Peterson": (Peterson, 2), "bakery": (Bakery, 3), "consensus": (FromTestAndSet, 2)}
 
 
 def run(name: str, seed: int, *, faulty: bool = False) -> Cluster:
-    """A protocol at work: its clients ask one after the other, and with `faulty` a nemesis injects faults."""
+    """A protocol at work: its clients ask one after the other, and with `faulty` a nemesis injects
+    faults.
+    """
     if name in SHARED:
         program, size = SHARED[name]
         cluster = run_together(program, size, seed=seed)

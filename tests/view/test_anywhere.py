@@ -1,5 +1,6 @@
-"""What holds in every host by construction: JupyterLite has no sockets, threads, processes or large libraries, and
-Colab's widgets get no binary buffers."""
+"""What holds in every host by construction: JupyterLite has no sockets, threads, processes or large
+libraries, and Colab's widgets get no binary buffers.
+"""
 
 import asyncio
 import json
@@ -65,7 +66,9 @@ def test_what_the_kernel_sends_is_json_without_buffers():
         ):
             view.answer(message)
         state = {
-            name: value for name, value in view.get_state().items() if name not in ("layout", "tabbable", "tooltip")
+            name: value
+            for name, value in view.get_state().items()
+            if name not in ("layout", "tabbable", "tooltip")
         }
         return json.dumps(view.sent) + json.dumps(state)
 

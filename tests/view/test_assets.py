@@ -39,7 +39,11 @@ def test_two_modules_may_use_the_same_name_for_themselves(tmp_path):
     one = "const size = 1;\nexport const first = () => size;\n"
     other = 'import { first as given } from "./one.js";\nconst size = 2;\nexport const both = () => [given(), size];\n'
     last = 'import { both } from "./other.js";\nconst size = 3;\nprocess.stdout.write(`${[...both(), size]}`);\n'
-    joined = [assets.scoped("one.js", one), assets.scoped("other.js", other), assets.linked("last.js", last)]
+    joined = [
+        assets.scoped("one.js", one),
+        assets.scoped("other.js", other),
+        assets.linked("last.js", last),
+    ]
     (tmp_path / "joined.mjs").write_text("\n".join(joined))
     assert run_node(tmp_path / "joined.mjs") == "1,2,3"
 
@@ -52,7 +56,9 @@ def test_every_module_is_reached_from_an_entry():
 def test_the_joined_module_imports_nothing_and_has_no_line_comment(entry):
     joined = assets.script(entry)
     assert not re.search(r"^import\b", joined, re.MULTILINE)
-    assert not re.search(r"(^|[\s;])//", joined), "a host that joins lines would comment out the rest"
+    assert not re.search(r"(^|[\s;])//", joined), (
+        "a host that joins lines would comment out the rest"
+    )
     assert "</script" not in joined
 
 

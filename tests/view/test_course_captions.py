@@ -1,4 +1,6 @@
-"""A course brings captions of its own, and an error in them is reported without stopping the animation."""
+"""A course brings captions of its own, and an error in them is reported without stopping the
+animation.
+"""
 
 import asyncio
 from pathlib import Path
@@ -34,7 +36,9 @@ def use_captions(root: Path, monkeypatch: pytest.MonkeyPatch, source: str) -> No
     folder = root / "notebooks" / "support" / "01-tokens"
     folder.mkdir(parents=True)
     (folder / "captions.py").write_text(source, encoding="utf-8")
-    (root / "course.toml").write_text('title = "Tokens"\n[[units]]\nname = "tokens"\nnumber = 1\n', encoding="utf-8")
+    (root / "course.toml").write_text(
+        'title = "Tokens"\n[[units]]\nname = "tokens"\nnumber = 1\n', encoding="utf-8"
+    )
     monkeypatch.setenv("LABKIT_COURSE", str(root))
 
 
@@ -42,7 +46,9 @@ def test_a_course_brings_its_own_narrator(tmp_path, monkeypatch):
     assert "n1 has the token." not in transcript(played().trace)
     use_captions(tmp_path, monkeypatch, EXAMPLE)
     assert "n1 has the token." in transcript(played().trace)
-    assert "RpcNarrator" not in [kind.__name__ for kind in narrators()], "that one belongs to the stock course"
+    assert "RpcNarrator" not in [kind.__name__ for kind in narrators()], (
+        "that one belongs to the stock course"
+    )
 
 
 def test_its_translations_reach_the_player_although_one_was_built_before(tmp_path, monkeypatch):
@@ -50,7 +56,9 @@ def test_its_translations_reach_the_player_although_one_was_built_before(tmp_pat
     assert "持有令牌" not in assets.script("widget.js")
     use_captions(tmp_path, monkeypatch, EXAMPLE + 'ZH["{} of {}."] = "/* ours */"\n')
     assert "持有令牌" in assets.script("widget.js") and assets.packed("replay.js") != before
-    assert '"{} of {}.": "/* ours */"' in assets.script("widget.js"), "it overrides a protocol's translation"
+    assert '"{} of {}.": "/* ours */"' in assets.script("widget.js"), (
+        "it overrides a protocol's translation"
+    )
 
 
 def test_the_narrator_that_needs_more_attributes_takes_precedence():
@@ -61,14 +69,19 @@ def test_the_narrator_that_needs_more_attributes_takes_precedence():
 @pytest.mark.parametrize(
     ("wrong", "reported"),
     [
-        ("1 / 0", r"01-tokens/captions.py, line \d+: the narrator TokenNarrator failed at 0.100 s with ZeroDivision"),
+        (
+            "1 / 0",
+            r"01-tokens/captions.py, line \d+: the narrator TokenNarrator failed at 0.100 s with ZeroDivision",
+        ),
         ('Caption("It has the token.")', "a phrase is a tuple"),
         ('Caption(("{} has {}.", step.node))', "more placeholders than values"),
         ('Caption(("{} has it.", {step.node}))', "not JSON serializable"),
         ('Caption(("It has it.",), weight=9)', "a weight from"),
     ],
 )
-def test_a_failing_narrator_is_reported_once_and_default_captions_take_over(tmp_path, monkeypatch, wrong, reported):
+def test_a_failing_narrator_is_reported_once_and_default_captions_take_over(
+    tmp_path, monkeypatch, wrong, reported
+):
     use_captions(tmp_path, monkeypatch, EXAMPLE.replace(CAPTION, wrong))
     with pytest.warns(CaptionWarning, match=reported) as warned:
         text = transcript(played().trace)
@@ -76,9 +89,12 @@ def test_a_failing_narrator_is_reported_once_and_default_captions_take_over(tmp_
 
 
 @pytest.mark.parametrize(
-    ("source", "reported"), [("def tell(:", "captions.py, line 1: SyntaxError"), ("ZH = {'a': 1}", "ZH must be a dict")]
+    ("source", "reported"),
+    [("def tell(:", "captions.py, line 1: SyntaxError"), ("ZH = {'a': 1}", "ZH must be a dict")],
 )
-def test_a_file_that_cannot_be_used_is_reported_and_the_protocols_still_speak(tmp_path, monkeypatch, source, reported):
+def test_a_file_that_cannot_be_used_is_reported_and_the_protocols_still_speak(
+    tmp_path, monkeypatch, source, reported
+):
     use_captions(tmp_path, monkeypatch, source)
     trace = played(RaftElection).trace
     with pytest.warns(CaptionWarning, match=reported):

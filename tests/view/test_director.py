@@ -1,4 +1,6 @@
-"""The director: how a run becomes captions, for programs that it knows and for those that it has never seen."""
+"""The director: how a run becomes captions, for programs that it knows and for those that it has
+never seen.
+"""
 
 from itertools import pairwise
 
@@ -45,7 +47,8 @@ class Noting(Player):
 
 def sentences(cluster: Cluster) -> list[str]:
     return [
-        f"{say(caption['words'])} {say(caption.get('why', ()))}".strip() for caption in story(cluster.trace)["captions"]
+        f"{say(caption['words'])} {say(caption.get('why', ()))}".strip()
+        for caption in story(cluster.trace)["captions"]
     ]
 
 
@@ -76,11 +79,15 @@ def elections(seed: int) -> Cluster:
 
 
 def test_what_is_minor_in_one_protocol_is_told_of_other_programs():
-    assert any("Its variable “heard” is now True." in sentence for sentence in sentences(played(Villager)))
+    assert any(
+        "Its variable “heard” is now True." in sentence for sentence in sentences(played(Villager))
+    )
 
 
 def test_an_unknown_program_is_told_by_its_attributes():
-    assert "n2 receives Ping 1 from n1. Its variable “rallies” is now 1." in sentences(played(Player))
+    assert "n2 receives Ping 1 from n1. Its variable “rallies” is now 1." in sentences(
+        played(Player)
+    )
 
 
 def test_a_program_may_bring_its_own_words():
@@ -101,7 +108,9 @@ def test_a_learner_s_raft_gets_the_sentences_of_ours():
     cluster.run(0.6)
     text = " ".join(sentences(cluster))
     assert (
-        "stands for election." in text and "needs one more vote to win." in text and "becomes leader in term 1." in text
+        "stands for election." in text
+        and "needs one more vote to win." in text
+        and "becomes leader in term 1." in text
     )
 
 
@@ -114,7 +123,8 @@ def test_the_story_is_the_same_live_and_from_a_document(name):
 
 def test_a_page_that_asks_now_and_then_gets_the_same_story():
     cluster = Cluster(RaftLog, size=5, seed=4)
-    director, page = Director(cluster.trace), []
+    director = Director(cluster.trace)
+    page = []
     for tick in range(60):
         cluster.run(0.025)
         if tick == 30:
@@ -138,24 +148,36 @@ def test_two_elections_a_write_and_a_crash_take_twenty_seconds(seed):
     trace = elections(seed).trace
     captions = story(trace)["captions"]
     assert sum(caption["seconds"] for caption in captions) <= 20
-    assert all(caption["seconds"] >= 1.2 for caption in captions if caption["kind"] in ("step", "fault"))
+    assert all(
+        caption["seconds"] >= 1.2 for caption in captions if caption["kind"] in ("step", "fault")
+    )
     sent = {event.id: event.time for event in trace.select("send")}
     arrived = {event.id: event.time for event in trace.select("deliver")}
-    votes = [id for caption in captions for id, label in caption.get("messages", ()) if label.startswith("yes,")]
+    votes = [
+        id
+        for caption in captions
+        for id, label in caption.get("messages", ())
+        if label.startswith("yes,")
+    ]
     assert len(votes) >= 4
     for id in votes:
         shown = sum(
-            caption["seconds"] * max(0.0, min(arrived[id], caption["to"]) - max(sent[id], caption["from"]))
+            caption["seconds"]
+            * max(0.0, min(arrived[id], caption["to"]) - max(sent[id], caption["from"]))
             / (caption["to"] - caption["from"])
             for caption in captions
-        )  # fmt: skip
+        )
         assert shown >= 0.79
 
 
 def test_an_election_is_a_chapter_that_ends_with_its_winner():
     cluster = elections(4)
     text = transcript(cluster.trace)
-    assert "\nn4 is elected\n" in text and "\nx = 7 is committed\n" in text and "\nn4 crashes\n" in text
+    assert (
+        "\nn4 is elected\n" in text
+        and "\nx = 7 is committed\n" in text
+        and "\nn4 crashes\n" in text
+    )
 
 
 def test_a_violation_is_the_last_caption_of_a_run_that_stops_there():
@@ -167,7 +189,9 @@ def test_a_violation_is_the_last_caption_of_a_run_that_stops_there():
 
 def test_votes_are_counted_around_a_candidate():
     captions = story(elections(4).trace)["captions"]
-    needs = next(caption for caption in captions if caption["words"][0] == "{} needs one more vote to win.")
+    needs = next(
+        caption for caption in captions if caption["words"][0] == "{} needs one more vote to win."
+    )
     assert needs["votes"] == {"n4": {"from": ["n2", "n4"], "need": 3}}
 
 
@@ -195,14 +219,27 @@ def test_votes_are_counted_when_they_arrive():
 
 
 def test_what_nodes_carry_goes_by_the_names_that_they_have_for_it():
-    assert story(elections(4).trace)["carries"]["n1"] == {"kind": "log", "of": "log", "upto": "commit_index"}
+    assert story(elections(4).trace)["carries"]["n1"] == {
+        "kind": "log",
+        "of": "log",
+        "upto": "commit_index",
+    }
     gossip = story(run("gossip", 1).trace)["carries"]["n5"]
     assert gossip == {"kind": "fill", "of": "rumours", "has": "fire"}
-    assert story(run("paxos", 1).trace)["carries"]["n2"] == {"kind": "cells", "of": "accepted_value"}
-    assert story(played(Player).trace)["carries"]["n1"] == {"kind": "text", "of": "rallies", "values": [0, 1]}
+    assert story(run("paxos", 1).trace)["carries"]["n2"] == {
+        "kind": "cells",
+        "of": "accepted_value",
+    }
+    assert story(played(Player).trace)["carries"]["n1"] == {
+        "kind": "text",
+        "of": "rallies",
+        "values": [0, 1],
+    }
 
 
-@pytest.mark.parametrize("name", ["load balancing", "raft", pytest.param("bakery", marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "name", ["load balancing", "raft", pytest.param("bakery", marks=pytest.mark.slow)]
+)
 def test_what_goes_on_for_long_is_folded(name):
     cluster = run(name, 1)
     before = len(story(cluster.trace)["captions"])

@@ -17,7 +17,9 @@ class Keeper(Node):
 
     def start(self):
         self.rank = "leader" if self.id == "n1" else "follower"
-        self.epoch, self.waiting, self.journal = 3, [1, 2], ["a", "b"]
+        self.epoch = 3
+        self.waiting = [1, 2]
+        self.journal = ["a", "b"]
 
 
 def drawing(value):
@@ -26,14 +28,23 @@ def drawing(value):
 
 def test_the_signs_are_those_that_the_frontend_knows():
     names = re.search(r"const NAMES = \{(.*?)\};", assets.source("gather.js"), re.DOTALL)
-    assert set(DRAWN) == {"label", "badge", "part", *re.findall(r"^  (\w+):", names[1], re.MULTILINE)}
+    assert set(DRAWN) == {
+        "label",
+        "badge",
+        "part",
+        *re.findall(r"^  (\w+):", names[1], re.MULTILINE),
+    }
 
 
 def test_what_a_class_says_travels_with_the_trace(tmp_path):
     cluster = Cluster(nodes={"n1": Keeper, "n2": drawing({})})
     cluster.run(0.1)
     cluster.trace.save(tmp_path / "run.jsonl")
-    for trace in (cluster.trace, Trace.from_document(cluster.trace.document()), Trace.open(tmp_path / "run.jsonl")):
+    for trace in (
+        cluster.trace,
+        Trace.from_document(cluster.trace.document()),
+        Trace.open(tmp_path / "run.jsonl"),
+    ):
         assert trace.header()["drawn"] == {"n1": Keeper.drawn}
     plain = Cluster(Node, size=1)
     assert "drawn" not in plain.trace.header()
@@ -52,7 +63,10 @@ def test_how_it_is_drawn_does_not_change_what_happens():
 def test_the_still_follows_it():
     cluster = Cluster(Keeper, size=2)
     cluster.run(0.1)
-    assert [node.look for node in moment(cluster.trace.document(), time=0.1).nodes] == ["leader", "member"]
+    assert [node.look for node in moment(cluster.trace.document(), time=0.1).nodes] == [
+        "leader",
+        "member",
+    ]
     assert "leader" in Replay(cluster.trace, at=0.1).poster()
 
 

@@ -46,8 +46,16 @@ def test_every_message_that_arrived_is_an_arrow_and_every_node_has_a_line(trace)
 
 
 def test_labels_stand_at_sends_and_receipts(trace):
-    figure = event_diagram(trace, label=lambda event: event.data.n if event.kind == "send" else None)
-    assert [note.get_text() for note in notes(figure) if note.get_text()] == ["0", "1", "2", "3", "4"]
+    figure = event_diagram(
+        trace, label=lambda event: event.data.n if event.kind == "send" else None
+    )
+    assert [note.get_text() for note in notes(figure) if note.get_text()] == [
+        "0",
+        "1",
+        "2",
+        "3",
+        "4",
+    ]
 
 
 def test_only_the_part_asked_for_is_drawn_and_a_cut_goes_through_every_line(trace):
@@ -59,9 +67,14 @@ def test_only_the_part_asked_for_is_drawn_and_a_cut_goes_through_every_line(trac
 
 
 def test_looks_and_arrows_are_told_apart_by_shape_as_well(trace):
-    figure = event_diagram(trace, look=lambda event: "past" if event.kind == "send" else "neither",
-                       arrow=lambda event: "strong" if event.data.n == 1 else "dotted")  # fmt: skip
+    figure = event_diagram(
+        trace,
+        look=lambda event: "past" if event.kind == "send" else "neither",
+        arrow=lambda event: "strong" if event.data.n == 1 else "dotted",
+    )
     markers = {line.get_marker() for line in figure.axes[0].get_lines()}
     assert markers >= {"s", "o"}
-    widths = [note.arrow_patch.get_linewidth() for note in notes(figure) if note.arrow_patch is not None]
+    widths = [
+        note.arrow_patch.get_linewidth() for note in notes(figure) if note.arrow_patch is not None
+    ]
     assert sorted(widths)[-1] > sorted(widths)[-2]

@@ -20,9 +20,15 @@ def test_a_violation_is_told_by_the_events_of_the_trace():
     found = replay.document["evidence"]
     wrong = trace[found["wrong"]]
     assert (wrong.kind, wrong.node) == ("invoke", "a-client-with-a-long-name")
-    assert [trace[seq].node for seq in found["orders"][0]["operations"]] == ["alice", "alice", "bob"]
+    assert [trace[seq].node for seq in found["orders"][0]["operations"]] == [
+        "alice",
+        "alice",
+        "bob",
+    ]
     assert replay.views == ["cluster", "history"]
-    assert replay.moment.mark["label"].startswith("not linearizable: a-client-with-a-long-name: read() -> 1 cannot")
+    assert replay.moment.mark["label"].startswith(
+        "not linearizable: a-client-with-a-long-name: read() -> 1 cannot"
+    )
     assert trace[replay.at].kind == "ok"
     assert json.loads(json.dumps(found)) == found
     assert unpack(replay.html())["evidence"] == found
@@ -44,7 +50,9 @@ def test_a_history_without_fault_gives_an_order_of_all_operations_and_no_mark():
 
 def test_evidence_of_another_run_and_what_is_no_verdict_are_refused():
     verdict = linearizable(History.of(copies()), "register")
-    with pytest.raises(LabkitError, match="the verdict is about a different run: this trace has no operation by"):
+    with pytest.raises(
+        LabkitError, match="the verdict is about a different run: this trace has no operation by"
+    ):
         Replay(eventful_run(), evidence=verdict)
     with pytest.raises(LabkitError, match="not a str"):
         Replay(eventful_run(), evidence="violated")

@@ -30,9 +30,13 @@ def _close():
 
 def test_matplotlib_is_imported_when_a_figure_is_drawn_and_not_before():
     code = (
-        "import sys; from labkit.view import figures; print(any(n.split('.')[0] == 'matplotlib' for n in sys.modules))"
+        "import sys; from labkit.view import figures; print(any(n.split('.')[0] == 'matplotlib' "
+        "for n in sys.modules))"
     )
-    assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout.strip() == "False"
+    assert (
+        subprocess.run([sys.executable, "-c", code], capture_output=True, text=True).stdout.strip()
+        == "False"
+    )
 
 
 def test_the_examples_of_the_page_on_figures_run(tmp_path, monkeypatch):
@@ -57,7 +61,10 @@ def test_suspicions_are_bars_over_the_lane_of_who_is_suspected_and_say_whether_t
     cluster.run(1.0)
     ax = suspicions(cluster)
     assert [label.get_text() for label in ax.get_yticklabels()] == ["n1", "n2", "n3"]
-    bars = {(to_hex(bar.get_facecolor()), round(bar.get_y() + bar.get_height() / 2)) for bar in ax.patches}
+    bars = {
+        (to_hex(bar.get_facecolor()), round(bar.get_y() + bar.get_height() / 2))
+        for bar in ax.patches
+    }
     down, right, mistake = "#ffffff", figures.COLOURS[0], figures.COLOURS[4]
     assert bars >= {(down, 1), (right, 1), (mistake, 2)}
     assert (right, 2) not in bars and (down, 2) not in bars

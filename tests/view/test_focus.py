@@ -1,4 +1,6 @@
-"""An animation shows the state that matters, the losses and the outcome: by default, and as its focus says."""
+"""An animation shows the state that matters, the losses and the outcome: by default, and as its
+focus says.
+"""
 
 import asyncio
 
@@ -13,7 +15,8 @@ from labkit.view.live import LiveView
 
 class Counting(Villager):
     def start(self):
-        self.name, self.calls = "villager", 0
+        self.name = "villager"
+        self.calls = 0
         super().start()
 
     def tell(self):
@@ -30,11 +33,19 @@ def village(program=Villager, seconds=1.0) -> Cluster:
 
 
 def headlines(told) -> list[str]:
-    return [say(caption["words"]) for caption in told["captions"] if caption["kind"] not in ("quiet", "same")]
+    return [
+        say(caption["words"])
+        for caption in told["captions"]
+        if caption["kind"] not in ("quiet", "same")
+    ]
 
 
 def test_a_flag_that_changes_colours_the_nodes_rather_than_a_constant_or_a_counter():
-    assert story(village(Counting).trace)["carries"]["n2"] == {"kind": "text", "of": "heard", "values": [False, True]}
+    assert story(village(Counting).trace)["carries"]["n2"] == {
+        "kind": "text",
+        "of": "heard",
+        "values": [False, True],
+    }
     assert story(village(Counting).trace, Focus(watch="calls"))["carries"]["n2"]["of"] == "calls"
 
 
@@ -96,7 +107,8 @@ def test_the_outcome_of_the_first_animation_follows_the_run():
 
 
 def test_a_live_run_has_an_outcome_only_while_nothing_more_can_happen():
-    cluster, loop = village(seconds=0.105), asyncio.new_event_loop()
+    cluster = village(seconds=0.105)
+    loop = asyncio.new_event_loop()
     view = LiveView(cluster, loop, speed=None, focus=Focus())
     assert view.recording().document["story"]["outcome"] is None
     cluster.run(1.0)

@@ -42,7 +42,8 @@ def in_a_loop(test):
     def run():
         asyncio.run(test())
 
-    run.__name__, run.__doc__ = test.__name__, test.__doc__
+    run.__name__ = test.__name__
+    run.__doc__ = test.__doc__
     return run
 
 
@@ -56,7 +57,9 @@ async def test_every_answer_brings_the_story_as_far_as_it_has_come():
     view.answer({"type": "advance", "to": 0.8, "have": 0, "captions": len(told["captions"])})
     more = view.sent[-1]["story"]
     captions = told["captions"][: more["start"]] + more["captions"]
-    assert [caption["to"] for caption in captions[:-1]] == [caption["from"] for caption in captions[1:]]
+    assert [caption["to"] for caption in captions[:-1]] == [
+        caption["from"] for caption in captions[1:]
+    ]
 
 
 @in_a_loop

@@ -1,4 +1,6 @@
-"""Programs that use familiar names for other things still get captions, and no narrator warns (warnings are errors)."""
+"""Programs that use familiar names for other things still get captions, and no narrator warns
+(warnings are errors).
+"""
 
 import random
 
@@ -7,24 +9,61 @@ import pytest
 from labkit.engine.trace import Trace
 from labkit.view.director import Narrator, narrators, say, story
 
-NAMES = sorted({name for kind in narrators() for names in kind.names.values() for name in names} | {"next", "result"})
+NAMES = sorted(
+    {name for kind in narrators() for names in kind.names.values() for name in names}
+    | {"next", "result"}
+)
 MESSAGES = (
     "RequestVote", "Vote", "Prepare", "Promise", "Accept", "Accepted", "Request", "Reply", "Response", "Marker",
     "Store", "Value", "Update", "Copy", "Forward", "Write", "Push", "Garbage", "Decision", "Transact", "Result",
 )  # fmt: skip
 FIELDS = (
-    "term", "granted", "transaction", "yes", "key", "value", "number", "token", "snapshot", "tag", "n", "shard",
-    "amount", "command", "request",
-)  # fmt: skip
+    "term",
+    "granted",
+    "transaction",
+    "yes",
+    "key",
+    "value",
+    "number",
+    "token",
+    "snapshot",
+    "tag",
+    "n",
+    "shard",
+    "amount",
+    "command",
+    "request",
+)
 VALUES = (
-    None, 0, 2, -3, 2.5, True, "", "n1", "leader", "candidate", [], ["n1"], [1, [2]], {}, {"n1": 1}, {"1": ["n2"]},
-    {"$": "Entry", "term": 1}, "x" * 300, float("inf"),
-)  # fmt: skip
+    None,
+    0,
+    2,
+    -3,
+    2.5,
+    True,
+    "",
+    "n1",
+    "leader",
+    "candidate",
+    [],
+    ["n1"],
+    [1, [2]],
+    {},
+    {"n1": 1},
+    {"1": ["n2"]},
+    {"$": "Entry", "term": 1},
+    "x" * 300,
+    float("inf"),
+)
 
 
 def odd_run(kind: type[Narrator], seed: int) -> Trace:
-    """Three nodes that have the attributes which this narrator looks for, with random values and random messages."""
-    rng, trace, time = random.Random(f"{kind.__name__}/{seed}"), Trace(nodes=("n1", "n2", "n3")), 0.0
+    """Three nodes that have the attributes which this narrator looks for, with random values and
+    random messages.
+    """
+    rng = random.Random(f"{kind.__name__}/{seed}")
+    trace = Trace(nodes=("n1", "n2", "n3"))
+    time = 0.0
     names = [*(rng.choice(names) for names in kind.names.values()), *rng.sample(NAMES, 2)]
     classes = {name: rng.sample(FIELDS, rng.randint(1, 4)) for name in rng.sample(MESSAGES, 3)}
     like = {name: rng.choice(VALUES) for name in names}  # most attributes keep their type
@@ -36,7 +75,17 @@ def odd_run(kind: type[Narrator], seed: int) -> Trace:
 
     for node in trace.nodes:
         trace.record((0.0, "start", node, None, 1, None, None))
-        trace.record((0.0, "state", node, None, None, None, dict(rng.sample([*like.items()], len(like) - seed % 2))))
+        trace.record(
+            (
+                0.0,
+                "state",
+                node,
+                None,
+                None,
+                None,
+                dict(rng.sample([*like.items()], len(like) - seed % 2)),
+            )
+        )
     for id in range(1, 20):
         time += 0.01
         (sender, receiver), name = rng.sample(trace.nodes, 2), rng.choice([*classes])
@@ -59,4 +108,7 @@ def test_odd_values_leave_a_story_that_can_be_read(kind, seeds):
         trace = odd_run(kind, seed)
         captions = story(trace)["captions"]
         assert captions and captions[-1]["to"] >= trace.now
-        assert all(say(caption["words"]) and isinstance(say(caption.get("why", ())), str) for caption in captions)
+        assert all(
+            say(caption["words"]) and isinstance(say(caption.get("why", ())), str)
+            for caption in captions
+        )

@@ -45,12 +45,21 @@ def test_the_picture_shows_the_parts_state_under_its_own_names():
 
 
 def test_servers_that_talk_to_each_other_do_not_stand_in_one_line():
-    cluster = Cluster(nodes=dict.fromkeys(SERVERS, Server) | {"client1": Visitor, "client2": Visitor}, seed=1)
+    cluster = Cluster(
+        nodes=dict.fromkeys(SERVERS, Server) | {"client1": Visitor, "client2": Visitor}, seed=1
+    )
     cluster.run(0.5)
     columns = cluster.trace.columns()
     for client in ("client1", "client2"):
         columns["kind"].append("send")
-        for name, value in {"time": 0.5, "node": client, "peer": "n1", "id": 0, "due": None, "data": {}}.items():
+        for name, value in {
+            "time": 0.5,
+            "node": client,
+            "peer": "n1",
+            "id": 0,
+            "due": None,
+            "data": {},
+        }.items():
             columns[name].append(value)
     places = dict(zip(cluster.ids, positions(cluster.ids, None, columns), strict=True))
     assert len({places[id][0] for id in SERVERS}) == 3

@@ -47,7 +47,10 @@ def test_the_page_asks_for_nothing_from_elsewhere():
     page = Replay(eventful_run()).html()
     for tag, attributes in Attributes(page).tags:
         for name in ("src", "href"):
-            assert not attributes.get(name) or attributes[name].startswith("data:"), (tag, attributes)
+            assert not attributes.get(name) or attributes[name].startswith("data:"), (
+                tag,
+                attributes,
+            )
 
 
 def test_ten_thousand_events_stay_below_300_kilobytes():
@@ -66,7 +69,9 @@ def test_a_violation_is_where_the_replay_opens_and_is_told_in_words():
 def test_a_frame_without_scripts_leaves_a_picture_with_words_and_a_table():
     fragment = Replay(eventful_run(), at=0.5).fragment()
     tags = Attributes(fragment).tags
-    assert any(tag == "img" and "5 nodes at 0.500 s" in attributes["alt"] for tag, attributes in tags)
+    assert any(
+        tag == "img" and "5 nodes at 0.500 s" in attributes["alt"] for tag, attributes in tags
+    )
     assert any(tag == "table" for tag, _ in tags)
     frame = next(attributes for tag, attributes in tags if tag == "iframe")
     assert frame["sandbox"] == "allow-scripts"
@@ -92,7 +97,15 @@ def test_a_cluster_can_be_replayed():
 
 
 def test_an_empty_trace_can_be_shown():
-    header = {"format": "labkit-trace", "version": 1, "title": "", "seed": 0, "nodes": ["a"], "edges": None, "now": 0.0}
+    header = {
+        "format": "labkit-trace",
+        "version": 1,
+        "title": "",
+        "seed": 0,
+        "nodes": ["a"],
+        "edges": None,
+        "now": 0.0,
+    }
     columns = {name: [] for name in ("time", "kind", "node", "peer", "id", "due", "data")}
     replay = Replay(header | {"events": columns})
     assert "1 node at" in repr(replay)
@@ -113,9 +126,12 @@ def test_rows_of_servers_fill_the_picture():
 
 def test_a_ring_of_links_is_drawn_as_a_ring_in_its_own_order():
     nodes = ["a", "b", "c", "d"]
-    places = dict(zip(nodes, positions(nodes, [["a", "c"], ["c", "b"], ["b", "d"], ["d", "a"]]), strict=True))
+    places = dict(
+        zip(nodes, positions(nodes, [["a", "c"], ["c", "b"], ["b", "d"], ["d", "a"]]), strict=True)
+    )
     distance = {
-        pair: sum((p - q) ** 2 for p, q in zip(places[pair[0]], places[pair[1]], strict=True)) for pair in ("ac", "ab")
+        pair: sum((p - q) ** 2 for p, q in zip(places[pair[0]], places[pair[1]], strict=True))
+        for pair in ("ac", "ab")
     }
     assert distance["ac"] < distance["ab"]
 
@@ -143,10 +159,16 @@ def test_the_still_and_the_player_tell_the_same_moment(tmp_path):
     (tmp_path / "scene.mjs").write_text(assets.script("scene.js") + SCENE)
     times = [0.0, 0.16, 0.5, 0.91, 1.2, 1.35, 1.7, 2.1, document["now"]]
     command = ["node", "scene.mjs", "run.json", json.dumps(times)]
-    told = json.loads(subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True).stdout)
+    told = json.loads(
+        subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True).stdout
+    )
     for time, scene in zip(times, told, strict=True):
         still = moment(document, time=time)
-        assert (scene["count"], scene["groups"], scene["flying"]) == (still.count, still.groups, len(still.flights))
+        assert (scene["count"], scene["groups"], scene["flying"]) == (
+            still.count,
+            still.groups,
+            len(still.flights),
+        )
         for node, drawn in zip(still.nodes, scene["nodes"], strict=True):
             assert drawn == {
                 "id": node.id,

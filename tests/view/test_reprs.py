@@ -76,9 +76,22 @@ def shown(cluster) -> dict:
 
 
 NAMES = [
-    "a cluster", "its nodes", "a node", "a trace", "an empty trace", "an event", "a moment", "the moment before all",
-    "faults", "no faults", "a fault", "a history", "a verdict", "a table of verdicts", "a cluster that did not start",
-]  # fmt: skip
+    "a cluster",
+    "its nodes",
+    "a node",
+    "a trace",
+    "an empty trace",
+    "an event",
+    "a moment",
+    "the moment before all",
+    "faults",
+    "no faults",
+    "a fault",
+    "a history",
+    "a verdict",
+    "a table of verdicts",
+    "a cluster that did not start",
+]
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -88,7 +101,9 @@ def test_it_shows_itself_as_text_and_as_whole_html_that_asks_for_nothing(cluster
     for tag, attributes in Balanced(bundle["text/html"]).tags:
         assert tag not in ("script", "link", "iframe", "object")
         for place in ("src", "href"):
-            assert not attributes.get(place) or attributes[place].startswith("data:image/svg+xml;base64,")
+            assert not attributes.get(place) or attributes[place].startswith(
+                "data:image/svg+xml;base64,"
+            )
         if tag == "img":
             assert attributes["alt"]
     assert "<5>" not in bundle["text/html"]
@@ -99,7 +114,10 @@ def test_a_cluster_tells_who_leads_who_is_down_and_each_nodes_state(cluster):
     bundle = cluster._repr_mimebundle_()
     assert re.search(r"^n3 +crashed", bundle["text/plain"], re.MULTILINE)
     assert re.search(r"^n4 +\w+ · paused", bundle["text/plain"], re.MULTILINE)
-    assert "n3 crashed" in bundle["text/html"] and "the network is partitioned: n1 n2 | n3 n4 n5" in bundle["text/html"]
+    assert (
+        "n3 crashed" in bundle["text/html"]
+        and "the network is partitioned: n1 n2 | n3 n4 n5" in bundle["text/html"]
+    )
 
 
 def test_a_long_trace_is_summarised_by_its_end(monkeypatch, cluster):
@@ -109,7 +127,11 @@ def test_a_long_trace_is_summarised_by_its_end(monkeypatch, cluster):
     assert len(document["events"]["time"]) <= 60 + 4 * 5
     short = moment(document)
     for node, same in zip(short.nodes, whole.nodes, strict=True):
-        assert (node.look, node.status, node.attributes) == (same.look, same.status, same.attributes)
+        assert (node.look, node.status, node.attributes) == (
+            same.look,
+            same.status,
+            same.attributes,
+        )
     assert short.groups == whole.groups and short.sentence() == whole.sentence()
 
 
@@ -155,7 +177,9 @@ def test_a_cluster_without_a_trace_shows_its_nodes():
     cluster.run(1.0)
     cluster.crash("n2")
     text = cluster._repr_mimebundle_()["text/plain"]
-    assert re.search(r"^n1 +up +42$", text, re.MULTILINE) and re.search(r"^n2 +crashed", text, re.MULTILINE)
+    assert re.search(r"^n1 +up +42$", text, re.MULTILINE) and re.search(
+        r"^n2 +crashed", text, re.MULTILINE
+    )
 
 
 def test_long_names_and_large_groups_are_told_in_short():
@@ -168,6 +192,9 @@ def test_long_names_and_large_groups_are_told_in_short():
         "the network is partitioned: a-server-in-frankfurt-am-main | 20 nodes"
         in cluster._repr_mimebundle_()["text/html"]
     )
-    assert "<td>a-server-in-frankfurt-am-main | 20 nodes</td>" in cluster.faults._repr_mimebundle_()["text/html"]
+    assert (
+        "<td>a-server-in-frankfurt-am-main | 20 nodes</td>"
+        in cluster.faults._repr_mimebundle_()["text/html"]
+    )
     (strip,) = re.findall(r"base64,([^\"]+)", cluster.trace._repr_mimebundle_()["text/html"])
     assert "a-server-in-frankfu…" in base64.b64decode(strip).decode()

@@ -29,7 +29,9 @@ EACH = [
 
 def pasted(text: str, node=Raft, **options) -> Cluster:
     """The cluster of a cell into which the faults were pasted."""
-    return Cluster(node, size=3, seed=1, faults=eval(text, {"Fault": Fault, "Faults": Faults}), **options)
+    return Cluster(
+        node, size=3, seed=1, faults=eval(text, {"Fault": Fault, "Faults": Faults}), **options
+    )
 
 
 @pytest.mark.parametrize(("action", "args", "options"), EACH)
@@ -45,7 +47,8 @@ def test_every_fault_by_hand_replays_when_pasted(action, args, options):
 
 
 @pytest.mark.parametrize(
-    ("action", "options"), [("drop", {}), ("deliver", {}), ("duplicate", {}), ("delay", {"seconds": 0.2})]
+    ("action", "options"),
+    [("drop", {}), ("deliver", {}), ("duplicate", {}), ("delay", {"seconds": 0.2})],
 )
 def test_a_message_in_flight_is_named_by_its_id_and_replays_when_pasted(action, options):
     cluster = Cluster(Source, size=3, seed=1, latency=0.05)
@@ -69,7 +72,15 @@ async def test_what_is_done_in_the_past_begins_a_run_of_its_own_that_goes_on():
     cluster.run(1.0)
     count = cluster.trace.count(0.5)
     view.answer(
-        {"type": "fork", "run": 0, "time": 0.5, "count": count, "action": "crash", "args": ["n1"], "options": {}}
+        {
+            "type": "fork",
+            "run": 0,
+            "time": 0.5,
+            "count": count,
+            "action": "crash",
+            "args": ["n1"],
+            "options": {},
+        }
     )
     told = view.sent[-1]
     assert told["error"] is None and told["run"] == 1
@@ -78,7 +89,9 @@ async def test_what_is_done_in_the_past_begins_a_run_of_its_own_that_goes_on():
     assert view.sent[-1]["run"] == 1 and view.sent[-1]["columns"]["kind"][0] == "crash"
     view.answer({"type": "advance", "run": 1, "to": 0.8, "have": count})
     assert view.sent[-1]["now"] == 0.8 and cluster.now == 1.0
-    view.answer({"type": "fork", "run": 1, "time": 0.6, "count": 10**6, "action": "heal", "have": 0})
+    view.answer(
+        {"type": "fork", "run": 1, "time": 0.6, "count": 10**6, "action": "heal", "have": 0}
+    )
     assert "there is no event" in view.sent[-1]["error"] and len(view.sent[-1]["runs"]) == 2
 
 
@@ -92,7 +105,11 @@ async def test_between_two_events_of_an_instant_a_fork_begins_between_them():
     deed = {"action": "drop", "args": [second.id], "options": {}}
     view.answer({"type": "fork", "run": 0, "time": first.time, "count": first.seq + 1, **deed})
     fork = view._runs[1].cluster
-    assert view.sent[-1]["error"] is None and fork.trace[-1].kind == "drop" and fork.trace[-1].id == second.id
+    assert (
+        view.sent[-1]["error"] is None
+        and fork.trace[-1].kind == "drop"
+        and fork.trace[-1].id == second.id
+    )
     assert view.sent[-1]["runs"][1]["what"] == "drop Number n1 → n3"
 
 
@@ -103,7 +120,9 @@ async def test_the_recording_kept_is_of_the_run_looked_at_last_and_holds_the_boo
     view.keep_in(FakeDisplay())
     cluster.run(1.0)
     count = cluster.trace.count(0.5)
-    view.answer({"type": "fork", "run": 0, "time": 0.5, "count": count, "action": "crash", "args": ["n1"]})
+    view.answer(
+        {"type": "fork", "run": 0, "time": 0.5, "count": count, "action": "crash", "args": ["n1"]}
+    )
     mark = {"name": "here", "time": 0.5, "count": count, "run": 1}
     view.answer({"type": "bookmarks", "run": 1, "bookmarks": [mark], "at": 0.5})
     recording = view.recording()
@@ -166,7 +185,9 @@ def test_a_recording_holds_every_run_of_the_tree_and_nothing_twice(shown):
         assert kept["runs"][number]["now"] == run.cluster.now
     events = sum(len(run["events"]["time"]) for run in kept["runs"] if "events" in run)
     assert runs.recorded(shown, events + len(runs[shown].cluster.trace)) == kept
-    assert runs.recorded(shown, events + len(runs[shown].cluster.trace) - 1) == {}, "too large: the run shown, alone"
+    assert runs.recorded(shown, events + len(runs[shown].cluster.trace) - 1) == {}, (
+        "too large: the run shown, alone"
+    )
 
 
 def test_one_run_alone_is_no_tree():

@@ -1,4 +1,7 @@
-"""The captions of each protocol are true, with and without faults. Those of mutants are checked where these run."""
+"""The captions of each protocol are true, with and without faults.
+
+Those of mutants are checked where these run.
+"""
 
 import pytest
 

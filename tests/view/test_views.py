@@ -16,14 +16,17 @@ from tests.view.test_replay import unpack
 
 
 def test_every_module_of_a_view_is_in_the_menu():
-    files = {path.stem for path in (Path(assets.__file__).parent / "frontend" / "views").glob("*.js")}
+    files = {
+        path.stem for path in (Path(assets.__file__).parent / "frontend" / "views").glob("*.js")
+    }
     assert set(views.names()) == files
     assert set(views.usual()) <= files
 
 
 def test_an_unknown_name_is_told_with_the_nearest_one_and_all_of_them():
     with pytest.raises(
-        LabkitError, match=r"there is no view 'clutser'. Did you mean 'cluster'\? The views are ballots, cluster, "
+        LabkitError,
+        match=r"there is no view 'clutser'. Did you mean 'cluster'\? The views are ballots, cluster, ",
     ):
         Cluster(Raft, size=3).view("clutser")
     with pytest.raises(LabkitError, match="'table' is requested twice"):
@@ -31,7 +34,10 @@ def test_an_unknown_name_is_told_with_the_nearest_one_and_all_of_them():
 
 
 def test_a_replay_carries_its_views_in_order():
-    assert unpack(Replay(eventful_run(), views=["spacetime", "table"]).html())["views"] == ["spacetime", "table"]
+    assert unpack(Replay(eventful_run(), views=["spacetime", "table"]).html())["views"] == [
+        "spacetime",
+        "table",
+    ]
     assert unpack(Replay(eventful_run()).html())["views"] == list(views.usual())
 
 

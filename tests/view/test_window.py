@@ -1,4 +1,6 @@
-"""A long run is cut to its last part for a saved notebook, and every moment of that part is as it was."""
+"""A long run is cut to its last part for a saved notebook, and every moment of that part is as it
+was.
+"""
 
 import pytest
 
@@ -27,15 +29,24 @@ def run() -> Cluster:
 
 @pytest.mark.parametrize("events", [1, 10, 60, 200])
 def test_the_moments_of_the_last_part_are_as_they_were(run: Cluster, events: int):
-    whole, part = run.trace.document(), last(run.trace, events)
+    whole = run.trace.document()
+    part = last(run.trace, events)
     times = part["events"]["time"]
     assert len(times) < len(run.trace) and times == sorted(times)
     shift = part["left_out"]["events"]
     assert len(times) == len(run.trace) - shift
     for seq in range(len(run.trace) - events, len(run.trace)):
-        was, here = moment(whole, seq=seq), moment(part, seq=seq - shift)
+        was = moment(whole, seq=seq)
+        here = moment(part, seq=seq - shift)
         assert [(n.id, n.up, n.paused, n.boot, n.attributes, n.error) for n in here.nodes] == [
-            (n.id, n.up, n.paused, n.boot, {k: v for k, v in n.attributes.items() if v is not None}, n.error)
+            (
+                n.id,
+                n.up,
+                n.paused,
+                n.boot,
+                {k: v for k, v in n.attributes.items() if v is not None},
+                n.error,
+            )
             for n in was.nodes
         ]
         assert (here.groups, here.time) == (was.groups, was.time)

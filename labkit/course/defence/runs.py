@@ -1,7 +1,8 @@
 """New runs of a learner's program, and the steps in them that a defence can ask about.
 
-This module and `questions` read only traces and the network, so the referee, whose nodes run in other processes, finds
-the same questions as the notebook. `visible_state` and `explanation` inspect the program, but marking needs neither.
+This module and `questions` read only traces and the network, so the referee, whose nodes run in
+other processes, finds the same questions as the notebook. `visible_state` and `explanation` inspect
+the program, but marking needs neither.
 """
 
 from __future__ import annotations
@@ -23,11 +24,16 @@ from labkit.engine.faults import Faults
 from labkit.engine.message_faults import in_flight
 from labkit.errors import BudgetExceeded, LabkitError
 
-RUNS, EVENTS = 12, 40_000  # no further run is started after this many runs, or events in all
+# no further run is started after this many runs, or events in all
+RUNS = 12
+EVENTS = 40_000
 
 
 class Handler(NamedTuple):
-    """What a class reacts to. cause: "message", "timer" or "boot". name: of the message class or the timer."""
+    """What a class reacts to.
+
+    cause: "message", "timer" or "boot". name: of the message class or the timer.
+    """
 
     program: str
     cause: str
@@ -39,7 +45,10 @@ class Handler(NamedTuple):
 
 
 class Case(NamedTuple):
-    """A step in a run. begins: the event before which the node's state is shown; for a restart, the crash."""
+    """A step in a run.
+
+    begins: the event before which the node's state is shown; for a restart, the crash.
+    """
 
     run: Cluster
     step: Step
@@ -50,8 +59,8 @@ class Case(NamedTuple):
 class DefenceQuestion:
     """A multiple-choice question about one step of a node.
 
-    text, note: the question and how to read its options, in Markdown. about: the handler, in Markdown. sent, changed:
-    the message classes and the attributes that the answer concerns.
+    text, note: the question and how to read its options, in Markdown. about: the handler, in
+    Markdown. sent, changed: the message classes and the attributes that the answer concerns.
     """
 
     kind: Literal["effects", "value", "restart"]
@@ -66,14 +75,18 @@ class DefenceQuestion:
 
 
 def cases(exercise: Exercise, build: Build, rng: random.Random) -> dict[Handler, list[Case]]:
-    """Run the lab's parts with new seeds, and return the steps of the learner's nodes by handler, in order."""
+    """Run the lab's parts with new seeds, and return the steps of the learner's nodes by handler,
+    in order.
+    """
     parts = [part for part in exercise.parts if isinstance(part, Part) and part.defended]
     found: dict[Handler, list[Case]] = defaultdict(list)
     events = 0
     for part in (rng.sample(parts, len(parts)) * RUNS)[:RUNS]:
         run = _run(part, build, rng.randrange(1 << 30))
         roles = part.roles or dict.fromkeys(run.trace.nodes, exercise.nodes[0])
-        for handler, case in _steps(run, {id: name for id, name in roles.items() if name in exercise.nodes}):
+        for handler, case in _steps(
+            run, {id: name for id, name in roles.items() if name in exercise.nodes}
+        ):
             found[handler].append(case)
         if (events := events + len(run.trace)) > EVENTS:
             break
@@ -81,19 +94,29 @@ def cases(exercise: Exercise, build: Build, rng: random.Random) -> dict[Handler,
 
 
 def _run(part: Part, build: Build, seed: int) -> Cluster:
-    """A run of the part. It ends early if an unfinished program never stops, or gives the scenario unusable replies."""
+    """A run of the part.
+
+    It ends early if an unfinished program never stops, or gives the scenario unusable replies.
+    """
     cluster = part.maker(build)(seed, Faults())
-    unfinished = suppress(BudgetExceeded, RequestMismatch, LookupError, TypeError, ValueError, AttributeError)
+    unfinished = suppress(
+        BudgetExceeded, RequestMismatch, LookupError, TypeError, ValueError, AttributeError
+    )
     with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()), unfinished:
         part.drive(cluster)
     return cluster
 
 
 def _steps(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler, Case]]:
-    """The complete steps of these nodes, up to the first exception. A faulty disk can delay or undo a step's effects,
-    so a node that has one is omitted from then on."""
+    """The complete steps of these nodes, up to the first exception.
+
+    A faulty disk can delay or undo a step's effects, so a node that has one is omitted from then
+    on.
+    """
     end = next((event.seq for event in run.trace.select("error")), len(run.trace))
-    roles, interrupted, crashes = dict(roles), set[str](), dict[str, int]()
+    roles = dict(roles)
+    interrupted: set[str] = set()
+    crashes: dict[str, int] = {}
     for step in read_steps(run.trace):
         if step.seq >= end:
             return
@@ -108,14 +131,19 @@ def _steps(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler, Ca
             interrupted.add(node)
         elif node in roles and step.cause == "boot":
             if node in crashes or not step.before:
-                yield Handler(roles[node], "boot", ""), Case(run, step, crashes.pop(node, step.first))
+                yield (
+                    Handler(roles[node], "boot", ""),
+                    Case(run, step, crashes.pop(node, step.first)),
+                )
         elif node in roles and step.cause != "wakeup" and "<" not in step.timer:
             name = step.timer if step.message is None else step.message.kind
             yield Handler(roles[node], step.cause, name), Case(run, step, step.first)
 
 
 def is_unused_reply(case: Case) -> bool:
-    """Whether a message without effect answers a `call`. If that call was over, none of the learner's code ran.
+    """Whether a message without effect answers a `call`.
+
+    If that call was over, none of the learner's code ran.
 
     Only the network knows which messages are replies, so the run is replayed up to the delivery.
     """
@@ -126,4 +154,6 @@ def is_unused_reply(case: Case) -> bool:
         flying = in_flight(case.run.fork(at=step.first - 1).network)
     except LabkitError:  # the program is not deterministic
         return True
-    return all(one.envelope.reply is not None for one in flying if one.id == case.run.trace[step.first].id)
+    return all(
+        one.envelope.reply is not None for one in flying if one.id == case.run.trace[step.first].id
+    )

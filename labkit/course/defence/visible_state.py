@@ -1,4 +1,6 @@
-"""Renders what a learner needs to predict a step: the node's attributes, disk, timers and suspended coroutines."""
+"""Renders what a learner needs to predict a step: the node's attributes, disk, timers and suspended
+coroutines.
+"""
 
 from __future__ import annotations
 
@@ -22,23 +24,35 @@ from labkit.engine.timers import Timer
 from labkit.engine.values import ObjectState, in_order, object_state, without_addresses
 from labkit.node import Node
 
-LONG, DEPTH = 3_000, 6  # characters and levels of nesting of a value
+# characters and levels of nesting of a value
+LONG = 3_000
+DEPTH = 6
 REPEATED = 40  # characters of a value on the disk that is shown even if an attribute holds it too
 BRACKETS: dict[type, str] = {list: "[{}]", tuple: "({})", set: "{{{}}}"}
 CELL = "padding:1px 10px 1px 0;text-align:left;vertical-align:top;overflow-wrap:break-word"
 
 
 def state_shown(case: Case) -> str:
-    """The state of the node before the step, as HTML. Raises `LabkitError` if the run cannot be replayed."""
+    """The state of the node before the step, as HTML. Raises `LabkitError` if the run cannot be
+    replayed.
+    """
     cluster = case.run.fork(at=case.begins - 1)
-    cluster.advance(nextafter(case.run.trace[case.begins].time, -inf))  # a coroutine may wake up without an event
-    process, nodes = cluster.network.machines[case.step.node].process, programs(cluster, case.step.node)
+    # a coroutine may wake up without an event
+    cluster.advance(nextafter(case.run.trace[case.begins].time, -inf))
+    process = cluster.network.machines[case.step.node].process
+    nodes = programs(cluster, case.step.node)
     if not isinstance(process, Process):  # the crash was triggered by the event before it
         return recorded_state(case)
-    rows = [(prefix + name, readable(value)) for prefix, node in nodes.items() for name, value in _attributes(node)]
+    rows = [
+        (prefix + name, readable(value))
+        for prefix, node in nodes.items()
+        for name, value in _attributes(node)
+    ]
     if case.step.cause == "boot":
         return _table(case, rows)
-    held = {text for _, text in rows} | {readable(vars(one)) for one in vars(process.node).values() if _is_object(one)}
+    held = {text for _, text in rows} | {
+        readable(vars(one)) for one in vars(process.node).values() if _is_object(one)
+    }
     stored = [(f"disk[{key!r}]", readable(value)) for key, value in process.disk.items()]
     rows += [(name, text) for name, text in stored if len(text) <= REPEATED or text not in held]
     rows += [("peers", readable(process.peers)), ("now (local clock)", readable(process.clock()))]
@@ -46,7 +60,9 @@ def state_shown(case: Case) -> str:
 
 
 def recorded_state(case: Case) -> str:
-    """The public attributes before the step, as HTML. They come from the trace, so no replay is needed."""
+    """The public attributes before the step, as HTML. They come from the trace, so no replay is
+    needed.
+    """
     return _table(case, [(name, brief(value, LONG)) for name, value in case.step.before.items()])
 
 
@@ -57,7 +73,8 @@ def _table(case: Case, rows: Iterable[tuple[str, str]]) -> str:
         for name, text in rows
         if text
     )
-    node, when = case.step.node, "the crash" if case.step.cause == "boot" else "this step"
+    node = case.step.node
+    when = "the crash" if case.step.cause == "boot" else "this step"
     return (
         f'<div style="overflow:auto;max-height:32em;font-size:12.5px;margin:.4em 0" tabindex="0">The state of '
         f"{escape(node)} (class {case.run.programs[node].__name__}) before {when}:"
@@ -78,7 +95,10 @@ def is_learners(frame: FrameType) -> bool:
     module = str(frame.f_globals.get("__name__"))
     if module.startswith("labkit."):
         return module.startswith("labkit.labs.")
-    return module.partition(".")[0] not in sys.stdlib_module_names and "site-packages" not in frame.f_code.co_filename
+    return (
+        module.partition(".")[0] not in sys.stdlib_module_names
+        and "site-packages" not in frame.f_code.co_filename
+    )
 
 
 def readable(value: Any) -> str:
@@ -90,8 +110,11 @@ def readable(value: Any) -> str:
 
 
 def _written(value: Any, depth: int) -> str:
-    """Like `repr`, with short numbers, sorted sets, and the attributes of objects that have no `repr` of their own."""
-    kind, inner = type(value), partial(_written, depth=depth - 1)
+    """Like `repr`, with short numbers, sorted sets, and the attributes of objects that have no
+    `repr` of their own.
+    """
+    kind = type(value)
+    inner = partial(_written, depth=depth - 1)
     if isinstance(value, Timer):
         return "<pending timer>" if value.pending else "<timer, not pending>"
     if isinstance(value, asyncio.Future):
@@ -115,7 +138,9 @@ def _is_object(value: Any) -> bool:
 
 
 def _attributes(node: Node) -> Iterator[tuple[str, Any]]:
-    """The attributes of a node, private ones included, and those of the objects that it holds: "store.data"."""
+    """The attributes of a node, private ones included, and those of the objects that it holds:
+    "store.data".
+    """
     for name, value in vars(node).items():
         if _is_object(value):
             yield from ((f"{name}.{inner}", item) for inner, item in vars(value).items())
@@ -124,17 +149,32 @@ def _attributes(node: Node) -> Iterator[tuple[str, Any]]:
 
 
 def _event(case: Case, cluster: Cluster, process: Process) -> Iterator[tuple[str, str]]:
-    """What the trace does not say about the event: a timer's arguments, or the `call` that a message answers."""
+    """What the trace does not say about the event: a timer's arguments, or the `call` that a
+    message answers.
+    """
     event = case.run.trace[case.step.first]
     if event.kind == "timer":
-        timers = (one for _, _, fire, one in cluster.loop.heap if fire == process.fire and one.id == event.id)
+        timers = (
+            one
+            for _, _, fire, one in cluster.loop.heap
+            if fire == process.fire and one.id == event.id
+        )
         if (timer := next(timers, None)) and timer.args:
-            yield "this timer", f"calls {timer.name}({', '.join(readable(one) or '…' for one in timer.args)})"
+            yield (
+                "this timer",
+                f"calls {timer.name}({', '.join(readable(one) or '…' for one in timer.args)})",
+            )
         return
-    call = next((one.envelope.reply for one in in_flight(cluster.network) if one.id == event.id), None)
+    call = next(
+        (one.envelope.reply for one in in_flight(cluster.network) if one.id == event.id), None
+    )
     request = case.step.message and case.step.message.cause
     if call is not None and process.awaits_reply(call):
-        yield "this message", f"is the reply to a pending call{f' with {readable(request.message)}' if request else ''}"
+        yield (
+            "this message",
+            "is the reply to a pending "
+            f"call{f' with {readable(request.message)}' if request else ''}",
+        )
 
 
 def _coroutines(process: Process) -> Iterator[tuple[str, str]]:
@@ -143,7 +183,16 @@ def _coroutines(process: Process) -> Iterator[tuple[str, str]]:
         coroutine: Any = task.get_coro()
         while frame := getattr(coroutine, "cr_frame", None):
             if is_learners(frame):
-                line = linecache.getline(frame.f_code.co_filename, frame.f_lineno, frame.f_globals).strip()
-                known = [f"{name} = {text}" for name, value in frame.f_locals.items() if (text := readable(value))]
-                yield f"{frame.f_code.co_name}()", f"is suspended at: {line}\n{', '.join(known)}".strip()
+                line = linecache.getline(
+                    frame.f_code.co_filename, frame.f_lineno, frame.f_globals
+                ).strip()
+                known = [
+                    f"{name} = {text}"
+                    for name, value in frame.f_locals.items()
+                    if (text := readable(value))
+                ]
+                yield (
+                    f"{frame.f_code.co_name}()",
+                    f"is suspended at: {line}\n{', '.join(known)}".strip(),
+                )
             coroutine = coroutine.cr_await

@@ -1,4 +1,6 @@
-"""The picture of a load test: throughput and latency over time, with the kills, in SVG that follows the theme."""
+"""The picture of a load test: throughput and latency over time, with the kills, in SVG that follows
+the theme.
+"""
 
 from __future__ import annotations
 
@@ -11,14 +13,25 @@ from labkit.check.operation import Op
 from labkit.course.load_testing.timing import Outage, brief, latency, percentile
 from labkit.display import SVG_STYLE, ink
 
-WIDTH, LEFT, RIGHT = 760.0, 58.0, 14.0
-HIGH, LOW, GAP, TOP = 74.0, 180.0, 34.0, 44.0  # heights: of throughput, of latency, between them, and above
-WINDOWS = 40  # in the picture, of half a second at least: each has its throughput and its percentiles
-WORST, TYPICAL = 'stroke-width="2" stroke-dasharray="6 3"', 'stroke-width="2"'
+WIDTH = 760.0
+LEFT = 58.0
+RIGHT = 14.0
+# heights: of throughput, of latency, between them, and above
+HIGH = 74.0
+LOW = 180.0
+GAP = 34.0
+TOP = 44.0
+# in the picture, of half a second at least: each has its throughput and its percentiles
+WINDOWS = 40
+WORST = 'stroke-width="2" stroke-dasharray="6 3"'
+TYPICAL = 'stroke-width="2"'
 
 
 def draw(history: History, outages: Sequence[Outage], rate: float, seconds: float) -> str:
-    """The chart as SVG. Each request is a dot at its start time. rate: requests per second. seconds: the duration."""
+    """The chart as SVG. Each request is a dot at its start time.
+
+    rate: requests per second. seconds: the duration.
+    """
     operations = [op for op in history if op.time is not None]
     answered = [op for op in operations if op.type == "ok"]
     window = max(0.5, seconds / WINDOWS)
@@ -27,7 +40,12 @@ def draw(history: History, outages: Sequence[Outage], rate: float, seconds: floa
     most = max([rate, *(len(part) / window for part in served.values())]) * 1.15
     speed = _Scale(0.0, most, TOP + HIGH, TOP)
     bottom = TOP + HIGH + GAP + LOW
-    slow = _Scale(0.0, _round(max([0.05, *map(latency, answered)]), (1, 1.2, 1.6, 2, 3, 4, 6, 8)), bottom, bottom - LOW)
+    slow = _Scale(
+        0.0,
+        _round(max([0.05, *map(latency, answered)]), (1, 1.2, 1.6, 2, 3, 4, 6, 8)),
+        bottom,
+        bottom - LOW,
+    )
     parts = [
         _frame(bottom + 58),
         *(_outage(outage, across, bottom) for outage in outages),
@@ -44,7 +62,10 @@ class _Scale:
     """From a value to a place on the picture."""
 
     def __init__(self, first: float, last: float, start: float, end: float):
-        self.first, self.last, self.start, self.end = first, last, start, end
+        self.first = first
+        self.last = last
+        self.start = start
+        self.end = end
 
     def __call__(self, value: float) -> float:
         share = (min(value, self.last) - self.first) / ((self.last - self.first) or 1.0)
@@ -77,7 +98,8 @@ def _line(x1: float, y1: float, x2: float, y2: float, colour: str, more: str = "
 
 def _outage(outage: Outage, across: _Scale, bottom: float) -> str:
     """The time in which a server was down."""
-    start, end = across(outage.start), across(outage.end)
+    start = across(outage.start)
+    end = across(outage.end)
     who = f"✗ {outage.server}" + (", the leader" if outage.led else "")
     anchor = 'text-anchor="end"' if start > WIDTH - 110 else ""
     return (
@@ -96,19 +118,31 @@ def _axes(across: _Scale, speed: _Scale, slow: _Scale) -> Iterable[str]:
         for share in (0.5, 1.0) if scale is slow else ():
             value = scale.last * share
             yield _line(LEFT, scale(value), WIDTH - RIGHT, scale(value), "line", 'opacity=".35"')
-            yield _text(LEFT - 6, scale(value) + 4 + 6 * (share == 1), brief(value), more='text-anchor="end"')
+            yield _text(
+                LEFT - 6,
+                scale(value) + 4 + 6 * (share == 1),
+                brief(value),
+                more='text-anchor="end"',
+            )
     for number in range(int(across.last / step) + 1):
-        yield _text(across(number * step), slow.start + 16, f"{number * step:g} s", more='text-anchor="middle"')
+        yield _text(
+            across(number * step),
+            slow.start + 16,
+            f"{number * step:g} s",
+            more='text-anchor="middle"',
+        )
 
 
 def _throughput(
     served: dict[int, list[float]], window: float, rate: float, across: _Scale, speed: _Scale
 ) -> Iterable[str]:
     for number, part in served.items():
-        x, y = across(number * window), speed(len(part) / window)
+        x = across(number * window)
+        y = speed(len(part) / window)
         width = across((number + 1) * window) - x - 1
-        yield f'<rect x="{x:.1f}" y="{y:.1f}" width="{max(width, 0.5):.1f}" height="{speed.start - y:.1f}" ' + (
-            f'opacity=".75" {ink(fill="blue")}/>'
+        yield (
+            f'<rect x="{x:.1f}" y="{y:.1f}" width="{max(width, 0.5):.1f}" height="{speed.start - y:.1f}" '
+            + (f'opacity=".75" {ink(fill="blue")}/>')
         )
     yield _line(LEFT, speed(rate), WIDTH - RIGHT, speed(rate), "text", 'stroke-dasharray="2 3"')
     yield _text(LEFT - 6, speed(rate) + 4, f"{rate:g}", more='text-anchor="end"')
@@ -123,7 +157,9 @@ def _dots(operations: Iterable[Op], across: _Scale, slow: _Scale) -> Iterable[st
             yield _text(x, slow.end + 8, "×", "fault", 'text-anchor="middle"')
 
 
-def _percentiles(parts: dict[int, list[float]], window: float, across: _Scale, slow: _Scale) -> Iterable[str]:
+def _percentiles(
+    parts: dict[int, list[float]], window: float, across: _Scale, slow: _Scale
+) -> Iterable[str]:
     for share, colour, look in ((0.99, "amber", WORST), (0.5, "text", TYPICAL)):
         points = [
             f"{across((number + 0.5) * window):.1f},{slow(percentile(sorted(part), share)):.1f}"
@@ -133,7 +169,9 @@ def _percentiles(parts: dict[int, list[float]], window: float, across: _Scale, s
 
 
 def _legend(y: float) -> Iterable[str]:
-    yield f'<circle cx="{LEFT + 4}" cy="{y - 4}" r="2.5" {ink(fill="blue")}/>' + _text(LEFT + 14, y, "one request")
+    yield f'<circle cx="{LEFT + 4}" cy="{y - 4}" r="2.5" {ink(fill="blue")}/>' + _text(
+        LEFT + 14, y, "one request"
+    )
     for x, colour, look, words in (
         (LEFT + 110, "text", TYPICAL, "p50 (median)"),
         (LEFT + 290, "amber", WORST, "p99 (99th percentile)"),

@@ -12,24 +12,41 @@ from labkit.course.load_testing.result import LoadResult
 from labkit.course.load_testing.service import LOAD, Service
 from labkit.errors import LabkitError, NodeDown
 
-SECONDS, RATE, BACK = 20.0, 20.0, 3.0  # by default: how long, requests a second, and until a dead server is back
+# by default: how long, requests a second, and until a dead server is back
+SECONDS = 20.0
+RATE = 20.0
+BACK = 3.0
 LOOKS = 0.2  # seconds between two fetches of the clients' history
 
 
 class LoadTest:
-    """A context manager that runs a service under load. Call `step` repeatedly until `over` is true.
+    """A context manager that runs a service under load.
 
-    seconds, rate, back, planned_kills: as in `load_test`, which calls the last one `kill`. fsync: whether servers wait
-    for each write to reach the disk; surviving `kill -9` does not need that, and all of them share one disk here.
+    Call `step` repeatedly until `over` is true.
+
+    seconds, rate, back, planned_kills: as in `load_test`, which calls the last one `kill`. fsync:
+    whether servers wait for each write to reach the disk; surviving `kill -9` does not need that,
+    and all of them share one disk here.
     """
 
     def __init__(
-        self, service: Service, *, seconds: float = SECONDS, rate: float = RATE,
-        planned_kills: Sequence[tuple[str, float]] | None = None, back: float = BACK, fsync: bool = False,
-    ):  # fmt: skip
+        self,
+        service: Service,
+        *,
+        seconds: float = SECONDS,
+        rate: float = RATE,
+        planned_kills: Sequence[tuple[str, float]] | None = None,
+        back: float = BACK,
+        fsync: bool = False,
+    ):
         if not (0 < rate <= 10_000 and 0 < seconds <= 3600 and back >= 0):
-            raise LabkitError("a load test can run for at most 3600 seconds, at up to 10000 requests per second")
-        self.service, self.seconds, self.rate, self.back = service, seconds, rate, back
+            raise LabkitError(
+                "a load test can run for at most 3600 seconds, at up to 10000 requests per second"
+            )
+        self.service = service
+        self.seconds = seconds
+        self.rate = rate
+        self.back = back
         self.fsync = fsync
         victims = service.load.victims
         step = seconds / (len(victims) + 0.5)
@@ -41,7 +58,9 @@ class LoadTest:
         for who, _ in planned:
             if who not in service.load.servers and not (who == "leader" and service.load.role):
                 able = [*service.load.servers, *(["leader"] if service.load.role else [])]
-                raise LabkitError(f"{who!r} cannot be killed in {service.name}: choose one of {', '.join(able)}")
+                raise LabkitError(
+                    f"{who!r} cannot be killed in {service.name}: choose one of {', '.join(able)}"
+                )
         self.planned_kills = sorted(planned, key=lambda strike: strike[1])
         self.asked: list[Event] = []  # the history of the clients
         self.struck: list[Event] = []  # and what was done to the servers
@@ -75,10 +94,12 @@ class LoadTest:
     @property
     def leader(self) -> str | None:
         """The first server that considers itself the leader, or None."""
-        return next((id for id in self.service.load.servers if self.processes.watched(id) == "leader"), None)
+        return next(
+            (id for id in self.service.load.servers if self.processes.watched(id) == "leader"), None
+        )
 
     def kill(self, who: str) -> None:
-        """kill -9 a server, or the leader if there is one. It is started again later."""
+        """Kill -9 a server, or the leader if there is one. It is started again later."""
         server = self.leader if who == "leader" else who
         if server is not None and self.processes.runs(server):
             leads = server == self.leader
@@ -90,7 +111,11 @@ class LoadTest:
         for id in self.service.load.servers:
             if id not in self._dead and not self.processes.runs(id):
                 self._note("kill", id, False)  # somebody else did that
-            elif id in self._dead and self.now >= self._dead[id] + self.back and id not in self._starting:
+            elif (
+                id in self._dead
+                and self.now >= self._dead[id] + self.back
+                and id not in self._starting
+            ):
                 self.processes.start(id)
                 self._starting.add(id)
             elif id in self._starting and self.processes.listens(id):
@@ -107,9 +132,14 @@ class LoadTest:
 
     def result(self) -> LoadResult:
         """The result so far."""
-        events = sorted([*self.asked, *self.struck], key=lambda event: event["time"])  # those of one time stay in order
+        # those of one time stay in order
+        events = sorted([*self.asked, *self.struck], key=lambda event: event["time"])
         return LoadResult(
-            self.service.name, History(events, independent=False), self.rate, self.seconds, self.service.load.model
+            self.service.name,
+            History(events, independent=False),
+            self.rate,
+            self.seconds,
+            self.service.load.model,
         )
 
     def _note(self, f: str, id: str, leads: bool) -> None:
@@ -118,7 +148,13 @@ class LoadTest:
         else:
             del self._dead[id]
         self._starting.discard(id)
-        event: dict[str, Any] = {"process": "nemesis", "type": "info", "f": f, "value": id, "time": self.now}
+        event: dict[str, Any] = {
+            "process": "nemesis",
+            "type": "info",
+            "f": f,
+            "value": id,
+            "time": self.now,
+        }
         self.struck.append(event | ({"role": "leader"} if leads else {}))
 
     def _look(self) -> None:
@@ -127,7 +163,9 @@ class LoadTest:
         except TimeoutError:
             return  # a busy computer; the next look gets it
         except NodeDown:
-            raise LabkitError(f"the load generator has exited:\n{self.processes.said(LOAD)}") from None
+            raise LabkitError(
+                f"the load generator has exited:\n{self.processes.said(LOAD)}"
+            ) from None
         self.asked += seen.events
         self.over = seen.over
 
@@ -135,5 +173,7 @@ class LoadTest:
         end = time.monotonic() + 30.0
         while self.service.load.role and self.leader is None:
             if time.monotonic() > end:
-                raise LabkitError(f"{self.service.name} has no leader after 30 s, so it cannot serve requests")
+                raise LabkitError(
+                    f"{self.service.name} has no leader after 30 s, so it cannot serve requests"
+                )
             time.sleep(0.05)

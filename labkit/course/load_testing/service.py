@@ -1,4 +1,6 @@
-"""The service that a lab's `load.py` describes, built from the reference answer or from the learner's classes."""
+"""The service that a lab's `load.py` describes, built from the reference answer or from the
+learner's classes.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,10 @@ LOAD = "load"  # the id of the node that asks
 
 @dataclass(frozen=True)
 class Service:
-    """A lab's service and its load generator. files: the source of the learner's classes, by file name."""
+    """A lab's service and its load generator.
+
+    files: the source of the learner's classes, by file name.
+    """
 
     name: str
     load: type[Load]
@@ -31,12 +36,15 @@ class Service:
         lab = current_course().lab(self.name)
         if not (self.files or lab.solved.is_file()):
             raise CourseError(
-                f"the solution to {lab.name} has not been released: pass your own classes or your notebook"
+                f"the solution to {lab.name} has not been released: pass your own classes or your "
+                "notebook"
             )
         module = MODULE if self.files else f"{lab.package}.reference"
         programs = {id: f"{module}:{program}" for id, program in self.load.nodes.items()}
         programs[LOAD] = f"{self.load.__module__}:{self.load.__name__}"
-        return NodeProcesses(programs, files=self.files, clients=[LOAD], watch=self.load.role, fsync=fsync)
+        return NodeProcesses(
+            programs, files=self.files, clients=[LOAD], watch=self.load.role, fsync=fsync
+        )
 
 
 def names() -> list[str]:
@@ -52,7 +60,10 @@ def find(name: str) -> Service:
 
 
 def of_cells(name: str, notebook: Mapping[str, Any], own: Collection[str] | None = None) -> Service:
-    """The service built from a notebook's classes, named in `own` if known. Raises `LabkitError` if one is missing."""
+    """The service built from a notebook's classes, named in `own` if known.
+
+    Raises `LabkitError` if one is missing.
+    """
     service = find(name)
     needed = sorted(set(service.load.nodes.values()))
     text = as_module(needed if own is None else own, notebook)
@@ -60,8 +71,12 @@ def of_cells(name: str, notebook: Mapping[str, Any], own: Collection[str] | None
 
 
 def of_file(name: str, path: str | Path) -> Service:
-    """The service built from a notebook or Python file. Raises `LabkitError` if it is unreadable or lacks a class."""
-    service, path = find(name), Path(path)
+    """The service built from a notebook or Python file.
+
+    Raises `LabkitError` if it is unreadable or lacks a class.
+    """
+    service = find(name)
+    path = Path(path)
     try:
         if path.suffix == ".ipynb":
             cells = json.loads(path.read_text("utf-8"))["cells"]
@@ -72,7 +87,9 @@ def of_file(name: str, path: str | Path) -> Service:
     except OSError as error:
         raise LabkitError(f"{path} cannot be read: {error.strerror}") from None
     except Exception as error:
-        raise LabkitError(f"{path} does not run on its own: {type(error).__name__}: {error}") from None
+        raise LabkitError(
+            f"{path} does not run on its own: {type(error).__name__}: {error}"
+        ) from None
     return _with(service, text, str(path))
 
 

@@ -10,7 +10,10 @@ from labkit.check.operation import Op
 
 
 class Outage(NamedTuple):
-    """The interval in which a server was down, in seconds from the start. led: whether it was the leader."""
+    """The interval in which a server was down, in seconds from the start.
+
+    led: whether it was the leader.
+    """
 
     server: str
     led: bool
@@ -24,7 +27,9 @@ def latency(op: Op) -> float:
 
 
 def percentile(ordered: Sequence[float], share: float) -> float:
-    """The nearest-rank percentile of sorted values, for a `share` from 0 to 1; NaN if there are none."""
+    """The nearest-rank percentile of sorted values, for a `share` from 0 to 1; NaN if there are
+    none.
+    """
     return ordered[max(0, math.ceil(share * len(ordered)) - 1)] if ordered else math.nan
 
 

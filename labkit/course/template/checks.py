@@ -28,7 +28,9 @@ MODEL = SystemModel(
     assumptions=(f"When the faults end, the replicas must agree within {SETTLE:g} s.",),
 )
 
-keeps_the_largest = Rule("Largest number", "A replica holds the largest number that it has received.")
+keeps_the_largest = Rule(
+    "Largest number", "A replica holds the largest number that it has received."
+)
 
 
 @keeps_the_largest.on_change("largest")
@@ -36,19 +38,31 @@ keeps_the_largest = Rule("Largest number", "A replica holds the largest number t
 def _wrong_number(past: Past, step: Step) -> Finding | None:
     if step.interrupted:  # it crashed in the middle of this step, before it could show its state
         return None
-    node, largest = step.node, step.after["largest"]
+    node = step.node
+    largest = step.after["largest"]
     known = max(step.before["largest"] or 0, (step.message and step.message["number"]) or 0)
     if largest < known and step.cause == "boot":
         hint = "A restart erases everything except self.disk"
-        return Finding(f"{node} held {known} before a restart, and now holds {largest}", [node], hint, "not-durable")
+        return Finding(
+            f"{node} held {known} before a restart, and now holds {largest}",
+            [node],
+            hint,
+            "not-durable",
+        )
     if largest < known:
-        return Finding(f"{node} has received {known}, but holds {largest}", [node], diagnosis="ignored")
+        return Finding(
+            f"{node} has received {known}, but holds {largest}", [node], diagnosis="ignored"
+        )
     if largest and largest not in (call.request["number"] for call in past.calls):
-        return Finding(f"{node} holds {largest}, which no client has sent", [node], diagnosis="invented")
+        return Finding(
+            f"{node} holds {largest}, which no client has sent", [node], diagnosis="invented"
+        )
     return None
 
 
-replicas_agree = Rule("Replicas agree", f"Without faults, all replicas agree within {SETTLE:g} s.", "liveness")
+replicas_agree = Rule(
+    "Replicas agree", f"Without faults, all replicas agree within {SETTLE:g} s.", "liveness"
+)
 
 
 @replicas_agree.on_change("largest")
@@ -56,8 +70,15 @@ def _spreads(past: Past, step: Step) -> None:
     def behind() -> Finding | None:
         for other in past.nodes if past.connected(*past.nodes) else ():
             if (held := past.state[other]["largest"]) < step.after["largest"]:
-                text = f"{step.node} has held {step.after['largest']} since {step.time:.2f} s, but {other} holds {held}"
-                return Finding(text, [step.node, other], "If a message is lost, which replica sends the number again?")
+                text = (
+                    f"{step.node} has held {step.after['largest']} since {step.time:.2f} s, but "
+                    f"{other} holds {held}"
+                )
+                return Finding(
+                    text,
+                    [step.node, other],
+                    "If a message is lost, which replica sends the number again?",
+                )
         return None
 
     past.when_stable(SETTLE, behind)
@@ -85,10 +106,13 @@ def restarts(s: Scenario) -> None:
 
 
 def client(s: Scenario) -> Process:
-    rng, number = s.rng("client"), 0
+    rng = s.rng("client")
+    number = 0
     while True:
         number += rng.randint(0, 9)
-        yield s.invoke("c1", rng.choice(s.nodes()), "Add", timeout=rng.uniform(0.05, 0.5), number=number)
+        yield s.invoke(
+            "c1", rng.choice(s.nodes()), "Add", timeout=rng.uniform(0.05, 0.5), number=number
+        )
 
 
 @scenario
@@ -104,7 +128,9 @@ exercise = Exercise(
     nodes=("Replica",),
     parts=(
         Part("quiet", "All replicas learn the largest number", 4.5, quiet, RULES, size=3),
-        Part("restarts", "The number survives a restart of all replicas", 3, restarts, RULES, size=3),
+        Part(
+            "restarts", "The number survives a restart of all replicas", 3, restarts, RULES, size=3
+        ),
         Adversary(2.5, MODEL, adversary, RULES, runs=300),
     ),
 )

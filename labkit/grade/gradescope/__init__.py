@@ -1,1 +1,3 @@
-"""Grading on Gradescope: `export` builds the autograder's zip file, and `autograder` runs inside it."""
+"""Grading on Gradescope: `export` builds the autograder's zip file, and `autograder` runs inside
+it.
+"""

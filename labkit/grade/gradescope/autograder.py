@@ -1,6 +1,8 @@
-"""Inside Gradescope's container: grades the submitted notebook with `labkit grade`, and writes `results.json`.
+"""Inside Gradescope's container: grades the submitted notebook with `labkit grade`, and writes
+`results.json`.
 
-Students see that file, so it is built from selected fields of the grade. What is printed reaches only the course staff.
+Students see that file, so it is built from selected fields of the grade. What is printed reaches
+only the course staff.
 """
 
 import json
@@ -21,14 +23,19 @@ from labkit.errors import LabkitError
 
 Json = dict[str, Any]
 
-NOT_GRADED = "NOT GRADED. The score shown is a placeholder that Gradescope requires; it is not your mark."
-GRADER_FAILED = "The autograder failed or was stopped before it finished. Please tell the course staff."
+NOT_GRADED = (
+    "NOT GRADED. The score shown is a placeholder that Gradescope requires; it is not your mark."
+)
+GRADER_FAILED = (
+    "The autograder failed or was stopped before it finished. Please tell the course staff."
+)
 
 
 def find_notebook(folder: Path, lab: str) -> Path:
     """The submitted notebook: the one named after the lab, or else the only one.
 
-    Raises `LabkitError`, with a message for the student, if there is none or the choice is ambiguous.
+    Raises `LabkitError`, with a message for the student, if there is none or the choice is
+    ambiguous.
     """
     files = [
         path
@@ -44,37 +51,64 @@ def find_notebook(folder: Path, lab: str) -> Path:
     names = [path.relative_to(folder).as_posix() for path in chosen or files]
     listed = ", ".join(names[:10]) + ", ..." * (len(names) > 10)
     if chosen:
-        raise LabkitError(f"Your submission contains several notebooks ({listed}). Submit only {lab}.ipynb.")
+        raise LabkitError(
+            f"Your submission contains several notebooks ({listed}). Submit only {lab}.ipynb."
+        )
     raise LabkitError(
-        f"Your submission contains no notebook ({listed or 'it is empty'}). Save {lab}.ipynb in JupyterLab and submit "
-        "that file itself, not an exported copy."
+        f"Your submission contains no notebook ({listed or 'it is empty'}). Save {lab}.ipynb in "
+        "JupyterLab and submit that file itself, not an exported copy."
     )
 
 
 def run_grader(notebook: Path, lab: str, source: Path) -> Json:
-    """The notebook's entry in `grades.json`. source: the unpacked zip file. Raises `OSError` if no grade is made."""
+    """The notebook's entry in `grades.json`.
+
+    source: the unpacked zip file. Raises `OSError` if no grade is made.
+    """
     with tempfile.TemporaryDirectory() as temporary:
-        submissions, out = Path(temporary, "submissions"), Path(temporary, "grades")
+        submissions = Path(temporary, "submissions")
+        out = Path(temporary, "grades")
         (submissions / "student").mkdir(parents=True)
         shutil.copyfile(notebook, submissions / "student" / f"{lab}.ipynb")
-        command = [sys.executable, "-m", "labkit.cli", "grade", str(submissions), "--out", str(out), "--exercise", lab]
+        command = [
+            sys.executable,
+            "-m",
+            "labkit.cli",
+            "grade",
+            str(submissions),
+            "--out",
+            str(out),
+            "--exercise",
+            lab,
+        ]
         command += ["--course", str(source / "course"), "--key", str(source / KEY), "--jobs", "1"]
-        subprocess.run(command, check=False)  # a grade without a score may come with a non-zero status
+        # a grade without a score may come with a non-zero status
+        subprocess.run(command, check=False)
         return json.loads((out / "grades.json").read_bytes())["grades"][0]
 
 
 def results(grade: Json, notes: list[str]) -> Json:
-    """Convert an entry of `grades.json` to Gradescope's format. notes: further remarks for the student."""
+    """Convert an entry of `grades.json` to Gradescope's format.
+
+    notes: further remarks for the student.
+    """
     lines = [ended(text) for text in (grade["message"], *notes, *grade["notes"]) if text]
-    tests = [_test(part, grade["exercise"], number) for number, part in enumerate(grade["parts"], 1)]
+    tests = [
+        _test(part, grade["exercise"], number) for number, part in enumerate(grade["parts"], 1)
+    ]
     if grade["score"] is None:
-        advice = "If you cannot correct this yourself, ask the course staff to review your submission."
+        advice = (
+            "If you cannot correct this yourself, ask the course staff to review your submission."
+        )
         return not_graded("\n".join([*lines, advice]), tests)
     return _results(grade["score"], "\n".join(lines), tests, graded=True)
 
 
 def not_graded(reason: str, tests: list[Json] | None = None) -> Json:
-    """The results for a submission without a score. Gradescope insists on a number, so they say what it means."""
+    """The results for a submission without a score.
+
+    Gradescope insists on a number, so they say what it means.
+    """
     placeholder = sum(test.get("score", 0) for test in tests or ())
     notice = {"name": "Not graded", "status": "failed", "output": reason}
     return _results(placeholder, f"{NOT_GRADED}\n{reason}", [notice, *(tests or ())], graded=False)
@@ -96,7 +130,9 @@ def _test(part: Json, lab: str, number: int) -> Json:
     test = {"number": str(number), "name": part["title"], "output": ended(part["message"])}
     if part["seed"] is not None and not part["passed"]:
         call = f'check("{lab}", part="{part["name"]}", seed={part["seed"]})'
-        test["output"] += f"\n\nTo reproduce and watch this run, execute this in your notebook:\n    {call}"
+        test["output"] += (
+            f"\n\nTo reproduce and watch this run, execute this in your notebook:\n    {call}"
+        )
     test["status"] = "passed" if part["passed"] else "failed"
     if part["points"] is None:
         return test | {"name": f"{part['title']} (not graded)"}
@@ -108,7 +144,9 @@ def _grade(root: Path, lab: str) -> Json:
         notebook = find_notebook(root / "submission", lab)
     except LabkitError as error:
         return not_graded(str(error))
-    renamed = [f"{lab}.ipynb was expected, so your only notebook, {notebook.name}, was used instead"]
+    renamed = [
+        f"{lab}.ipynb was expected, so your only notebook, {notebook.name}, was used instead"
+    ]
     grade = run_grader(notebook, lab, root / "source")
     return results(grade | {"exercise": lab}, [] if notebook.stem.lower() == lab else renamed)
 
@@ -117,7 +155,9 @@ def _grade(root: Path, lab: str) -> Json:
 @click.argument("root", type=click.Path(exists=True, path_type=Path))
 @click.option("--prepare", is_flag=True, help="Only load the lab, as a test of the installation.")
 def main(root: Path, prepare: bool) -> None:
-    """Grade ROOT/submission with the autograder in ROOT/source, and write ROOT/results/results.json."""
+    """Grade ROOT/submission with the autograder in ROOT/source, and write
+    ROOT/results/results.json.
+    """
     lab = (root / "source" / "lab-name").read_text("utf-8").strip()
     if prepare:
         use_course(root / "source" / "course")
@@ -125,7 +165,8 @@ def main(root: Path, prepare: bool) -> None:
         return
     file = root / "results" / "results.json"
     file.parent.mkdir(exist_ok=True)
-    file.write_text(json.dumps(not_graded(GRADER_FAILED)), "utf-8")  # remains if anything below fails or is killed
+    # remains if anything below fails or is killed
+    file.write_text(json.dumps(not_graded(GRADER_FAILED)), "utf-8")
     file.write_text(json.dumps(_grade(root, lab), indent=1), "utf-8")
 
 

@@ -1,7 +1,7 @@
 """Counters: after recovery, every read is the sum of what was added.
 
-An addition whose outcome is unknown may count or not, so the right sums are a set. Reads before recovery may lag and
-are not judged.
+An addition whose outcome is unknown may count or not, so the right sums are a set. Reads before
+recovery may lag and are not judged.
 """
 
 from __future__ import annotations
@@ -31,7 +31,9 @@ def ranges(numbers: set[int]) -> list[tuple[int, int]]:
 
 
 def check_counter(history: History) -> Verdict:
-    """The verdict on a history of `add` and `read` operations; reads marked `final` are those after recovery."""
+    """The verdict on a history of `add` and `read` operations; reads marked `final` are those after
+    recovery.
+    """
     definite = sum(op.value for op in answered(history, "add"))
     doubtful = [op.value for op in history if op.f == "add" and op.type == "info"]
     sums = possible_sums(definite, doubtful)
@@ -43,13 +45,25 @@ def check_counter(history: History) -> Verdict:
     unknown = f" ({count(len(doubtful), 'add')} of unknown outcome)" if doubtful else ""
     right = listed(told) + unknown
     if wrong:
-        findings = [f"{node(history, op)} read {op.result} after recovery; right is {right}" for op in wrong]
-        return Verdict(False, f"{len(wrong)} of {count(len(reads), 'final read')} were wrong.", findings, details)
+        findings = [
+            f"{node(history, op)} read {op.result} after recovery; right is {right}" for op in wrong
+        ]
+        return Verdict(
+            False,
+            f"{len(wrong)} of {count(len(reads), 'final read')} were wrong.",
+            findings,
+            details,
+        )
     if not reads:
-        return Verdict(None, "No read after recovery succeeded, so nothing can be said.", [], details)
+        return Verdict(
+            None, "No read after recovery succeeded, so nothing can be said.", [], details
+        )
     silent = sorted({node(history, op) for op in finals} - {node(history, op) for op in reads})
     if silent:
         return Verdict(
-            None, f"No read after recovery succeeded on {listed(silent)}; the others were right.", [], details
+            None,
+            f"No read after recovery succeeded on {listed(silent)}; the others were right.",
+            [],
+            details,
         )
     return Verdict(True, f"Every final read was right: {right}.", [], details)

@@ -1,6 +1,8 @@
-"""Logs, as Kafka keeps them: each offset of a key has one message, and clients read them in order, without holes.
+"""Logs, as Kafka keeps them: each offset of a key has one message, and clients read them in order,
+without holes.
 
-The anomalies are those that Maelstrom publishes for its kafka workload, after Jepsen's checker for Kafka and Redpanda:
+The anomalies are those that Maelstrom publishes for its kafka workload, after Jepsen's checker for
+Kafka and Redpanda:
 
 | anomaly | what happened |
 |---|---|
@@ -12,8 +14,8 @@ The anomalies are those that Maelstrom publishes for its kafka workload, after J
 | nonmonotonic-poll, -send | the offsets that a client polled (or sent to) did not rise |
 | poll-skip | a client's offsets went past one that is known to exist |
 
-The last two are called internal if they happen in a single poll. They are not looked for across an assign, which moves
-a client on purpose.
+The last two are called internal if they happen in a single poll. They are not looked for across an
+assign, which moves a client on purpose.
 """
 
 from __future__ import annotations
@@ -36,7 +38,8 @@ class _Log:
     """What is known of one key."""
 
     def __init__(self) -> None:
-        self.messages: dict[int, dict[str, str]] = defaultdict(dict)  # offset -> message -> who says so
+        # offset -> message -> who says so
+        self.messages: dict[int, dict[str, str]] = defaultdict(dict)
         self.offsets: dict[str, set[int]] = defaultdict(set)  # message -> offsets
         self.acknowledged: dict[int, Op] = {}
         self.polled: set[int] = set()
@@ -72,13 +75,18 @@ def check_logs(history: History) -> Verdict:
     }
     if found:
         counts = listed(f"{name} ({len(texts)})" for name, texts in found.items())
-        turns = zip_longest(*([f"{name}: {text}" for text in texts] for name, texts in found.items()))
-        findings = [text for turn in turns for text in turn if text is not None]  # one of each kind first
+        turns = zip_longest(
+            *([f"{name}: {text}" for text in texts] for name, texts in found.items())
+        )
+        # one of each kind first
+        findings = [text for turn in turns for text in turn if text is not None]
         return Verdict(False, f"The logs misbehaved: {counts}.", findings, details)
     if not sent:
         return Verdict(None, "No send was acknowledged, so nothing can be said.", [], details)
     if not finals:
-        return Verdict(None, "No poll after recovery succeeded, so lost messages cannot be told.", [], details)
+        return Verdict(
+            None, "No poll after recovery succeeded, so lost messages cannot be told.", [], details
+        )
     what = count(sent, "acknowledged message")
     return Verdict(True, f"All {what} were polled, in order and without holes.", [], details)
 
@@ -107,32 +115,39 @@ def _check_log(key: str, log: _Log, found: Findings) -> None:
         messages = log.messages[offset]
         if len(messages) > 1:
             said = listed(f"{shortened(message, 80)} ({who})" for message, who in messages.items())
-            found["inconsistent-offset"].append(f"offset {offset} of key {key} has {len(messages)} messages: {said}")
+            found["inconsistent-offset"].append(
+                f"offset {offset} of key {key} has {len(messages)} messages: {said}"
+            )
     for message, offsets in log.offsets.items():
         if len(offsets) > 1:
             places = listed(sorted(offsets))
-            found["duplicate"].append(f"message {shortened(message, 80)} of key {key} is at offsets {places}")
+            found["duplicate"].append(
+                f"message {shortened(message, 80)} of key {key} is at offsets {places}"
+            )
         if message in log.failed and offsets & log.polled:
             found["aborted-read"].append(
-                f"message {shortened(message, 80)} of key {key} was polled, but its send failed: {log.failed[message]}"
+                f"message {shortened(message, 80)} of key {key} was polled, but its send failed: "
+                f"{log.failed[message]}"
             )
     last = max(log.polled, default=-1)
     for offset, op in log.acknowledged.items():
         if offset not in log.polled and offset < last:
             found["lost-write"].append(
-                f"{op.process} was told that message {canonical(op.value)} of key {key} is at offset {offset}; "
-                f"offset {last} was polled, but {offset} never"
+                f"{op.process} was told that message {canonical(op.value)} of key {key} is at "
+                f"offset {offset}; offset {last} was polled, but {offset} never"
             )
 
 
 def _check_unseen(logs: dict[str, _Log], found: Findings) -> None:
     for key, log in logs.items():
         last = max(log.polled, default=-1)
-        unseen = sorted(offset for offset in log.acknowledged if offset not in log.polled and offset > last)
+        unseen = sorted(
+            offset for offset in log.acknowledged if offset not in log.polled and offset > last
+        )
         if unseen:
             found["unseen"].append(
-                f"key {key}: {count(len(unseen), 'acknowledged message')} never came up in a poll, not even after "
-                f"recovery (offsets {listed(unseen)})"
+                f"key {key}: {count(len(unseen), 'acknowledged message')} never came up in a "
+                f"poll, not even after recovery (offsets {listed(unseen)})"
             )
 
 
@@ -142,28 +157,45 @@ def _check_process(ops: list[Op], logs: dict[str, _Log], found: Findings) -> Non
     sent: dict[str, int] = {}
     for op in ops:
         if op.f == "assign":
-            polled, sent = {}, {}
+            polled = {}
+            sent = {}
         elif op.f == "send" and op.type == "ok":
-            key, offset = op.key, op.result[0]
+            key = op.key
+            offset = op.result[0]
             if offset <= sent.get(key, -1):
                 found["nonmonotonic-send"].append(
-                    f"{op.process} sent to key {key} and got offset {offset}, after offset {sent[key]}"
+                    f"{op.process} sent to key {key} and got offset {offset}, after offset "
+                    f"{sent[key]}"
                 )
             sent[key] = offset
         elif op.f == "poll" and op.type == "ok":
             for key, pairs in op.result:
                 for place, (offset, _) in enumerate(pairs):
-                    _check_step(op, key, polled.get(key), offset, "" if place == 0 else "internal ", logs[key], found)
+                    _check_step(
+                        op,
+                        key,
+                        polled.get(key),
+                        offset,
+                        "" if place == 0 else "internal ",
+                        logs[key],
+                        found,
+                    )
                     polled[key] = offset
 
 
-def _check_step(op: Op, key: str, before: int | None, offset: int, how: str, log: _Log, found: Findings) -> None:
+def _check_step(
+    op: Op, key: str, before: int | None, offset: int, how: str, log: _Log, found: Findings
+) -> None:
     if before is None:
         return
     where = f"{op.process} polled key {key}"
     if offset <= before:
-        found[f"{how}nonmonotonic-poll"].append(f"{where}: offset {offset} came after offset {before}")
+        found[f"{how}nonmonotonic-poll"].append(
+            f"{where}: offset {offset} came after offset {before}"
+        )
         return
     skipped = log.known[bisect_right(log.known, before) : bisect_left(log.known, offset)]
     if skipped:
-        found[f"{how}poll-skip"].append(f"{where}: offset {offset} came after {before}; {listed(skipped)} exist")
+        found[f"{how}poll-skip"].append(
+            f"{where}: offset {offset} came after {before}; {listed(skipped)} exist"
+        )

@@ -1,9 +1,10 @@
 """Sets that only grow, and broadcasts: nothing that was acknowledged or seen may be lost.
 
-An element is *known* from the moment when its addition was acknowledged, or a read has seen it. It is *lost* if a read
-that began later misses it, and no read that began after that one sees it again; or if the last read of some node, after
-recovery, misses it. It is *stable* from the moment after which every read sees it; how long after it became known is
-its stable latency. After Jepsen's set-full checker, as Maelstrom describes its broadcast workload.
+An element is *known* from the moment when its addition was acknowledged, or a read has seen it. It
+is *lost* if a read that began later misses it, and no read that began after that one sees it again;
+or if the last read of some node, after recovery, misses it. It is *stable* from the moment after
+which every read sees it; how long after it became known is its stable latency. After Jepsen's
+set-full checker, as Maelstrom describes its broadcast workload.
 """
 
 from __future__ import annotations
@@ -35,12 +36,18 @@ class Element:
 
     @property
     def lost(self) -> bool:
-        missed = _invoked(self.absent) >= self.known and _invoked(self.present) < _invoked(self.absent)
+        missed = _invoked(self.absent) >= self.known and _invoked(self.present) < _invoked(
+            self.absent
+        )
         return self.known >= 0 and (missed or bool(self.unseen_by))
 
     @property
     def stable(self) -> bool:
-        return not self.lost and self.present is not None and _invoked(self.absent) < _invoked(self.present)
+        return (
+            not self.lost
+            and self.present is not None
+            and _invoked(self.absent) < _invoked(self.present)
+        )
 
     @property
     def latency(self) -> float:
@@ -53,7 +60,8 @@ def _invoked(op: Op | None) -> int:
 
 
 def _name(item: Any) -> str:
-    return str(item) if type(item) is int else canonical(item)  # most are integers, and there may be millions
+    # most are integers, and there may be millions
+    return str(item) if type(item) is int else canonical(item)
 
 
 def _time(op: Op) -> float:
@@ -61,8 +69,12 @@ def _time(op: Op) -> float:
 
 
 def check_set(history: History, *, add: str, noun: str) -> Verdict:
-    """The verdict on a history of `add` and `read` operations, whose reads return lists of elements."""
-    elements = {canonical(op.value): Element(canonical(op.value), op) for op in history if op.f == add}
+    """The verdict on a history of `add` and `read` operations, whose reads return lists of
+    elements.
+    """
+    elements = {
+        canonical(op.value): Element(canonical(op.value), op) for op in history if op.f == add
+    }
     told = [(read, [_name(item) for item in read.result]) for read in answered(history, "read")]
     nonsense = _nonsense(told, elements, noun)
     reads = [(read, set(items)) for read, items in told]
@@ -88,11 +100,16 @@ def check_set(history: History, *, add: str, noun: str) -> Verdict:
         why = "no read succeeded" if acknowledged else "nothing was acknowledged"
         return Verdict(None, f"Nothing can be said: {why}.", [], details)
     known = sum(element.known >= 0 for element in elements.values())
-    summary = f"Every one of {count(known, noun)} that was acknowledged or seen was there to the end, on every node."
+    summary = (
+        f"Every one of {count(known, noun)} that was acknowledged or seen was there to the end, "
+        "on every node."
+    )
     return Verdict(True, summary, [], details)
 
 
-def _nonsense(reads: list[tuple[Op, list[str]]], elements: dict[str, Element], noun: str) -> list[str]:
+def _nonsense(
+    reads: list[tuple[Op, list[str]]], elements: dict[str, Element], noun: str
+) -> list[str]:
     """Elements that nobody had added, and elements that one read returned twice."""
     found: dict[str, str] = {}
     for read, items in reads:
@@ -102,29 +119,41 @@ def _nonsense(reads: list[tuple[Op, list[str]]], elements: dict[str, Element], n
                 found.setdefault(item, f"{read.process} read {noun} {item}, which nobody had sent")
         for item in distinct if len(distinct) < len(items) else ():
             if items.count(item) > 1:
-                found.setdefault(f"2 {item}", f"{read.process} read {noun} {item} more than once at a time")
+                found.setdefault(
+                    f"2 {item}", f"{read.process} read {noun} {item} more than once at a time"
+                )
     return list(found.values())
 
 
 def _find_known(elements: dict[str, Element], reads: Reads) -> None:
     """Find out when each element became known: acknowledged, or seen for the first time."""
-    acknowledged = [(element.asked, {name}) for name, element in elements.items() if element.asked.type == "ok"]
+    acknowledged = [
+        (element.asked, {name}) for name, element in elements.items() if element.asked.type == "ok"
+    ]
     unknown = set(elements)
     for op, names in sorted([*acknowledged, *reads], key=lambda pair: pair[0].completed or 0):
         for name in unknown & names:
-            elements[name].known, elements[name].known_at = op.completed or 0, op.end or 0.0
+            elements[name].known = op.completed or 0
+            elements[name].known_at = op.end or 0.0
         unknown -= names
 
 
 def _find_last_reads(history: History, elements: dict[str, Element], reads: Reads) -> None:
-    """Find the last read that saw each element, the last that missed it, and the nodes that miss it in the end."""
-    unseen, unmissed = set(elements), set(elements)
+    """Find the last read that saw each element, the last that missed it, and the nodes that miss it
+    in the end.
+    """
+    unseen = set(elements)
+    unmissed = set(elements)
     last: dict[str, set[str]] = {}
     for read, items in reversed(reads):
         for name in unseen & items:
             elements[name].present = read
         unseen -= items
-        missing = {name for name in unmissed - items if elements[name].asked.invoked < (read.completed or 0)}
+        missing = {
+            name
+            for name in unmissed - items
+            if elements[name].asked.invoked < (read.completed or 0)
+        }
         for name in missing:
             elements[name].absent = read
         unmissed -= missing
@@ -138,13 +167,17 @@ def _find_last_reads(history: History, elements: dict[str, Element], reads: Read
 def _how_lost(history: History, element: Element, noun: str) -> str:
     asked = element.asked
     how = "acknowledged" if asked.type == "ok" else "not acknowledged, but seen in a read"
-    text = f"{noun} {element.name} was sent to {node(history, asked)} at {_time(asked):.2f} s and {how}"
+    text = (
+        f"{noun} {element.name} was sent to {node(history, asked)} at {_time(asked):.2f} s and "
+        f"{how}"
+    )
     if element.present is None:
         return f"{text}, but no read has ever returned it"
     if element.unseen_by:
         return f"{text}, but is missing from the last read of {listed(element.unseen_by)}"
     assert element.absent is not None
     return (
-        f"{text}; {node(history, element.present)} still had it at {_time(element.present):.2f} s, but "
-        f"{node(history, element.absent)} did not at {_time(element.absent):.2f} s, and nobody returned it since"
+        f"{text}; {node(history, element.present)} still had it at {_time(element.present):.2f} "
+        f"s, but {node(history, element.absent)} did not at {_time(element.absent):.2f} s, and "
+        "nobody returned it since"
     )

@@ -1,6 +1,7 @@
 """Echo: the smallest node there is.
 
-labkit maelstrom test -w echo --bin labkit --node-count 1 -- maelstrom serve labkit.maelstrom.samples.echo:EchoNode
+labkit maelstrom test -w echo --bin labkit --node-count 1 -- maelstrom serve
+labkit.maelstrom.samples.echo:EchoNode
 """
 
 from typing import Any

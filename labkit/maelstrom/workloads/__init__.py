@@ -9,5 +9,16 @@ from labkit.maelstrom.workloads.lin_kv import LinKV
 from labkit.maelstrom.workloads.txn import TxnListAppend, TxnRWRegister
 from labkit.maelstrom.workloads.unique_ids import UniqueIds
 
-ALL = (Broadcast, Echo, GCounter, GSet, Kafka, LinKV, PNCounter, TxnListAppend, TxnRWRegister, UniqueIds)
+ALL = (
+    Broadcast,
+    Echo,
+    GCounter,
+    GSet,
+    Kafka,
+    LinKV,
+    PNCounter,
+    TxnListAppend,
+    TxnRWRegister,
+    UniqueIds,
+)
 WORKLOADS: dict[str, type[Workload]] = {workload.name: workload for workload in ALL}

@@ -1,4 +1,6 @@
-"""The base class of workloads, which generate operations, execute them and check the resulting history."""
+"""The base class of workloads, which generate operations, execute them and check the resulting
+history.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +29,9 @@ class Op:
 
 @dataclass
 class Worker:
-    """One worker: it asks always the same node, and goes on with a new client after an answer that never came."""
+    """One worker: it asks always the same node, and goes on with a new client after an answer that
+    never came.
+    """
 
     number: int
     node: str
@@ -39,7 +43,8 @@ class Workload:
     """A workload. `setup` goes to every node once, before the first operation."""
 
     name = ""
-    idempotent: frozenset[str] = frozenset()  # operations that change nothing: without an answer they fail, harmlessly
+    # operations that change nothing: without an answer they fail, harmlessly
+    idempotent: frozenset[str] = frozenset()
     refusable: frozenset[str] = frozenset()  # operations that may rightly be refused every time
     has_final = False  # whether it ends with reads after recovery
 
@@ -57,7 +62,9 @@ class Workload:
         raise NotImplementedError
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
-        """Carry an operation out. Returns what the completion says besides what the invocation said.
+        """Carry an operation out.
+
+        Returns what the completion says besides what the invocation said.
 
         Raises OperationError if it did not succeed, BadAnswer if the node broke the protocol.
         """

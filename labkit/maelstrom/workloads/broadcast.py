@@ -17,7 +17,10 @@ class GSet(Workload):
     name = "g-set"
     idempotent = frozenset({"read"})
     has_final = True
-    add, noun, elements = "add", "element", "value"  # the request, its field, and the field of what is read
+    # the request, its field, and the field of what is read
+    add = "add"
+    noun = "element"
+    elements = "value"
 
     def __init__(self, options: Options):
         super().__init__(options)
@@ -42,7 +45,12 @@ class GSet(Workload):
 
 class Broadcast(GSet):
     name = "broadcast"
-    add, noun, elements = "broadcast", "message", "messages"
+    add = "broadcast"
+    noun = "message"
+    elements = "messages"
 
     def setup(self, node: str) -> Body:
-        return {"type": "topology", "topology": neighbours(self.options.topology, self.options.nodes)}
+        return {
+            "type": "topology",
+            "topology": neighbours(self.options.topology, self.options.nodes),
+        }

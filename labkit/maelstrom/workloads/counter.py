@@ -1,4 +1,7 @@
-"""Counters: in the end, every node knows the sum. A g-counter only grows; a pn-counter also shrinks."""
+"""Counters: in the end, every node knows the sum.
+
+A g-counter only grows; a pn-counter also shrinks.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,9 @@ class PNCounter(Workload):
     name = "pn-counter"
     idempotent = frozenset({"read"})
     has_final = True
-    smallest, largest = -5, 4  # of what is added
+    # of what is added
+    smallest = -5
+    largest = 4
 
     def next(self, worker: Worker) -> Op:
         if self.rng.random() < 0.5:
@@ -34,4 +39,5 @@ class PNCounter(Workload):
 
 class GCounter(PNCounter):
     name = "g-counter"
-    smallest, largest = 0, 4
+    smallest = 0
+    largest = 4

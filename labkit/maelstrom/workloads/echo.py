@@ -18,7 +18,9 @@ class Echo(Workload):
         return Op("echo", f"Please echo {self.rng.randrange(128)}")
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
-        reply = await worker.client.request(worker.node, {"type": "echo", "echo": op.value}, {"echo": None})
+        reply = await worker.client.request(
+            worker.node, {"type": "echo", "echo": op.value}, {"echo": None}
+        )
         return {"value": reply["echo"]}
 
     def check(self, history: History) -> Verdict:
@@ -30,7 +32,13 @@ class Echo(Workload):
             if canonical(echo.result) != canonical(echo.value)
         ]
         if findings:
-            return Verdict(False, f"{len(findings):,} of {count(len(echoes), 'echo', 'echoes')} were wrong.", findings)
+            return Verdict(
+                False,
+                f"{len(findings):,} of {count(len(echoes), 'echo', 'echoes')} were wrong.",
+                findings,
+            )
         if not echoes:
             return Verdict(None, "Nothing was echoed, so nothing can be said.")
-        return Verdict(True, f"All {count(len(echoes), 'echo', 'echoes')} came back as they were sent.")
+        return Verdict(
+            True, f"All {count(len(echoes), 'echo', 'echoes')} came back as they were sent."
+        )

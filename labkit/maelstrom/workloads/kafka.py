@@ -1,4 +1,6 @@
-"""Kafka: logs by key, to which clients send, from which they poll, and in which they commit how far they have read."""
+"""Kafka: logs by key, to which clients send, from which they poll, and in which they commit how far
+they have read.
+"""
 
 from __future__ import annotations
 
@@ -14,16 +16,21 @@ from labkit.maelstrom.protocol import canonical, shortened
 from labkit.maelstrom.verdict import Verdict
 from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
-KEYS, WRITES_PER_KEY = 4, 1024
-ASSIGN, CRASH = 1 / 16, 1 / 128  # the shares of operations that are an assign, or the end of a client
-LEAST_FINAL = 1.0  # seconds of polling after recovery, at least; else as long as the recovery itself
+KEYS = 4
+WRITES_PER_KEY = 1024
+# the shares of operations that are an assign, or the end of a client
+ASSIGN = 1 / 16
+CRASH = 1 / 128
+# seconds of polling after recovery, at least; else as long as the recovery itself
+LEAST_FINAL = 1.0
 
 
 class Kafka(Workload):
     """A worker's state is `offsets`: for each assigned key, from where to poll next.
 
-    Operations: `assign` (value: the keys), `send` (key, value; the completion's value is [offset, message]), `poll`
-    (the completion's value maps keys to pairs of offset and message), and `crash` (the client is thrown away).
+    Operations: `assign` (value: the keys), `send` (key, value; the completion's value is [offset,
+    message]), `poll` (the completion's value maps keys to pairs of offset and message), and `crash`
+    (the client is thrown away).
     """
 
     name = "kafka"
@@ -42,7 +49,9 @@ class Kafka(Workload):
         if luck < CRASH:
             return Op("crash")
         if luck < CRASH + ASSIGN or "offsets" not in worker.state:
-            return Op("assign", sorted(self.rng.sample(self._keys, self.rng.randint(1, len(self._keys)))))
+            return Op(
+                "assign", sorted(self.rng.sample(self._keys, self.rng.randint(1, len(self._keys))))
+            )
         if self.rng.random() < 0.5:
             return Op("poll")
         place = self.rng.randrange(len(self._keys))
@@ -70,7 +79,9 @@ class Kafka(Workload):
         return {"value": [reply["offset"], op.value]}
 
     async def _assign(self, worker: Worker, op: Op) -> dict[str, Any]:
-        """Poll these keys from now on: each from where it was, or after the committed offset, or from 0."""
+        """Poll these keys from now on: each from where it was, or after the committed offset, or
+        from 0.
+        """
         if op.final:
             worker.state["offsets"] = dict.fromkeys(op.value, 0)
             return {}
@@ -79,19 +90,29 @@ class Kafka(Workload):
         committed = reply["offsets"]
         for key, offset in committed.items():
             if not isinstance(offset, int) or isinstance(offset, bool):
-                raise BadAnswer(f"{worker.node} listed the committed offset of key {key} as {offset!r}, not an integer")
+                raise BadAnswer(
+                    f"{worker.node} listed the committed offset of key {key} as {offset!r}, not "
+                    "an integer"
+                )
         offsets = worker.state.get("offsets", {})
-        worker.state["offsets"] = {key: offsets.get(key, committed.get(key, -1) + 1) for key in op.value}
+        worker.state["offsets"] = {
+            key: offsets.get(key, committed.get(key, -1) + 1) for key in op.value
+        }
         return {}
 
     async def _poll(self, worker: Worker) -> dict[str, Any]:
         offsets = worker.state.get("offsets", {})
-        reply = await worker.client.request(worker.node, {"type": "poll", "offsets": dict(offsets)}, {"msgs": dict})
+        reply = await worker.client.request(
+            worker.node, {"type": "poll", "offsets": dict(offsets)}, {"msgs": dict}
+        )
         messages = reply["msgs"]
         for key, pairs in messages.items():
             if not isinstance(pairs, list) or not all(_is_pair(pair) for pair in pairs):
                 text = shortened(canonical(pairs))
-                raise BadAnswer(f"{worker.node} polled key {key} as {text}, which is no array of [offset, message]")
+                raise BadAnswer(
+                    f"{worker.node} polled key {key} as {text}, which is no array of [offset, "
+                    "message]"
+                )
         read = {key: max(offset for offset, _ in pairs) for key, pairs in messages.items() if pairs}
         for key, offset in read.items():
             if key in offsets:
@@ -100,19 +121,25 @@ class Kafka(Workload):
         done: dict[str, Any] = {"value": messages}
         if read:
             try:
-                await worker.client.request(worker.node, {"type": "commit_offsets", "offsets": read})
+                await worker.client.request(
+                    worker.node, {"type": "commit_offsets", "offsets": read}
+                )
             except OperationError as error:
                 done["commit_error"] = error.text
         return done
 
     async def final(self, worker: Worker) -> AsyncIterator[Op]:
-        """Every client polls all keys from the beginning, until it has seen the end of each or time is up."""
+        """Every client polls all keys from the beginning, until it has seen the end of each or time
+        is up.
+        """
         end = asyncio.get_running_loop().time() + max(self.options.recovery, LEAST_FINAL)
         yield Op("assign", list(self._all_keys), final=True)
         while asyncio.get_running_loop().time() < end:
             yield Op("poll", final=True)
             offsets = worker.state.get("offsets", {})
-            if offsets and all(offsets.get(key, 0) > offset for key, offset in self._highest.items()):
+            if offsets and all(
+                offsets.get(key, 0) > offset for key, offset in self._highest.items()
+            ):
                 break
             await asyncio.sleep(0.05)
 
@@ -121,4 +148,9 @@ class Kafka(Workload):
 
 
 def _is_pair(pair: Any) -> bool:
-    return isinstance(pair, list) and len(pair) == 2 and isinstance(pair[0], int) and not isinstance(pair[0], bool)
+    return (
+        isinstance(pair, list)
+        and len(pair) == 2
+        and isinstance(pair[0], int)
+        and not isinstance(pair[0], bool)
+    )

@@ -49,7 +49,8 @@ class LinKV(Workload):
         group = self._groups.setdefault(worker.number // (2 * len(self.options.nodes)), _Group())
         group.clients.add(worker.client.id)
         if not group.left or len(group.clients) > CLIENTS_PER_KEY:
-            group.key, self._keys = self._keys, self._keys + 1
+            group.key = self._keys
+            self._keys = self._keys + 1
             group.left = self.options.max_writes_per_key or OPERATIONS_PER_KEY
             group.clients = {worker.client.id}
         group.left -= 1
@@ -58,7 +59,9 @@ class LinKV(Workload):
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
         body: dict[str, Any] = {"type": op.f, "key": op.key}
         if op.f == "read":
-            return {"value": (await worker.client.request(worker.node, body, {"value": None}))["value"]}
+            return {
+                "value": (await worker.client.request(worker.node, body, {"value": None}))["value"]
+            }
         body |= {"value": op.value} if op.f == "write" else {"from": op.value[0], "to": op.value[1]}
         await worker.client.request(worker.node, body)
         return {}

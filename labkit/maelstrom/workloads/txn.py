@@ -12,7 +12,8 @@ from labkit.maelstrom.protocol import canonical, shortened
 from labkit.maelstrom.verdict import Verdict
 from labkit.maelstrom.workloads.base import Op, Worker, Workload
 
-KEYS, WRITES_PER_KEY = 10, 16
+KEYS = 10
+WRITES_PER_KEY = 16
 
 
 class TxnListAppend(Workload):
@@ -26,11 +27,16 @@ class TxnListAppend(Workload):
         self._written: dict[int, int] = {}
 
     def next(self, worker: Worker) -> Op:
-        return Op("txn", [self._step() for _ in range(self.rng.randint(1, self.options.max_txn_length))])
+        return Op(
+            "txn", [self._step() for _ in range(self.rng.randint(1, self.options.max_txn_length))]
+        )
 
     def _step(self) -> list[Any]:
-        """A read or a write, half the time each. Of the keys in use the first is the most popular, and each next one
-        is half as popular; one that was written to often enough makes way for a new one."""
+        """A read or a write, half the time each.
+
+        Of the keys in use the first is the most popular, and each next one is half as popular; one
+        that was written to often enough makes way for a new one.
+        """
         place = min(int(self.rng.expovariate(0.7)), len(self._keys) - 1)
         key = self._keys[place]
         if self.rng.random() < 0.5:
@@ -41,13 +47,20 @@ class TxnListAppend(Workload):
         return [self.write, key, value]
 
     async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
-        reply = await worker.client.request(worker.node, {"type": "txn", "txn": op.value}, {"txn": list})
+        reply = await worker.client.request(
+            worker.node, {"type": "txn", "txn": op.value}, {"txn": list}
+        )
         if why := self._unlike(op.value, reply["txn"]):
-            raise BadAnswer(f"{worker.node} answered the txn {canonical(op.value)} with {_short(reply['txn'])}: {why}")
+            raise BadAnswer(
+                f"{worker.node} answered the txn {canonical(op.value)} with "
+                f"{_short(reply['txn'])}: {why}"
+            )
         return {"value": reply["txn"]}
 
     def _unlike(self, asked: list[Any], told: list[Any]) -> str | None:
-        """In what a completed transaction differs from the one that was asked for, apart from what was read."""
+        """In what a completed transaction differs from the one that was asked for, apart from what
+        was read.
+        """
         if len(asked) != len(told):
             return f"it has {len(told)} operations, not {len(asked)}"
         for want, got in zip(asked, told, strict=True):
@@ -57,14 +70,21 @@ class TxnListAppend(Workload):
             if canonical(got[:compared]) != canonical(want[:compared]):
                 return f"{_short(got)} answers {canonical(want)}"
             if want[0] == "r" and not self._readable(got[2]):
-                return f"{_short(got)} reads something that is no {'list' if self.write == 'append' else 'value'}"
+                return (
+                    f"{_short(got)} reads something that is no "
+                    f"{'list' if self.write == 'append' else 'value'}"
+                )
         return None
 
     def _readable(self, value: Any) -> bool:
-        return value is None or (isinstance(value, list) and not any(isinstance(item, list | dict) for item in value))
+        return value is None or (
+            isinstance(value, list) and not any(isinstance(item, list | dict) for item in value)
+        )
 
     def check(self, history: History) -> Verdict:
-        return check_transactions(history, self.options.consistency_models, self.name.removeprefix("txn-"))
+        return check_transactions(
+            history, self.options.consistency_models, self.name.removeprefix("txn-")
+        )
 
 
 class TxnRWRegister(TxnListAppend):

@@ -33,7 +33,12 @@ class UniqueIds(Workload):
                 f"the id {shortened(id, 100)} was given out {len(nodes)} times, by {listed(nodes)}"
                 for id, nodes in twice.items()
             ]
-            return Verdict(False, f"{count(len(twice), 'id')} of {len(givers):,} were not unique.", findings, details)
+            return Verdict(
+                False,
+                f"{count(len(twice), 'id')} of {len(givers):,} were not unique.",
+                findings,
+                details,
+            )
         if not given:
             return Verdict(None, "No id was given out, so nothing can be said.", [], details)
         return Verdict(True, f"All {count(given, 'id')} were different.", [], details)

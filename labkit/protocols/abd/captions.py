@@ -17,7 +17,8 @@ class RegisterNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._reading: dict[str, bool] = {}  # for each node that works for a client: whether that client reads
+        # for each node that works for a client: whether that client reads
+        self._reading: dict[str, bool] = {}
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "tag" in message or message["$"].lower() in ("query", "read", "write")
@@ -35,11 +36,16 @@ class RegisterNarrator(Narrator):
         others = [flight for flight in step.sent if flight.receiver in self.run.nodes]
         if len(others) < 2:
             return self.reply(step)
-        node, message = step.node, others[0].message
+        node = step.node
+        message = others[0].message
         if "tag" not in message:
             labels = {flight.id: "your value?" for flight in others}
             words: Phrase = "{} queries the other replicas.", node
-            why: Phrase = "{} of {} form a quorum: any two majorities overlap.", self.majority, len(self.members)
+            why: Phrase = (
+                "{} of {} form a quorum: any two majorities overlap.",
+                self.majority,
+                len(self.members),
+            )
             return [Caption(words, why, [node], labels=labels)]
         said = self.said(message)
         labels = {flight.id: f"{said}!" for flight in others}
@@ -57,7 +63,8 @@ class RegisterNarrator(Narrator):
         """A client reads or writes."""
         if not step.sent:
             return None
-        to, message = step.data[0], step.sent[0].message
+        to = step.data[0]
+        message = step.sent[0].message
         self._reading[to] = "value" not in message
         place = short(message["key"], 10) if "key" in message else "the value"
         words: Phrase = "{} asks {} to read {}.", step.node, to, place
@@ -70,11 +77,23 @@ class RegisterNarrator(Narrator):
 
     def answer(self, step: Step) -> Iterable[Caption]:
         assert step.flight is not None
-        message, client = step.flight.message, step.node
+        message = step.flight.message
+        client = step.node
         if "value" in message:
             value = short(message["value"])
-            return [Caption(("{} reads {}.", client, value), (), [client], labels={step.flight.id: value})]
-        return [Caption(("{}'s write is acknowledged.", client), (), [client], labels={step.flight.id: "written"})]
+            return [
+                Caption(
+                    ("{} reads {}.", client, value), (), [client], labels={step.flight.id: value}
+                )
+            ]
+        return [
+            Caption(
+                ("{}'s write is acknowledged.", client),
+                (),
+                [client],
+                labels={step.flight.id: "written"},
+            )
+        ]
 
     def reply(self, step: Step) -> Iterable[Caption]:
         """A replica answers, or the client is answered."""
@@ -101,7 +120,8 @@ class QuorumClientNarrator(Narrator):
         flights = [flight for flight in step.sent if self.wants(flight.message)]
         if not flights:
             return None
-        servers, message = [flight.receiver for flight in flights], flights[0].message
+        servers = [flight.receiver for flight in flights]
+        message = flights[0].message
         said = short(message["key"], 10)
         if "value" in message:
             said += f" = {short(message['value'], 12) or 'nothing'}"

@@ -1,12 +1,14 @@
 """ABD: a register that many read and write, on servers some of which crash.
 
-Hagit Attiya, Amotz Bar-Noy and Danny Dolev, "Sharing Memory Robustly in Message-Passing Systems", Journal of the ACM
-42(1), 1995. With many writers as in Nancy Lynch and Alexander Shvartsman, "Robust Emulation of Shared Memory Using
-Dynamic Quorum-Acknowledged Broadcasts", FTCS 1997: a write first asks a majority for the highest tag, and a read writes
-back what it is about to return. In the papers it always does; here only if no majority has it yet.
+Hagit Attiya, Amotz Bar-Noy and Danny Dolev, "Sharing Memory Robustly in Message-Passing Systems",
+Journal of the ACM 42(1), 1995. With many writers as in Nancy Lynch and Alexander Shvartsman,
+"Robust Emulation of Shared Memory Using Dynamic Quorum-Acknowledged Broadcasts", FTCS 1997: a write
+first asks a majority for the highest tag, and a read writes back what it is about to return. In the
+papers it always does; here only if no majority has it yet.
 
-In the papers links lose nothing, and a server that crashed is gone. Here servers ask again until they have an answer,
-and keep their replica on disk. Limitations: without a majority that can talk, nothing is read or written.
+In the papers links lose nothing, and a server that crashed is gone. Here servers ask again until
+they have an answer, and keep their replica on disk. Limitations: without a majority that can talk,
+nothing is read or written.
 """
 
 from labkit import Message, Node, on
@@ -36,7 +38,10 @@ class Written(Message):
 
 
 class Query(Message):
-    """First phase: a request for a replica's tag and value. `operation` numbers the sender's operations."""
+    """First phase: a request for a replica's tag and value.
+
+    `operation` numbers the sender's operations.
+    """
 
     operation: int
     key: str
@@ -66,16 +71,21 @@ class Stored(Message):
 
 
 class Register(Node):
-    """A server: it replicates all registers, and coordinates the operations of the clients that contact it.
+    """A server: it replicates all registers, and coordinates the operations of the clients that
+    contact it.
 
     A tag (sequence number, id of the writer) says which of two values is the later one.
     """
 
-    RESEND = 0.1  # seconds without an answer, after which a server is asked again; None: never, as in the papers
+    # seconds without an answer, after which a server is asked again; None: never, as in the papers
+    RESEND = 0.1
 
     def start(self):
-        """Load the replica from stable storage. Operation numbers are unique to each boot, so that replies to an
-        earlier boot's operations are not counted for new ones."""
+        """Load the replica from stable storage.
+
+        Operation numbers are unique to each boot, so that replies to an earlier boot's operations
+        are not counted for new ones.
+        """
         self.registers = dict(self.disk.get("registers", {}))  # key: (tag, value)
         self.disk["boots"] = self.disk.get("boots", 0) + 1
         self.operation = 1_000_000 * self.disk["boots"]
@@ -83,7 +93,10 @@ class Register(Node):
         self._waiting = {}
 
     def majority(self):
-        """The quorum size. Any two majorities intersect, so a read quorum sees every completed write."""
+        """The quorum size.
+
+        Any two majorities intersect, so a read quorum sees every completed write.
+        """
         return (len(self.peers) + 1) // 2 + 1
 
     def stored(self, key):
@@ -91,7 +104,10 @@ class Register(Node):
         return self.registers.get(key, ((0, ""), None))
 
     def store(self, key, tag, value):
-        """Adopt `value` for `key` if its `tag` is newer. It is on stable storage before any reply is sent."""
+        """Adopt `value` for `key` if its `tag` is newer.
+
+        It is on stable storage before any reply is sent.
+        """
         if tag > self.stored(key)[0]:
             self.registers = self.registers | {key: (tag, value)}
             self.disk["registers"] = self.registers
@@ -100,7 +116,9 @@ class Register(Node):
 
     @on(Read)
     def read(self, msg, sender):
-        """Read: query, and then write back the value with the highest tag, so that no later read sees an older one."""
+        """Read: query, and then write back the value with the highest tag, so that no later read
+        sees an older one.
+        """
         return self.query(msg.key, "read", None)
 
     @on(Write)
@@ -109,7 +127,9 @@ class Register(Node):
         return self.query(msg.key, "write", msg.value)
 
     def query(self, key, kind, value):
-        """First phase of a read or write (`kind`) of `value` at `key`: query a majority, this server included."""
+        """First phase of a read or write (`kind`) of `value` at `key`: query a majority, this
+        server included.
+        """
         self.operation += 1
         self._waiting[self.operation] = later = self.later()
         tag, own = self.stored(key)
@@ -125,7 +145,9 @@ class Register(Node):
         return later
 
     def ask(self, question, phase):
-        """Send `question` to the servers that have not answered, repeatedly until the `phase` is over."""
+        """Send `question` to the servers that have not answered, repeatedly until the `phase` is
+        over.
+        """
         operation = self.pending.get(question.operation)
         if operation is not None and operation["phase"] == phase:
             for peer in self.peers:
@@ -151,7 +173,9 @@ class Register(Node):
     def update(self, number, tag, value):
         """Second phase of operation `number`: store `tag` and `value` at a majority."""
         operation = self.pending[number]
-        operation["phase"], operation["value"], operation["answers"] = "update", value, {self.id: (tag, value)}
+        operation["phase"] = "update"
+        operation["value"] = value
+        operation["answers"] = {self.id: (tag, value)}
         self.store(operation["key"], tag, value)
         self.ask(Update(operation=number, key=operation["key"], tag=tag, value=value), "update")
         self.go_on(number)
@@ -186,7 +210,9 @@ class Register(Node):
             self.update(number, *self.latest(operation))
 
     def agree(self, operation):
-        """Whether a majority already has the latest value, so that the read `operation` needs no write-back."""
+        """Whether a majority already has the latest value, so that the read `operation` needs no
+        write-back.
+        """
         tags = [tag for tag, _ in operation["answers"].values()]
         return tags.count(max(tags)) >= self.majority()
 
@@ -195,8 +221,9 @@ class Register(Node):
         return max(operation["answers"].values(), key=lambda answer: answer[0])
 
     def new_tag(self, operation):
-        """A tag for `operation` above all that the majority reported, and all that this server has issued (and
-        stored)."""
+        """A tag for `operation` above all that the majority reported, and all that this server has
+        issued (and stored).
+        """
         highest = max(self.latest(operation)[0], self.stored(operation["key"])[0])
         return (highest[0] + 1, self.id)
 
@@ -204,4 +231,6 @@ class Register(Node):
         """Answer the client of operation `number`."""
         operation = self.pending.pop(number)
         read = operation["kind"] == "read"
-        self.answer(self._waiting.pop(number), Value(value=operation["value"]) if read else Written())
+        self.answer(
+            self._waiting.pop(number), Value(value=operation["value"]) if read else Written()
+        )

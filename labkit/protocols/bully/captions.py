@@ -5,9 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, duration, labels_only
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    Step,
+    duration,
+    labels_only,
+)
 
-_SAYS = {"election": "are you up?", "answer": "yes, I'll take over", "coordinator": "I'm the leader"}
+_SAYS = {
+    "election": "are you up?",
+    "answer": "yes, I'll take over",
+    "coordinator": "I'm the leader",
+}
 
 
 def rank(node: str) -> tuple[int, str]:
@@ -26,7 +39,10 @@ class BullyNarrator(Narrator):
         self._stood: dict[str, float] = {}  # who holds an election, and since when
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return super().knows(node, attributes) and not {"term", "number", "view", "log"} & attributes.keys()
+        return (
+            super().knows(node, attributes)
+            and not {"term", "number", "view", "log"} & attributes.keys()
+        )
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"].lower() in _SAYS
@@ -35,7 +51,8 @@ class BullyNarrator(Narrator):
         return {"areyouup": "“are you up?”", "up": ""}.get(message["$"].lower())
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node, role = step.node, self.change(step, "role")
+        node = step.node
+        role = self.change(step, "role")
         labels = {f.id: _SAYS[f.name.lower()] for f in step.sent if f.name.lower() in _SAYS}
         if step.kind == "crash":
             self._stood.pop(node, None)
@@ -56,18 +73,36 @@ class BullyNarrator(Narrator):
             return None
         why: Phrase = ("The other nodes are not notified. They have to detect the crash.",)
         chapter = "{} crashes", step.node
-        return [Caption(("{}, the leader, crashes.", step.node), why, [step.node], HEADLINE, "fault", chapter=chapter)]
+        return [
+            Caption(
+                ("{}, the leader, crashes.", step.node),
+                why,
+                [step.node],
+                HEADLINE,
+                "fault",
+                chapter=chapter,
+            )
+        ]
 
     def stand(self, step: Step, labels: dict[int, str]) -> Caption:
-        node, old = step.node, (self.change(step, "leader") or (None,))[0]
+        node = step.node
+        old = (self.change(step, "leader") or (None,))[0]
         asked = [flight.receiver for flight in step.sent if flight.name.lower() == "election"]
         words: Phrase = "{} holds an election.", node
-        why: Phrase = ("It asks the nodes with higher ids whether they are up: {}.", asked) if asked else ()
+        why: Phrase = (
+            ("It asks the nodes with higher ids whether they are up: {}.", asked) if asked else ()
+        )
         heard = self.run.heard.get((node, old)) if old and old != node else None
         if asked and heard is not None and not step.flight:
             silence = duration(step.time - heard)
-            why = ("It hasn't heard from {} for {}, so it asks the nodes with higher ids: {}.", old, silence, asked)
-        many, chapter = "{} hold elections.", ("{} holds an election", node)
+            why = (
+                "It hasn't heard from {} for {}, so it asks the nodes with higher ids: {}.",
+                old,
+                silence,
+                asked,
+            )
+        many = "{} hold elections."
+        chapter = ("{} holds an election", node)
         return Caption(words, why, [node, *asked], labels=labels, chapter=chapter, many=many)
 
     def lead(self, step: Step, labels: dict[int, str]) -> Caption:
@@ -81,5 +116,6 @@ class BullyNarrator(Narrator):
             why = ("No node with a higher id has replied.",)
         else:
             why = ("But it has heard from a node with a higher id: {}.", up)
-        words, title = ("{} leads.", node), ("{} leads", node)
+        words = ("{} leads.", node)
+        title = ("{} leads", node)
         return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)

@@ -1,13 +1,15 @@
 """The bully algorithm: the node with the highest id among those that are up is the coordinator.
 
-Hector Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions on Computers C-31(1), 1982, in
-the textbook version with three messages (Coulouris, Dollimore, Kindberg and Blair, "Distributed Systems", fifth
-edition, section 15.3). Assumptions: no message is lost or altered, and a node that is up answers within a known time T;
-so a node that has not answered after T is down. Where that is wrong there may be two leaders, and nobody finds out.
+Hector Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions on Computers
+C-31(1), 1982, in the textbook version with three messages (Coulouris, Dollimore, Kindberg and
+Blair, "Distributed Systems", fifth edition, section 15.3). Assumptions: no message is lost or
+altered, and a node that is up answers within a known time T; so a node that has not answered after
+T is down. Where that is wrong there may be two leaders, and nobody finds out.
 
-The paper's coordinator does more before it is one: it halts all others first, waits for their answers, and asks again
-and again whether all are still with it. So no two nodes ever work under different coordinators, not even for the moment
-in which the announcement is in flight. Here they may.
+The paper's coordinator does more before it is one: it halts all others first, waits for their
+answers, and asks again and again whether all are still with it. So no two nodes ever work under
+different coordinators, not even for the moment in which the announcement is in flight. Here they
+may.
 """
 
 from labkit import Message, Node, on
@@ -43,11 +45,14 @@ class Bully(Node):
 
     drawn = {"label": "leader"}
 
-    T = 0.060  # seconds within which who is up has answered: two messages of at most 25 ms, and a little
+    # seconds within which who is up has answered: two messages of at most 25 ms, and a little
+    T = 0.060
     WATCH = 0.100  # seconds between two looks at the coordinator
 
     def start(self):
-        """Hold an election at every boot (the paper's RECOVERY), because this node may have the highest id."""
+        """Hold an election at every boot (the paper's RECOVERY), because this node may have the
+        highest id.
+        """
         self.role = "follower"
         self.leader = None
         self.election_timer = self.after(self.T, self.win)
@@ -68,7 +73,8 @@ class Bully(Node):
 
     def election(self):
         """Ask all with higher ids whether they are up. If none has answered after T, none is."""
-        self.role, self.leader = "candidate", None
+        self.role = "candidate"
+        self.leader = None
         self.silence_timer.cancel()
         for peer in self.higher():
             self.send(peer, Election())
@@ -79,7 +85,9 @@ class Bully(Node):
 
     @on(Election)
     def asked(self, msg, sender):
-        """Answer a candidate with a lower id, and take over its election unless already running one or leading."""
+        """Answer a candidate with a lower id, and take over its election unless already running one
+        or leading.
+        """
         self.send(sender, Answer())
         if self.role == "leader":
             self.send(sender, Coordinator())
@@ -88,8 +96,11 @@ class Bully(Node):
 
     @on(Answer)
     def give_up(self, msg, sender):
-        """A node with a higher id is up, so wait for a coordinator. That node needs T for its own election, plus the
-        time for its announcement to arrive. If none arrives, it has crashed meanwhile: start a new election."""
+        """A node with a higher id is up, so wait for a coordinator.
+
+        That node needs T for its own election, plus the time for its announcement to arrive. If
+        none arrives, it has crashed meanwhile: start a new election.
+        """
         if self.role == "candidate":
             self.election_timer.cancel()
             self.election_timer = self.after(2 * self.T, self.election)
@@ -107,7 +118,8 @@ class Bully(Node):
         if rank(sender) < rank(self.id):
             self.election()
             return
-        self.role, self.leader = "follower", sender
+        self.role = "follower"
+        self.leader = sender
         self.election_timer.cancel()
         self.silence_timer.cancel()
 
@@ -122,8 +134,11 @@ class Bully(Node):
 
     @on(AreYouUp)
     def asked_whether_up(self, msg, sender):
-        """Only the coordinator answers a probe. The announcement of a node that led briefly may arrive after that of
-        the higher node that replaced it; its followers discover the mistake here."""
+        """Only the coordinator answers a probe.
+
+        The announcement of a node that led briefly may arrive after that of the higher node that
+        replaced it; its followers discover the mistake here.
+        """
         return Up() if self.role == "leader" else None
 
     @on(Up)

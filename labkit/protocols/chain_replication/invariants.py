@@ -1,7 +1,7 @@
 """Invariants of chain replication (van Renesse and Schneider 2004, section 3.1).
 
-Servers have the public attributes `role`, `predecessor`, `successor`, `number` (of the last update received) and
-`store`.
+Servers have the public attributes `role`, `predecessor`, `successor`, `number` (of the last update
+received) and `store`.
 """
 
 from __future__ import annotations
@@ -10,36 +10,53 @@ from itertools import combinations
 
 from labkit.check import Fields, Finding, Past, Rule, Step
 
-REPAIR = 0.6  # seconds of a stable period, after which the chain is repaired and all running servers have joined it
+# seconds of a stable period, after which the chain is repaired and all running servers have joined
+# it
+REPAIR = 0.6
 
-update_propagation = Rule("Update Propagation", "Each server's updates are a prefix of its predecessor's.")
+update_propagation = Rule(
+    "Update Propagation", "Each server's updates are a prefix of its predecessor's."
+)
 chain_is_whole = Rule(
     "Chain repair",
-    f"After {REPAIR:g} s without a fault, the chain has a head and a tail, and contains every running server.",
+    f"After {REPAIR:g} s without a fault, the chain has a head and a tail, and contains every "
+    "running server.",
     "liveness",
 )
 
 
 def _servers(past: Past) -> dict[str, Fields]:
-    return {node: state for node, state in past.state.items() if node in past.up and "store" in state}
+    return {
+        node: state for node, state in past.state.items() if node in past.up and "store" in state
+    }
 
 
 @update_propagation.on_change("number", "store", "predecessor")
 def _diverges(past: Past, step: Step) -> Finding | None:
     servers = _servers(past)
     for node, state in servers.items():
-        before, number = state["predecessor"], state["number"]
-        if before in servers and servers[before]["successor"] == node and servers[before]["number"] < number:
+        before = state["predecessor"]
+        number = state["number"]
+        if (
+            before in servers
+            and servers[before]["successor"] == node
+            and servers[before]["number"] < number
+        ):
             text = (
-                f"{node} has received update {number}, but its predecessor {before} is only at update "
-                f"{servers[before]['number']}"
+                f"{node} has received update {number}, but its predecessor {before} is only at "
+                f"update {servers[before]['number']}"
             )
             return Finding(text, [before, node], diagnosis="ahead")
     for one, other in combinations(servers, 2):
-        number, first, second = servers[one]["number"], servers[one]["store"], servers[other]["store"]
+        number = servers[one]["number"]
+        first = servers[one]["store"]
+        second = servers[other]["store"]
         if number == servers[other]["number"] and first != second:
             key = min(key for key in first | second if first.get(key, ...) != second.get(key, ...))
-            text = f"after update {number}, {key} is {first.get(key)!r} in {one} and {second.get(key)!r} in {other}"
+            text = (
+                f"after update {number}, {key} is {first.get(key)!r} in {one} and "
+                f"{second.get(key)!r} in {other}"
+            )
             return Finding(text, [one, other], diagnosis="diverged")
     return None
 
@@ -49,7 +66,9 @@ def _broken(past: Past) -> Finding | None:
     roles = {node: str(state["role"]) for node, state in _servers(past).items()}
     for end in ("head", "tail"):
         if not any(end in role for role in roles.values()):
-            return Finding(f"no server is the {end}, {REPAIR:g} s after the last fault", diagnosis=f"no-{end}")
+            return Finding(
+                f"no server is the {end}, {REPAIR:g} s after the last fault", diagnosis=f"no-{end}"
+            )
     if new := [node for node, role in roles.items() if role == "new"]:
         text = f"{' and '.join(new)} had not joined the chain {REPAIR:g} s after the last fault"
         return Finding(text, new, diagnosis="not-joined")

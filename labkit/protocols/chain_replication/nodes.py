@@ -1,18 +1,30 @@
 """Chain replication, with a master that repairs the chain.
 
-Robbert van Renesse and Fred Schneider, "Chain Replication for Supporting High Throughput and Availability", OSDI 2004,
-section 3 (Figure 2: the chain; Figure 3: how a server in the middle is removed). As there, servers are fail-stop: they
-crash, and the master notices. It does not tolerate a crash of the master, lost messages (nothing is retransmitted), or
-the crash of all servers before one has copied its data to another.
+Robbert van Renesse and Fred Schneider, "Chain Replication for Supporting High Throughput and
+Availability", OSDI 2004, section 3 (Figure 2: the chain; Figure 3: how a server in the middle is
+removed). As there, servers are fail-stop: they crash, and the master notices. It does not tolerate
+a crash of the master, lost messages (nothing is retransmitted), or the crash of all servers before
+one has copied its data to another.
 
-Two things differ. In the paper the tail replies to every client; here the head replies to updates, once they are
-acknowledged, because a client waits for the server that it asked. And links need not be FIFO: updates are numbered.
+Two things differ. In the paper the tail replies to every client; here the head replies to updates,
+once they are acknowledged, because a client waits for the server that it asked. And links need not
+be FIFO: updates are numbered.
 """
 
 from itertools import pairwise
 
 from labkit import Message, Node, on
-from labkit.protocols.sessions import Answer, Append, Cas, Command, Get, Put, Refused, execute, execute_once
+from labkit.protocols.sessions import (
+    Answer,
+    Append,
+    Cas,
+    Command,
+    Get,
+    Put,
+    Refused,
+    execute,
+    execute_once,
+)
 
 
 class Update(Message):
@@ -40,13 +52,17 @@ class Predecessor(Message):
 
 
 class Received(Message):
-    """The server answers with the number of the last update that it has received; None: it is new, and needs a copy."""
+    """The server answers with the number of the last update that it has received; None: it is new,
+    and needs a copy.
+    """
 
     number: int | None
 
 
 class Successor(Message):
-    """The master tells a server its successor (None if it is the tail), and the last update that that one has."""
+    """The master tells a server its successor (None if it is the tail), and the last update that
+    that one has.
+    """
 
     server: str | None
     number: int | None = None
@@ -61,10 +77,15 @@ class Copy(Message):
 
 
 class Master(Node):
-    """It detects failures, and tells servers and clients what the chain is. It is the first of all nodes."""
+    """It detects failures, and tells servers and clients what the chain is.
+
+    It is the first of all nodes.
+    """
 
     PATIENCE = 0.15  # seconds without a sign of life, after which a server has failed
-    TICK = 0.05  # longer than a message takes: what a server is told of one chain arrives before news of the next
+    # longer than a message takes: what a server is told of one chain arrives before news of the
+    # next
+    TICK = 0.05
 
     def start(self):
         self.chain = list(self.peers)
@@ -82,8 +103,10 @@ class Master(Node):
         self._heard[sender] = self.now
 
     def reconfigure(self):
-        """Remove the servers that have failed, and add new ones at the end ("Extending a Chain"). The last server is
-        never removed: it has the only copy of the data."""
+        """Remove the servers that have failed, and add new ones at the end ("Extending a Chain").
+
+        The last server is never removed: it has the only copy of the data.
+        """
         alive = [server for server, time in self._heard.items() if self.now - time < self.PATIENCE]
         left = [server for server in self.chain if server in alive]
         chain = left + [server for server in alive if server not in left]
@@ -92,8 +115,11 @@ class Master(Node):
             self.chain = chain
 
     def inform(self, old, new):
-        """Notify the servers whose neighbours differ between the `old` and the `new` chain. Of two live servers, the
-        successor is told first, because its predecessor must learn which updates it lacks (Figure 3, message 1)."""
+        """Notify the servers whose neighbours differ between the `old` and the `new` chain.
+
+        Of two live servers, the successor is told first, because its predecessor must learn which
+        updates it lacks (Figure 3, message 1).
+        """
         if new[0] != old[0]:
             self.send(new[0], Predecessor(server=None))
         if new[-1] != old[-1]:
@@ -112,10 +138,14 @@ class Master(Node):
 
 
 class Server(Node):
-    """A server of the chain. Its state is in memory only, so after a crash it rejoins as a new tail."""
+    """A server of the chain.
+
+    Its state is in memory only, so after a crash it rejoins as a new tail.
+    """
 
     PING = 0.05  # seconds
-    SILENCE = 0.3  # of a server that starts again: after it, the master has removed it from the chain
+    # of a server that starts again: after it, the master has removed it from the chain
+    SILENCE = 0.3
 
     drawn = {"label": "role", "badge": "number"}
 
@@ -123,8 +153,10 @@ class Server(Node):
         self.role = "new"  # or "head", "middle", "tail"; "head and tail" if it is alone
         self.predecessor = self.successor = None
         self.number = 0  # of the last update received
-        self.store, self.sessions = {}, {}
-        self.sent = {}  # number: an update that was forwarded, and that the tail may not have processed
+        self.store = {}
+        self.sessions = {}
+        # number: an update that was forwarded, and that the tail may not have processed
+        self.sent = {}
         self._early = {}  # number: an update that has overtaken others
         self._waiting = {}  # number: a client of the head, and the reply that it will get
         self._silent = "started" in self.disk
@@ -134,7 +166,8 @@ class Server(Node):
         self.disk["started"] = True
         chain = [None, *self.servers()[1:], None]
         place = chain.index(self.id)
-        self.predecessor, self.successor = chain[place - 1], chain[place + 1]
+        self.predecessor = chain[place - 1]
+        self.successor = chain[place + 1]
         self.take_role()
         self.join()
 
@@ -154,7 +187,11 @@ class Server(Node):
 
     def take_role(self):
         """Derive the role (head, middle or tail) from the neighbours."""
-        ends = [name for name, other in (("head", self.predecessor), ("tail", self.successor)) if other is None]
+        ends = [
+            name
+            for name, other in (("head", self.predecessor), ("tail", self.successor))
+            if other is None
+        ]
         self.role = " and ".join(ends) or "middle"
 
     # --- requests
@@ -168,7 +205,10 @@ class Server(Node):
 
     @on(Put, Append, Cas)
     def update(self, msg, sender):
-        """The head puts updates in order. The client gets its reply when the tail has processed the update."""
+        """The head puts updates in order.
+
+        The client gets its reply when the tail has processed the update.
+        """
         if "head" not in self.role:
             return Refused(leader=self.servers()[0])
         later = self.later()
@@ -179,7 +219,9 @@ class Server(Node):
 
     @on(Update)
     def updated(self, msg, sender):
-        """Updates are processed in the order of their numbers, as they would arrive over a FIFO link."""
+        """Updates are processed in the order of their numbers, as they would arrive over a FIFO
+        link.
+        """
         if sender == self.predecessor and msg.number > self.number:
             self._early[msg.number] = msg
         self.process()
@@ -193,7 +235,10 @@ class Server(Node):
             self.forward(update)
 
     def forward(self, update):
-        """Pass `update` to the successor and keep it until it is acknowledged. The tail acknowledges it."""
+        """Pass `update` to the successor and keep it until it is acknowledged.
+
+        The tail acknowledges it.
+        """
         if self.successor is None:
             self.acknowledge(update.number)
         else:
@@ -206,7 +251,9 @@ class Server(Node):
         self.acknowledge(msg.number)
 
     def acknowledge(self, number):
-        """The tail has processed all updates up to `number`: discard them, and pass the acknowledgement back."""
+        """The tail has processed all updates up to `number`: discard them, and pass the
+        acknowledgement back.
+        """
         self.sent = {other: update for other, update in self.sent.items() if other > number}
         if self.predecessor is not None:
             self.send(self.predecessor, Ack(number=number))
@@ -217,7 +264,10 @@ class Server(Node):
 
     @on(Predecessor)
     def new_predecessor(self, msg, sender):
-        """Without a predecessor, a server is the head. A new predecessor may have missed acknowledgements."""
+        """Without a predecessor, a server is the head.
+
+        A new predecessor may have missed acknowledgements.
+        """
         if self._silent:
             return None
         self.predecessor = msg.server
@@ -228,8 +278,10 @@ class Server(Node):
 
     @on(Successor)
     def new_successor(self, msg, sender):
-        """Without a successor, a server is the tail, and what it has received is processed. A new successor first gets
-        what it lacks (Figure 3, message 4)."""
+        """Without a successor, a server is the tail, and what it has received is processed.
+
+        A new successor first gets what it lacks (Figure 3, message 4).
+        """
         if self._silent:
             return
         self.successor = msg.server
@@ -247,14 +299,18 @@ class Server(Node):
 
     def copy(self):
         """Transfer the whole state to a new successor."""
-        self.send(self.successor, Copy(number=self.number, store=self.store, sessions=self.sessions))
+        self.send(
+            self.successor, Copy(number=self.number, store=self.store, sessions=self.sessions)
+        )
 
     @on(Copy)
     def take_copy(self, msg, sender):
         """A new server installs its predecessor's state, and takes its place in the chain."""
         if sender != self.predecessor or self.role != "new":
             return
-        self.number, self.store, self.sessions = msg.number, msg.store, msg.sessions
+        self.number = msg.number
+        self.store = msg.store
+        self.sessions = msg.sessions
         self.take_role()
         if self.successor is None:
             self.acknowledge(self.number)

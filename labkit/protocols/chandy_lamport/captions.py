@@ -5,13 +5,26 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    Step,
+    labels_only,
+    short,
+)
 
 
 class SnapshotNarrator(Narrator):
     """Nodes that record their state at the first marker, and each channel until its marker arrives."""
 
-    names = {"snapshots": ("snapshots",), "recorded": ("recorded",), "money": ("money", "balance", "value")}
+    names = {
+        "snapshots": ("snapshots",),
+        "recorded": ("recorded",),
+        "money": ("money", "balance", "value"),
+    }
     needs = ("snapshots",)
     types = {"snapshots": dict}
     minor = ("channels",)
@@ -29,7 +42,8 @@ class SnapshotNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
-        node, complete = step.node, self.change(step, "snapshots")
+        node = step.node
+        complete = self.change(step, "snapshots")
         if complete and (new := [name for name in complete[1] if name not in (complete[0] or {})]):
             return [self.finish(node, new[0], complete[1][new[0]])]
         markers = [flight for flight in step.sent if self.is_marker(flight.message)]
@@ -41,7 +55,11 @@ class SnapshotNarrator(Narrator):
         if heard is not None and "amount" in heard and step.flight is not None:
             labels[step.flight.id] = self.label(heard)
         moved = self.change(step, "money")
-        if moved and step.flight is None and "amount" in (step.sent[0].message if step.sent else {}):
+        if (
+            moved
+            and step.flight is None
+            and "amount" in (step.sent[0].message if step.sent else {})
+        ):
             paid = step.sent[0]
             words: Phrase = "{} sends {} to {}.", node, paid.message["amount"], paid.receiver
             why: Phrase = ("While the money is in flight, neither node has it.",)
@@ -56,14 +74,17 @@ class SnapshotNarrator(Narrator):
 
     def record(self, step: Step, name: str, labels: dict[int, str]) -> Caption:
         """A node records what it has, and sends a marker along each channel."""
-        node, marked = step.node, self._marked[name]
+        node = step.node
+        marked = self._marked[name]
         first = not marked
         marked.add(node)
         has = short(self.get(node, "money"), 10)
         if first:
             words: Phrase = "{} starts a snapshot and records a balance of {}.", node, has
             why: Phrase = ("Anything it sends after its markers is not part of the snapshot.",)
-            return Caption(words, why, [node], HEADLINE, labels=labels, chapter=("{} takes a snapshot", node))
+            return Caption(
+                words, why, [node], HEADLINE, labels=labels, chapter=("{} takes a snapshot", node)
+            )
         arrived = {} if step.flight is None else {step.flight.id: "marker"}
         words = "{} receives a marker and records a balance of {}.", node, has
         return Caption(
@@ -78,7 +99,9 @@ class SnapshotNarrator(Narrator):
         """Everybody has reported."""
         why: Phrase = ()
         parts = list(reports.values()) if isinstance(reports, Mapping) else []
-        if parts and all(isinstance(part, Mapping) and "money" in part and "channels" in part for part in parts):
+        if parts and all(
+            isinstance(part, Mapping) and "money" in part and "channels" in part for part in parts
+        ):
             had = sum(part["money"] for part in parts)
             moving = sum(sum(map(sum, part["channels"].values())) for part in parts)
             why = "{} at the nodes and {} in flight: {} in total.", had, moving, had + moving

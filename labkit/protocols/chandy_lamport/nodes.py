@@ -1,17 +1,21 @@
 """Consistent global snapshots by markers, in a bank whose branches transfer money to each other.
 
-K. Mani Chandy and Leslie Lamport, "Distributed Snapshots: Determining Global States of Distributed Systems", ACM
-Transactions on Computer Systems 3(1), 1985, section 3. The paper assumes reliable FIFO channels. `Fifo` restores the
-order of messages, but the network must not lose any. The paper leaves open how the recorded states are collected: here
-each branch reports to the initiator. Several snapshots can run at once, under different names.
+K. Mani Chandy and Leslie Lamport, "Distributed Snapshots: Determining Global States of Distributed
+Systems", ACM Transactions on Computer Systems 3(1), 1985, section 3. The paper assumes reliable
+FIFO channels. `Fifo` restores the order of messages, but the network must not lose any. The paper
+leaves open how the recorded states are collected: here each branch reports to the initiator.
+Several snapshots can run at once, under different names.
 """
 
 from labkit import Message, Node, on
 
 
 class Fifo(Node):
-    """A node with FIFO channels. Each message that it sends has a field `number`, taken from `number(to)`.
-    `in_order(msg, sender)` holds back early messages and returns those that can be handled now."""
+    """A node with FIFO channels.
+
+    Each message that it sends has a field `number`, taken from `number(to)`. `in_order(msg,
+    sender)` holds back early messages and returns those that can be handled now.
+    """
 
     def start(self):
         self._sent = {}  # receiver -> how many were sent
@@ -24,7 +28,10 @@ class Fifo(Node):
         return self._sent[to]
 
     def in_order(self, msg, sender):
-        """The messages that can be delivered in order now that `msg` has arrived. Duplicates are dropped."""
+        """The messages that can be delivered in order now that `msg` has arrived.
+
+        Duplicates are dropped.
+        """
         early = self._early.setdefault(sender, {})
         if msg.number > self._taken.get(sender, 0):
             early[msg.number] = msg
@@ -43,14 +50,18 @@ class Transfer(Message):
 
 
 class Marker(Message):
-    """Separates the messages on a channel that were sent before the snapshot from those sent after it."""
+    """Separates the messages on a channel that were sent before the snapshot from those sent after
+    it.
+    """
 
     number: int
     snapshot: str
 
 
 class Report(Message):
-    """A branch's recorded state and that of its incoming channels, sent to the snapshot's initiator."""
+    """A branch's recorded state and that of its incoming channels, sent to the snapshot's
+    initiator.
+    """
 
     number: int
     snapshot: str
@@ -59,7 +70,10 @@ class Report(Message):
 
 
 class Branch(Fifo):
-    """A branch of a bank. `snapshots` holds the completed snapshots that it initiated, with each branch's report."""
+    """A branch of a bank.
+
+    `snapshots` holds the completed snapshots that it initiated, with each branch's report.
+    """
 
     OPENING = 100
     PAUSE = (0.0, 0.05)  # seconds between two transfers
@@ -95,7 +109,10 @@ class Branch(Fifo):
             rules[type(message)](message, sender)
 
     def receive_transfer(self, msg, sender):
-        """Credit the money. If the channel's marker has not arrived yet, record the transfer as in flight."""
+        """Credit the money.
+
+        If the channel's marker has not arrived yet, record the transfer as in flight.
+        """
         self.money += msg.amount
         for snapshot, channels in self._open.items():
             if sender in channels:
@@ -106,13 +123,17 @@ class Branch(Fifo):
     # --- the snapshot (section 3)
 
     def begin(self, snapshot):
-        """Initiate `snapshot`, named after this node. Section 3.3: a process may record "its state spontaneously,
-        without receiving markers from other processes"."""
+        """Initiate `snapshot`, named after this node.
+
+        Section 3.3: a process may record "its state spontaneously, without receiving markers from
+        other processes".
+        """
         self.record(f"{self.id} {snapshot}")
 
     def record(self, snapshot):
-        """Marker-Sending Rule for `snapshot`: "p sends one marker along c after p records its state and before p sends
-        further messages along c", for each channel c directed away from p."""
+        """Marker-Sending Rule for `snapshot`: "p sends one marker along c after p records its state
+        and before p sends further messages along c", for each channel c directed away from p.
+        """
         self.recorded = self.recorded | {snapshot: self.money}
         self.channels = self.channels | {snapshot: {peer: [] for peer in self.peers}}
         self._open[snapshot] = set(self.peers)
@@ -120,9 +141,10 @@ class Branch(Fifo):
             self.send(peer, Marker(number=self.number(peer), snapshot=snapshot))
 
     def receive_marker(self, msg, sender):
-        """Marker-Receiving Rule: "if q has not recorded its state", it does so now, and "records the state c as the
-        empty sequence"; else as "the sequence of messages received along c after q's state was recorded and before q
-        received the marker along c"."""
+        """Marker-Receiving Rule: "if q has not recorded its state", it does so now, and "records
+        the state c as the empty sequence"; else as "the sequence of messages received along c after
+        q's state was recorded and before q received the marker along c".
+        """
         if msg.snapshot not in self.recorded:
             self.record(msg.snapshot)
         self._open[msg.snapshot] -= {sender}
@@ -134,7 +156,10 @@ class Branch(Fifo):
         owner = snapshot.split()[0]
         number = 0 if owner == self.id else self.number(owner)
         report = Report(
-            number=number, snapshot=snapshot, money=self.recorded[snapshot], channels=self.channels[snapshot]
+            number=number,
+            snapshot=snapshot,
+            money=self.recorded[snapshot],
+            channels=self.channels[snapshot],
         )
         if owner == self.id:
             self.collect(report, self.id)
@@ -151,4 +176,6 @@ class Branch(Fifo):
 
 def total(snapshot):
     """All the money of a snapshot: in the branches, and in the channels between them."""
-    return sum(report.money + sum(map(sum, report.channels.values())) for report in snapshot.values())
+    return sum(
+        report.money + sum(map(sum, report.channels.values())) for report in snapshot.values()
+    )

@@ -1,4 +1,6 @@
-"""State-based conflict-free replicated data types (Shapiro and others 2011), and replicas that gossip them."""
+"""State-based conflict-free replicated data types (Shapiro and others 2011), and replicas that
+gossip them.
+"""
 
 from labkit.protocols.crdt.nodes import (
     Add,

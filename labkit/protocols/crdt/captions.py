@@ -19,7 +19,8 @@ class ReplicaNarrator(Narrator):
             return None
         if self.change(step, "value") is None:
             return labels_only({})
-        node, value = step.node, self.get(step.node, "value")
+        node = step.node
+        value = self.get(step.node, "value")
         said = short(value, 40)
         if step.sender not in self.members:
             why: Phrase = ("It does not wait for any other replica.",)
@@ -27,5 +28,8 @@ class ReplicaNarrator(Narrator):
         agree = all(self.get(other, "value") == value for other in self.members)
         words = "{} merges the state of {}, and now has {}.", node, step.sender, said
         why = ("All replicas now have this value.",) if agree else ()
-        labels, weight = {step.flight.id: "state"}, HEADLINE if agree else STEP
-        return [Caption(words, why, [node, step.sender], weight, labels=labels, since=step.flight.time)]
+        labels = {step.flight.id: "state"}
+        weight = HEADLINE if agree else STEP
+        return [
+            Caption(words, why, [node, step.sender], weight, labels=labels, since=step.flight.time)
+        ]

@@ -1,5 +1,8 @@
-"""Properties of state-based CRDTs (Shapiro and others 2011, section 2.3). Replicas have a public attribute `value`, and
-every message between them carries the sender's whole payload."""
+"""Properties of state-based CRDTs (Shapiro and others 2011, section 2.3).
+
+Replicas have a public attribute `value`, and every message between them carries the sender's whole
+payload.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +13,17 @@ from labkit.check import Finding, Past, Rule, Step
 
 
 class _Histories:
-    """Causal histories: the updates that have reached each replica, and those that each message carries."""
+    """Causal histories: the updates that have reached each replica, and those that each message
+    carries.
+    """
 
     def __init__(self) -> None:
         self.of: dict[str | int, frozenset[Step]] = {}  # by node, and by the `seq` of a message
         self.seen_by: dict[Step, frozenset[Step]] = {}  # the history of each update
 
     def take(self, past: Past, step: Step) -> frozenset[Step]:
-        history, message = self.of.get(step.node, frozenset()), step.message
+        history = self.of.get(step.node, frozenset())
+        message = step.message
         if message is not None and (step.written or not step.interrupted):
             if message.sender in past.nodes:
                 history |= self.of.get(message.seq, frozenset())
@@ -34,35 +40,55 @@ class _Histories:
             return bool(value == sum(update["amount"] for update in updates.values()))
         field = "key" if isinstance(value, dict) else "element"
         latest = [
-            update for step, update in updates.items()
-            if not any(step in self.seen_by[later] and update[field] == updates[later][field] for later in updates)
-        ]  # fmt: skip
+            update
+            for step, update in updates.items()
+            if not any(
+                step in self.seen_by[later] and update[field] == updates[later][field]
+                for later in updates
+            )
+        ]
         if isinstance(value, list):
             return {*value} == {update["element"] for update in latest if update.kind == "Add"}
         writes = [(update["key"], update["value"]) for update in latest]
-        return value.keys() == dict(writes).keys() and all(write in writes for write in value.items())
+        return value.keys() == dict(writes).keys() and all(
+            write in writes for write in value.items()
+        )
 
 
 specification = Rule(
     "Specification",
-    "A replica's value follows from the updates that have reached it: a counter has their sum, a set the adds that no "
-    "remove has observed, and a register a write that no other has observed.",
+    "A replica's value follows from the updates that have reached it: a counter has their sum, a "
+    "set the adds that no remove has observed, and a register a write that no other has observed.",
     memory=_Histories,
 )
 
 
 @specification.on_step
 def _wrong_value(past: Past, step: Step) -> Finding | None:
-    before, value = past.memory.of.get(step.node), step.after["value"]
+    before = past.memory.of.get(step.node)
+    value = step.after["value"]
     history = past.memory.take(past, step)
-    if step.interrupted or (history == before and "value" not in step.changed) or past.memory.allows(history, value):
+    if (
+        step.interrupted
+        or (history == before and "value" not in step.changed)
+        or past.memory.allows(history, value)
+    ):
         return None
-    return Finding(f"{step.node} has {value!r}, which does not follow from the updates that reached it", [step.node])
+    return Finding(
+        f"{step.node} has {value!r}, which does not follow from the updates that reached it",
+        [step.node],
+    )
 
 
 def convergence(within: float) -> Rule:
-    """The rule that all replicas have the same value once there has been no update or fault for `within` seconds."""
-    rule = Rule("Convergence", f"Without updates and faults, all replicas agree within {within:g} s.", "liveness")
+    """The rule that all replicas have the same value once there has been no update or fault for
+    `within` seconds.
+    """
+    rule = Rule(
+        "Convergence",
+        f"Without updates and faults, all replicas agree within {within:g} s.",
+        "liveness",
+    )
 
     @rule.on_end
     def _diverged(past: Past) -> Finding | None:

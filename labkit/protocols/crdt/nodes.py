@@ -1,11 +1,13 @@
 """State-based CRDTs: a counter, a map of last-writer-wins registers, and an observed-remove set.
 
-Marc Shapiro, Nuno Preguiça, Carlos Baquero and Marek Zawirski, "A comprehensive study of Convergent and Commutative
-Replicated Data Types", INRIA Research Report 7506, 2011. An update only moves a payload upwards in a semilattice, and
-`merge` is the least upper bound (section 2.3.1). So payloads may be lost, duplicated and reordered on their way.
+Marc Shapiro, Nuno Preguiça, Carlos Baquero and Marek Zawirski, "A comprehensive study of Convergent
+and Commutative Replicated Data Types", INRIA Research Report 7506, 2011. An update only moves a
+payload upwards in a semilattice, and `merge` is the least upper bound (section 2.3.1). So payloads
+may be lost, duplicated and reordered on their way.
 
-Assumptions: nodes have distinct ids, follow the protocol, and keep their disks. A client's request arrives at most
-once. Limitations: reads may be stale, every exchange carries the whole payload, and tombstones are never discarded.
+Assumptions: nodes have distinct ids, follow the protocol, and keep their disks. A client's request
+arrives at most once. Limitations: reads may be stale, every exchange carries the whole payload, and
+tombstones are never discarded.
 """
 
 from __future__ import annotations
@@ -38,7 +40,10 @@ class PNCounter(Message):
 
 
 class LWWMap(Message):
-    """A last-writer-wins register (section 3.2.1) for each key. entries: key to timestamp, writer and value."""
+    """A last-writer-wins register (section 3.2.1) for each key.
+
+    entries: key to timestamp, writer and value.
+    """
 
     entries: dict[str, tuple[float, str, Any]] = {}
 
@@ -47,9 +52,11 @@ class LWWMap(Message):
         return {key: value for key, (_, _, value) in sorted(self.entries.items())}
 
     def assign(self, replica: str, now: float, key: str, value: Any) -> LWWMap:
-        """The map after `replica` writes `value` to `key` at its local time `now`, in seconds. Timestamps must be
-        consistent with causality, so the write supersedes the one that it has seen even if the local clock is
-        behind."""
+        """The map after `replica` writes `value` to `key` at its local time `now`, in seconds.
+
+        Timestamps must be consistent with causality, so the write supersedes the one that it has
+        seen even if the local clock is behind.
+        """
         if key in self.entries:
             now = max(now, math.nextafter(self.entries[key][0], math.inf))
         return LWWMap(self.entries | {key: (now, replica, value)})
@@ -60,8 +67,11 @@ class LWWMap(Message):
 
 
 class ORSet(Message):
-    """An observed-remove set (section 3.3.5), in which an add wins over a concurrent remove. The report specifies it
-    by operations; this state-based form keeps tombstones. added: unique tag to element. removed: tags, sorted."""
+    """An observed-remove set (section 3.3.5), in which an add wins over a concurrent remove.
+
+    The report specifies it by operations; this state-based form keeps tombstones. added: unique tag
+    to element. removed: tags, sorted.
+    """
 
     added: dict[str, int | str] = {}
     removed: list[str] = []
@@ -72,7 +82,10 @@ class ORSet(Message):
         return sorted(elements, key=lambda element: (isinstance(element, str), element))
 
     def add(self, replica: str, element: int | str) -> ORSet:
-        """The set after `replica` has added an element. The tag is new, because `added` only grows."""
+        """The set after `replica` has added an element.
+
+        The tag is new, because `added` only grows.
+        """
         return ORSet(self.added | {f"{replica}:{len(self.added) + 1}": element}, self.removed)
 
     def remove(self, element: int | str) -> ORSet:
@@ -132,8 +145,11 @@ class State(Message):
 
 
 class Replica(Node):
-    """Answers every request at once from its own payload, and exchanges that with a random peer in each round
-    (push-pull anti-entropy). A subclass sets `EMPTY`, and handles its updates with `keep`."""
+    """Answers every request at once from its own payload, and exchanges that with a random peer in
+    each round (push-pull anti-entropy).
+
+    A subclass sets `EMPTY`, and handles its updates with `keep`.
+    """
 
     EMPTY: Any = PNCounter()
     ROUND = 0.1  # seconds
@@ -146,7 +162,10 @@ class Replica(Node):
             self.every(self.ROUND, self.gossip)
 
     def keep(self, payload: Any) -> Value:
-        """Adopt a payload. It is durable before anybody learns of it, so a restart never reuses a tag or a count."""
+        """Adopt a payload.
+
+        It is durable before anybody learns of it, so a restart never reuses a tag or a count.
+        """
         if payload != self.payload:
             self.payload = self.disk["payload"] = payload
             self.value = payload.value()
@@ -158,7 +177,9 @@ class Replica(Node):
 
     @on(State)
     def merge(self, msg: State, sender: str) -> None:
-        """Merge a peer's payload, and send back the result if the peer asked for it and lacks something."""
+        """Merge a peer's payload, and send back the result if the peer asked for it and lacks
+        something.
+        """
         self.keep(self.payload.merge(msg.payload))
         if msg.pull and self.payload != msg.payload:
             self.send(sender, State(self.payload))

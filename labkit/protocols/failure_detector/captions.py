@@ -17,7 +17,9 @@ class FailureDetectorNarrator(Narrator):
     minor = ("timeouts", "states", "incarnation")
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        return {"alive": "heartbeats", "heartbeat": "heartbeats", "ack": ""}.get(message["$"].lower())
+        return {"alive": "heartbeats", "heartbeat": "heartbeats", "ack": ""}.get(
+            message["$"].lower()
+        )
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "text", of="suspects")
@@ -32,12 +34,20 @@ class FailureDetectorNarrator(Narrator):
         if gained := sorted(now - old):
             return [self.suspect(step, other) for other in gained[:2]]
         lost = sorted(old - now)
-        why: Phrase = ("It has heard from {}.", lost) if step.flight is not None and step.flight.sender in lost else ()
+        why: Phrase = (
+            ("It has heard from {}.", lost)
+            if step.flight is not None and step.flight.sender in lost
+            else ()
+        )
         return [Caption(("{} trusts {} again.", step.node, lost), why, [step.node, *lost])]
 
     def suspect(self, step: Step, other: str) -> Caption:
-        """A new suspicion. Unlike the detector, the caption can say whether the suspect is in fact running."""
-        node, heard = step.node, self.run.heard.get((step.node, other))
+        """A new suspicion.
+
+        Unlike the detector, the caption can say whether the suspect is in fact running.
+        """
+        node = step.node
+        heard = self.run.heard.get((step.node, other))
         told = step.flight is not None and step.flight.sender
         others = [one for one in self.run.state if other in (self.get(one, "suspects") or ())]
         chapter = "{} is suspected", other
@@ -51,4 +61,6 @@ class FailureDetectorNarrator(Narrator):
             why = ("It hasn't heard from {} for {}.", other, duration(step.time - heard))
         else:
             why = ("It has never heard from {}.", other)
-        return Caption(("{} suspects that {} has crashed.", node, other), why, [node, other], chapter=chapter)
+        return Caption(
+            ("{} suspects that {} has crashed.", node, other), why, [node, other], chapter=chapter
+        )

@@ -1,4 +1,7 @@
-"""Completeness and accuracy of failure detectors (Chandra and Toueg 1996). Nodes have a public set `suspects`."""
+"""Completeness and accuracy of failure detectors (Chandra and Toueg 1996).
+
+Nodes have a public set `suspects`.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,8 @@ from dataclasses import dataclass
 from labkit.check import Fields, Finding, Past, Rule, Step
 from labkit.engine.trace import Trace
 
-Explain = Callable[[Past, str, str], tuple[str, str]]  # a diagnosis and a hint for a node that is wrong about another
+# a diagnosis and a hint for a node that is wrong about another
+Explain = Callable[[Past, str, str], tuple[str, str]]
 
 
 def suspects(state: Fields) -> list[str]:
@@ -18,8 +22,12 @@ def suspects(state: Fields) -> list[str]:
 
 @dataclass
 class Suspicion:
-    """`node` suspected `other` from `since` `until` it changed its mind or crashed, or the run ended (virtual seconds).
-    crashed: when the other had crashed, if it was down at `since`; None if the suspicion was a mistake."""
+    """`node` suspected `other` from `since` `until` it changed its mind or crashed, or the run
+    ended (virtual seconds).
+
+    crashed: when the other had crashed, if it was down at `since`; None if the suspicion was a
+    mistake.
+    """
 
     node: str
     other: str
@@ -30,8 +38,10 @@ class Suspicion:
 
 def suspicions(trace: Trace) -> list[Suspicion]:
     """All suspicions in `trace`, in the order in which they began."""
-    past, found = Past.of(trace), list[Suspicion]()
-    current, down = dict[tuple[str, str], Suspicion](), dict[str, float]()
+    past = Past.of(trace)
+    found: list[Suspicion] = []
+    current: dict[tuple[str, str], Suspicion] = {}
+    down: dict[str, float] = {}
     steps = [step for step in past.steps() if step.cause == "boot" or "suspects" in step.changed]
     crashes = [event for event in past.faults if event.kind == "crash"]
     for item in sorted([*steps, *crashes], key=lambda item: item.seq):  # type: ignore[attr-defined]
@@ -51,15 +61,23 @@ def suspicions(trace: Trace) -> list[Suspicion]:
 
 
 def _eventually(rule: Rule, within: float, up: bool, explain: Explain | None) -> Rule:
-    """Require that, after `within` seconds of a stable period, no node is wrong about those that are `up` (or down)."""
+    """Require that, after `within` seconds of a stable period, no node is wrong about those that
+    are `up` (or down).
+    """
 
     @rule.on_stable(within)
     def _wrong(past: Past) -> Finding | None:
         for node in past.up:
             suspected = suspects(past.state[node])
             for other in past.nodes:
-                if (past.connected(node, other) if up else other not in past.up) and (other in suspected) == up:
-                    what = f"suspects {other}, which is up" if up else f"does not suspect {other}, which is down"
+                if (past.connected(node, other) if up else other not in past.up) and (
+                    other in suspected
+                ) == up:
+                    what = (
+                        f"suspects {other}, which is up"
+                        if up
+                        else f"does not suspect {other}, which is down"
+                    )
                     diagnosis, hint = explain(past, node, other) if explain else ("", "")
                     text = f"{node} {what}, {past.stable_for:.1f} s after the last fault"
                     return Finding(text, [node, other], hint, diagnosis)
@@ -73,15 +91,23 @@ def _eventually(rule: Rule, within: float, up: bool, explain: Explain | None) ->
 
 
 def completeness(within: float = 1.0, explain: Explain | None = None) -> Rule:
-    """Strong completeness: after `within` seconds of a stable period, every running node suspects all that are down.
-    explain: `explain(past, node, other)` gives a diagnosis and a hint."""
-    statement = f"From {within:g} s after the last fault, every running node suspects every crashed node."
+    """Strong completeness: after `within` seconds of a stable period, every running node suspects
+    all that are down.
+
+    explain: `explain(past, node, other)` gives a diagnosis and a hint.
+    """
+    statement = (
+        f"From {within:g} s after the last fault, every running node suspects every crashed node."
+    )
     return _eventually(Rule("Completeness", statement, "liveness"), within, False, explain)
 
 
 def eventual_accuracy(within: float = 1.0, explain: Explain | None = None) -> Rule:
-    """Eventual strong accuracy: after `within` seconds of a stable period, no node suspects one that it can reach.
-    explain: as for `completeness`."""
+    """Eventual strong accuracy: after `within` seconds of a stable period, no node suspects one
+    that it can reach.
+
+    explain: as for `completeness`.
+    """
     statement = f"From {within:g} s after the last fault, no running node is suspected."
     return _eventually(Rule("Eventual accuracy", statement, "liveness"), within, True, explain)
 

@@ -1,9 +1,10 @@
 """Failure detectors of heartbeats and timeouts, each process watching all others.
 
-Tushar Deepak Chandra and Sam Toueg, "Unreliable Failure Detectors for Reliable Distributed Systems", Journal of the ACM
-43(2), 1996: Figure 10, in section 9.1. There a process looks from time to time whether it has heard from each of the
-others; here a timer for each does, so that a timeout ends when it ends. With `INCREMENT` at zero it is the detector
-that most programs have, with a fixed timeout; it is eventually perfect only where messages keep within that.
+Tushar Deepak Chandra and Sam Toueg, "Unreliable Failure Detectors for Reliable Distributed
+Systems", Journal of the ACM 43(2), 1996: Figure 10, in section 9.1. There a process looks from time
+to time whether it has heard from each of the others; here a timer for each does, so that a timeout
+ends when it ends. With `INCREMENT` at zero it is the detector that most programs have, with a fixed
+timeout; it is eventually perfect only where messages keep within that.
 """
 
 from labkit import Message, Node, on
@@ -14,7 +15,9 @@ class Alive(Message):
 
 
 class FixedTimeout(Node):
-    """Suspects a peer after `TIMEOUT` seconds of silence, and trusts it again when a heartbeat arrives."""
+    """Suspects a peer after `TIMEOUT` seconds of silence, and trusts it again when a heartbeat
+    arrives.
+    """
 
     INTERVAL = 0.1  # seconds between two heartbeats
     TIMEOUT = 0.25  # seconds: at first, the timeout for each of the others
@@ -52,7 +55,10 @@ class FixedTimeout(Node):
 
 
 class EventuallyPerfect(FixedTimeout):
-    """Figure 10: each false suspicion of a peer lengthens the timeout for that peer. If message delays are eventually
-    bounded, false suspicions eventually stop: the detector is eventually perfect."""
+    """Figure 10: each false suspicion of a peer lengthens the timeout for that peer.
+
+    If message delays are eventually bounded, false suspicions eventually stop: the detector is
+    eventually perfect.
+    """
 
     INCREMENT = 0.1

@@ -21,25 +21,44 @@ class ChunkServerNarrator(Narrator):
 
     def carried(self, node: str) -> dict[str, Any] | None:
         cells = self.shows(node, "cells", of="chunks")
-        return cells and cells | {"keys": True}  # their numbers alone, so that there is room for many
+        # their numbers alone, so that there is room for many
+        return cells and cells | {"keys": True}
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"] in ("Push", "Write", "Apply", "Clone", "Data", "Garbage")
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        flight, node = step.flight, step.node
-        if flight is None or flight.name not in ("Push", "Write", "Apply", "Data", "Garbage", "Advance"):
+        flight = step.flight
+        node = step.node
+        if flight is None or flight.name not in (
+            "Push",
+            "Write",
+            "Apply",
+            "Data",
+            "Garbage",
+            "Advance",
+        ):
             return None
         if flight.name == "Push":
             return self.passed_on(step)
         if (change := self.change(step, "chunks")) is None:
             return ()
-        before, now = set(change[0] or ()), set(change[1])
-        new, gone = (sorted(handles, key=lambda one: (len(one), one)) for handles in (now - before, before - now))
+        before = set(change[0] or ())
+        now = set(change[1])
+        new, gone = (
+            sorted(handles, key=lambda one: (len(one), one))
+            for handles in (now - before, before - now)
+        )
         if flight.name == "Write":
             return self.written(step, flight.message["handle"])
         if flight.name == "Apply":
-            return [Caption(("{} applies the same write to chunk {}.", node, flight.message["handle"]), (), [node])]
+            return [
+                Caption(
+                    ("{} applies the same write to chunk {}.", node, flight.message["handle"]),
+                    (),
+                    [node],
+                )
+            ]
         if flight.name == "Garbage" and gone:
             why: Phrase = ("The replica is stale or no longer needed.",)
             return [Caption(("{} deletes chunk {}.", node, gone[0]), why, [node])]
@@ -47,10 +66,8 @@ class ChunkServerNarrator(Narrator):
             return ()
         if flight.name == "Advance":
             return [Caption(("{} creates chunk {}.", node, new[0]), (), [node])]
-        words, why = (
-            ("{} has copied chunk {} from {}.", node, new[0], flight.sender),
-            ("The chunk had too few replicas.",),
-        )
+        words = ("{} has copied chunk {} from {}.", node, new[0], flight.sender)
+        why = ("The chunk had too few replicas.",)
         chapter = ("{} has a replica of chunk {}", node, new[0])
         return [Caption(words, why, [node, flight.sender], HEADLINE, chapter=chapter)]
 
@@ -58,18 +75,30 @@ class ChunkServerNarrator(Narrator):
         pushed = [flight for flight in step.sent if flight.name == "Push"]
         if not pushed:
             return ()
-        node, other = step.node, pushed[0].receiver
-        words, why = ("{} buffers the data and forwards it to {}.", node, other), (PIPELINING,)
-        return [Caption(words, why, [node, other], labels={pushed[0].id: short(pushed[0].message["data"], 12)})]
+        node = step.node
+        other = pushed[0].receiver
+        words = ("{} buffers the data and forwards it to {}.", node, other)
+        why = (PIPELINING,)
+        return [
+            Caption(
+                words,
+                why,
+                [node, other],
+                labels={pushed[0].id: short(pushed[0].message["data"], 12)},
+            )
+        ]
 
     def written(self, step: Step, handle: int) -> Iterable[Caption]:
         others = sorted({flight.receiver for flight in step.sent if flight.name == "Apply"})
         if not others:
             return ()
         words = ("{} writes to chunk {} and tells {} to do the same.", step.node, handle, others)
-        why, chapter = ("As the chunk's primary, it decides the order of writes.",), (
-            "{} writes to chunk {}", step.node, handle,
-        )  # fmt: skip
+        why = ("As the chunk's primary, it decides the order of writes.",)
+        chapter = (
+            "{} writes to chunk {}",
+            step.node,
+            handle,
+        )
         return [Caption(words, why, [step.node, *others], HEADLINE, chapter=chapter)]
 
 
@@ -96,13 +125,27 @@ class MasterNarrator(Narrator):
                     why: Phrase = ("It held a replica of chunk {}.", chunks[0])
                     if len(chunks) > 1:
                         why = ("It held replicas of {} chunks.", len(chunks))
-                    return [Caption(words, why, [step.node, server], HEADLINE, chapter=("{} is declared dead", server))]
+                    return [
+                        Caption(
+                            words,
+                            why,
+                            [step.node, server],
+                            HEADLINE,
+                            chapter=("{} is declared dead", server),
+                        )
+                    ]
         old, new = self.change(step, "files") or ({}, {})
         for name in new:
             if name not in (old or {}):
-                return [Caption(("{} creates the file {}.", step.node, short(name)), (), [step.node])]
+                return [
+                    Caption(("{} creates the file {}.", step.node, short(name)), (), [step.node])
+                ]
             if len(new[name]) > len(old[name]):
-                return [Caption(("{} gets a new chunk, {}.", short(name), new[name][-1]), (), [step.node])]
+                return [
+                    Caption(
+                        ("{} gets a new chunk, {}.", short(name), new[name][-1]), (), [step.node]
+                    )
+                ]
         return None
 
 
@@ -117,7 +160,8 @@ class MapReduceNarrator(Narrator):
         before, now = (value or {} for value in self.change(step, "mapped") or ({}, {}))
         if step.kind == "start" or step.flight is None:
             return None
-        node, new = step.node, [chunk for chunk in now if chunk not in before]
+        node = step.node
+        new = [chunk for chunk in now if chunk not in before]
         if step.flight.name == "Map" and new:
             return [
                 Caption(
@@ -129,7 +173,11 @@ class MapReduceNarrator(Narrator):
         gone = [chunk for chunk in before if chunk not in now]
         if gone and now and isinstance(before, Mapping):
             words: Phrase = ("{} reschedules {} map task(s).", node, len(gone))
-            return [Caption(words, ("Their output was lost with {}.", before[gone[0]]), [node], HEADLINE)]
+            return [
+                Caption(
+                    words, ("Their output was lost with {}.", before[gone[0]]), [node], HEADLINE
+                )
+            ]
         if step.flight.name == "Result":
             words = ("{} finishes a reduce task.", step.flight.sender)
             return [Caption(words, (), [node, step.flight.sender])]

@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    Step,
+    labels_only,
+    short,
+)
 
 _FIRST = 3  # who hears it is told one by one, until so many know
 
@@ -43,18 +52,34 @@ class GossipNarrator(Narrator):
         if not new:
             return None
         self._latest = rumour = new[0]
-        knowing = [node for node in self.run.state if rumour in self.heard(self.get(node, "rumour"))]
-        many, size, node, said = len(knowing), len(self.run.nodes), step.node, short(rumour, 16)
+        knowing = [
+            node for node in self.run.state if rumour in self.heard(self.get(node, "rumour"))
+        ]
+        many = len(knowing)
+        size = len(self.run.nodes)
+        node = step.node
+        said = short(rumour, 16)
         labels = {} if step.flight is None else {step.flight.id: said}
         chapter = "“{}” spreads", said
         if many == 1:
             why: Phrase = ("Every node that hears it passes it on.",)
-            return [Caption(("{} is the first to hear “{}”.", node, said), why, [node], labels=labels, chapter=chapter)]
-        before, self._said[rumour] = self._said.get(rumour, 1), many
+            return [
+                Caption(
+                    ("{} is the first to hear “{}”.", node, said),
+                    why,
+                    [node],
+                    labels=labels,
+                    chapter=chapter,
+                )
+            ]
+        before = self._said.get(rumour, 1)
+        self._said[rumour] = many
         if many == size:
             title = "Every node knows “{}”", said
             all_know = "All {} nodes know “{}”.", size, said
-            return [Caption(all_know, (), [node], HEADLINE, labels=labels, chapter=chapter, title=title)]
+            return [
+                Caption(all_know, (), [node], HEADLINE, labels=labels, chapter=chapter, title=title)
+            ]
         if before < size / 2 <= many:
             half = "Half of the nodes know “{}”.", said
             return [
@@ -71,5 +96,9 @@ class GossipNarrator(Narrator):
             words = "{} tells {}.", step.flight.sender, node
             why = "{} of {} nodes now know it.", many, size
             both = [step.flight.sender, node]
-            return [Caption(words, why, both, labels=labels, since=step.flight.time, chapter=chapter)]
-        return labels_only(labels, summary=("“{}” spreads: {} of {} nodes know it.", said, many, size))
+            return [
+                Caption(words, why, both, labels=labels, since=step.flight.time, chapter=chapter)
+            ]
+        return labels_only(
+            labels, summary=("“{}” spreads: {} of {} nodes know it.", said, many, size)
+        )

@@ -9,15 +9,23 @@ monotonicity = Rule("Monotonicity", "A node forgets a rumour only in a crash.")
 
 @monotonicity.on_change("rumours")
 def _forgets(past: Past, step: Step) -> Finding | None:
-    if step.cause != "boot" and (lost := sorted({*step.before["rumours"]} - {*step.after["rumours"]})):
+    if step.cause != "boot" and (
+        lost := sorted({*step.before["rumours"]} - {*step.after["rumours"]})
+    ):
         return Finding(f"{step.node} forgot {lost[0]!r}", [step.node])
     return None
 
 
 def convergence(within: float) -> Rule:
-    """The rule that, after `within` seconds of a stable period, all nodes know the same rumours. It suits runs in which
-    no new rumour begins during that time."""
-    rule = Rule("Convergence", f"Once the network is stable, all nodes agree within {within:g} s.", "liveness")
+    """The rule that, after `within` seconds of a stable period, all nodes know the same rumours.
+
+    It suits runs in which no new rumour begins during that time.
+    """
+    rule = Rule(
+        "Convergence",
+        f"Once the network is stable, all nodes agree within {within:g} s.",
+        "liveness",
+    )
 
     @rule.on_stable(within)
     def _differ(past: Past) -> Finding | None:

@@ -1,12 +1,15 @@
-"""Anti-entropy by push, pull and push-pull: in every round, each node contacts a few others, drawn at random.
+"""Anti-entropy by push, pull and push-pull: in every round, each node contacts a few others, drawn
+at random.
 
-Alan Demers, Dan Greene, Carl Hauser, Wes Irish, John Larson, Scott Shenker, Howard Sturgis, Dan Swinehart and Doug
-Terry, "Epidemic Algorithms for Replicated Database Maintenance", 6th ACM Symposium on Principles of Distributed
-Computing (PODC), 1987, section 1.3. Pushing to one peer per round informs all n nodes in log2(n) + ln(n) + O(1) rounds.
-Once few nodes are left, their share p falls to p / e in a round of push, and to p * p in a round of pull.
+Alan Demers, Dan Greene, Carl Hauser, Wes Irish, John Larson, Scott Shenker, Howard Sturgis, Dan
+Swinehart and Doug Terry, "Epidemic Algorithms for Replicated Database Maintenance", 6th ACM
+Symposium on Principles of Distributed Computing (PODC), 1987, section 1.3. Pushing to one peer per
+round informs all n nodes in log2(n) + ln(n) + O(1) rounds. Once few nodes are left, their share p
+falls to p / e in a round of push, and to p * p in a round of pull.
 
-Assumptions: every node knows all others, and picks among them uniformly. Messages may be lost, duplicated and delayed.
-Limitations: a rumour is in memory alone, and gone if all who know it crash before they have told another.
+Assumptions: every node knows all others, and picks among them uniformly. Messages may be lost,
+duplicated and delayed. Limitations: a rumour is in memory alone, and gone if all who know it crash
+before they have told another.
 """
 
 from labkit import Message, Node, on

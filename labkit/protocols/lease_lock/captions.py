@@ -1,11 +1,22 @@
-"""Captions for a lock with leases: who holds it, when a lease expires, and whom the storage rejects."""
+"""Captions for a lock with leases: who holds it, when a lease expires, and whom the storage
+rejects.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    Step,
+    labels_only,
+    short,
+)
 
 
 class LeaseNarrator(Narrator):
@@ -17,7 +28,8 @@ class LeaseNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._before = self._highest = 0  # the highest token so far, and the highest before the latest one
+        # the highest token so far, and the highest before the latest one
+        self._before = self._highest = 0
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return any(self.name(node, what, attributes) for what in ("holder", "holding"))
@@ -34,8 +46,13 @@ class LeaseNarrator(Narrator):
         serves = self.name(step.node, "holder", self.run.state.get(step.node, {}))
         if serves and (token := self.change(step, "token")) and isinstance(token[1], int):
             self._before, self._highest = self._highest, max(self._highest, token[1])
-        holder, holding = self.change(step, "holder"), self.change(step, "holding")
-        labels = {flight.id: self.label(flight.message) for flight in step.sent if flight.receiver in self.run.nodes}
+        holder = self.change(step, "holder")
+        holding = self.change(step, "holding")
+        labels = {
+            flight.id: self.label(flight.message)
+            for flight in step.sent
+            if flight.receiver in self.run.nodes
+        }
         if holder:
             return [self.hand_over(step, *holder, labels)]
         if holding and not holding[1] and step.kind == "timer":
@@ -47,7 +64,9 @@ class LeaseNarrator(Narrator):
         if new:
             words: Phrase = "{} acquires the lock.", new
             chapter = "{} holds the lock", new
-            return Caption(words, self.compare(step), [new, step.node], labels=labels, chapter=chapter)
+            return Caption(
+                words, self.compare(step), [new, step.node], labels=labels, chapter=chapter
+            )
         why: Phrase = ()
         if step.kind == "timer" and old != "unknown":
             why = ("{}'s lease has expired. It may have crashed, or it may just be slow.", old)
@@ -67,21 +86,31 @@ class LeaseNarrator(Narrator):
         return "Its fencing token is {}, but token {} has already been issued!", token, self._before
 
     def label(self, message: Mapping[str, Any]) -> str:
-        name, token = message["$"].lower(), short(message.get("token"), 8)
-        return {"acquire": "acquire", "granted": f"granted: token {token}", "release": "release"}.get(name, name)
+        name = message["$"].lower()
+        token = short(message.get("token"), 8)
+        return {
+            "acquire": "acquire",
+            "granted": f"granted: token {token}",
+            "release": "release",
+        }.get(name, name)
 
 
 class FencingNarrator(Narrator):
     """The storage, which should reject a request whose token is older than one that it has seen."""
 
-    names = {"accepted": ("accepted", "highest", "fence", "last_token"), "value": ("lines", "value", "data")}
+    names = {
+        "accepted": ("accepted", "highest", "fence", "last_token"),
+        "value": ("lines", "value", "data"),
+    }
 
     def __init__(self, run: RunState):
         super().__init__(run)
         self._seen = 0  # the highest token that has been here
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return "lines" in attributes or all(self.name(node, what, attributes) for what in self.names)
+        return "lines" in attributes or all(
+            self.name(node, what, attributes) for what in self.names
+        )
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="value")
@@ -92,19 +121,31 @@ class FencingNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.flight is None or step.kind == "start":
             return None
-        message, sender = step.flight.message, step.flight.sender
+        message = step.flight.message
+        sender = step.flight.sender
         token = message.get("token")
         if not isinstance(token, int):
             return labels_only({})
-        seen, self._seen = self._seen, max(self._seen, token)
-        old: Phrase = ("Its fencing token, {}, is stale: the storage has already seen {}.", token, seen)
+        seen = self._seen
+        self._seen = max(self._seen, token)
+        old: Phrase = (
+            "Its fencing token, {}, is stale: the storage has already seen {}.",
+            token,
+            seen,
+        )
         labels = {step.flight.id: f"{message['$'].lower()}, token {token}"}
         both = [sender, step.node]
         if self.change(step, "value"):
             why: Phrase = (
-                ("Its fencing token, {}, is the highest that {} has seen.", token, step.node) if token >= seen else old
+                ("Its fencing token, {}, is the highest that {} has seen.", token, step.node)
+                if token >= seen
+                else old
             )
-            return [Caption(("{} writes to {}.", *both), why, both, labels=labels, since=step.flight.time)]
+            return [
+                Caption(
+                    ("{} writes to {}.", *both), why, both, labels=labels, since=step.flight.time
+                )
+            ]
         if token < seen and not step.sent:
             words: Phrase = "{} rejects {}'s request.", step.node, sender
             return [Caption(words, old, both, HEADLINE, labels=labels, since=step.flight.time)]

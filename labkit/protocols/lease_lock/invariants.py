@@ -1,7 +1,8 @@
-"""Invariants of a lock with leases and fencing tokens: one holder at a time, and tokens that only grow.
+"""Invariants of a lock with leases and fencing tokens: one holder at a time, and tokens that only
+grow.
 
-Workers show whether they hold the lock (`holding`), and the storage shows the last token that it `accepted`. The lock
-server sends `Granted(request, token)`.
+Workers show whether they hold the lock (`holding`), and the storage shows the last token that it
+`accepted`. The lock server sends `Granted(request, token)`.
 """
 
 from __future__ import annotations
@@ -26,7 +27,11 @@ def one_holder(
     def _two_holders(past: Past, step: Step) -> Finding | None:
         new = step.node
         for old in past.up if step.after["holding"] is True else ():
-            if old != new and past.state[old]["holding"] is True and not (excused(past, old) or excused(past, new)):
+            if (
+                old != new
+                and past.state[old]["holding"] is True
+                and not (excused(past, old) or excused(past, new))
+            ):
                 diagnosis, hint = explain(past, old, new)
                 return Finding(f"{old} and {new} both hold the lock", [old, new], hint, diagnosis)
         return None
@@ -37,13 +42,16 @@ def one_holder(
 mutual_exclusion = one_holder()
 
 tokens_only_grow = Rule(
-    "Fencing", "The storage never accepts a token lower than one it has already accepted, even across a crash."
+    "Fencing",
+    "The storage never accepts a token lower than one it has already accepted, even across a "
+    "crash.",
 )
 
 
 @tokens_only_grow.on_change("accepted")
 def _stale_token(past: Past, step: Step) -> Finding | None:
-    node, token = step.node, step.after["accepted"]
+    node = step.node
+    token = step.after["accepted"]
     if isinstance(token, int):
         if token < past.memory.get(node, token):
             return Finding(f"{node} accepted token {token} after token {past.memory[node]}", [node])
@@ -60,9 +68,16 @@ tokens_are_unique = Rule(
 
 @tokens_are_unique.on_send("Granted")
 def _token_reused(past: Past, grant: Envelope) -> Finding | None:
-    server, worker, token = grant.sender, grant.receiver, grant["token"]
+    server = grant.sender
+    worker = grant.receiver
+    token = grant["token"]
     if type(token) is not int:
-        return Finding(f"{server} grants the token {token!r}", [server], "A token must be an integer", "not-an-integer")
+        return Finding(
+            f"{server} grants the token {token!r}",
+            [server],
+            "A token must be an integer",
+            "not-an-integer",
+        )
     rivals = [(given, to, time) for given, to, _, time in past.memory if given >= token]
     if rivals and any(one[:3] == (token, worker, grant["request"]) for one in past.memory):
         return None  # the same answer to the same request
@@ -74,4 +89,9 @@ def _token_reused(past: Past, grant: Envelope) -> Finding | None:
     if past.up.get(server, 0.0) > time or past.crashed.get(server, -1.0) >= time:
         hint = f"{server} restarted in between. Is each token on disk before its grant is sent?"
         return Finding(text, [server, worker, other], hint, "after-restart")
-    return Finding(text, [server, worker, other], "Each grant must have a higher token than the previous one", "reused")
+    return Finding(
+        text,
+        [server, worker, other],
+        "Each grant must have a higher token than the previous one",
+        "reused",
+    )

@@ -1,17 +1,19 @@
-"""A lock service with leases and fencing tokens, and workers who change a shared set under the lock.
+"""A lock service with leases and fencing tokens, and workers who change a shared set under the
+lock.
 
-Cary Gray and David Cheriton, "Leases: An Efficient Fault-Tolerant Mechanism for Distributed File Cache Consistency",
-SOSP 1989 (leases, and what clocks they need: section 5); Mike Burrows, "The Chubby Lock Service for Loosely-Coupled
-Distributed Systems", OSDI 2006, section 2.4 (sequencers, here called fencing tokens, as Martin Kleppmann does in "How
-to do distributed locking", 2016).
+Cary Gray and David Cheriton, "Leases: An Efficient Fault-Tolerant Mechanism for Distributed File
+Cache Consistency", SOSP 1989 (leases, and what clocks they need: section 5); Mike Burrows, "The
+Chubby Lock Service for Loosely-Coupled Distributed Systems", OSDI 2006, section 2.4 (sequencers,
+here called fencing tokens, as Martin Kleppmann does in "How to do distributed locking", 2016).
 
-A lease ends by itself, so a holder that crashed blocks nobody for long. But a holder that was paused may go on when its
-lease is over without knowing it. So each grant carries a token greater than all before, and the storage refuses whoever
-comes with a smaller one than it has seen.
+A lease ends by itself, so a holder that crashed blocks nobody for long. But a holder that was
+paused may go on when its lease is over without knowing it. So each grant carries a token greater
+than all before, and the storage refuses whoever comes with a smaller one than it has seen.
 
-Limitations: a lease must last for the three round trips that a worker needs, to get the lock, to read and to
-write. Where they take longer, nothing is ever written. And lock server and storage are single points of failure: while
-one of them is down, everybody waits, and what they know is lost with their disks.
+Limitations: a lease must last for the three round trips that a worker needs, to get the lock, to
+read and to write. Where they take longer, nothing is ever written. And lock server and storage are
+single points of failure: while one of them is down, everybody waits, and what they know is lost
+with their disks.
 """
 
 from labkit import Message, Node, on
@@ -45,7 +47,10 @@ class Members(Message):
 
 
 class Acquire(Message):
-    """A worker requests the lock. `request` numbers its attempts; a retransmission has the same number."""
+    """A worker requests the lock.
+
+    `request` numbers its attempts; a retransmission has the same number.
+    """
 
     request: int
 
@@ -64,7 +69,10 @@ class Release(Message):
 
 
 class Fetch(Message):
-    """Read the set, with a fencing token if a write will follow. `request` numbers the worker's requests."""
+    """Read the set, with a fencing token if a write will follow.
+
+    `request` numbers the worker's requests.
+    """
 
     request: int
     token: int | None = None
@@ -95,8 +103,11 @@ class LockServer(Node):
     """Grants the lock to one worker at a time, until it is released or the lease is over."""
 
     def start(self):
-        """Load the last token from stable storage, so that none is issued twice. A lease granted before a crash may
-        still be valid, so wait until it has expired (Gray and Cheriton, section 2)."""
+        """Load the last token from stable storage, so that none is issued twice.
+
+        A lease granted before a crash may still be valid, so wait until it has expired (Gray and
+        Cheriton, section 2).
+        """
         self.token = self.disk.get("token", 0)
         self.holder = "unknown" if self.token else None
         self.requests = {}  # worker: its last request that was granted
@@ -104,20 +115,30 @@ class LockServer(Node):
 
     @on(Acquire)
     def acquire(self, msg, sender):
-        """Grant the lock if it is free. Its holder may ask again: with the same request if the answer got lost, and
-        then it gets the same answer; with a new one if its lease is over."""
+        """Grant the lock if it is free.
+
+        Its holder may ask again: with the same request if the answer got lost, and then it gets the
+        same answer; with a new one if its lease is over.
+        """
         last = self.requests.get(sender, 0)
-        if self.holder not in (None, sender) or msg.request < last or (msg.request == last and self.holder is None):
+        if (
+            self.holder not in (None, sender)
+            or msg.request < last
+            or (msg.request == last and self.holder is None)
+        ):
             return None  # it is another's, or this is an old request that came late
         if msg.request > last:
             self.token = self.disk["token"] = self.token + 1
-            self.holder, self.requests[sender] = sender, msg.request
+            self.holder = sender
+            self.requests[sender] = msg.request
             self.lease_timer.reset(LEASE * MARGIN)
         return Granted(request=msg.request, token=self.token)
 
     @on(Release)
     def release(self, msg, sender):
-        """Only under its latest token can the holder release the lock: a late message must not release another's."""
+        """Only under its latest token can the holder release the lock: a late message must not
+        release another's.
+        """
         if msg.token == self.token:
             self.holder = None
 
@@ -134,7 +155,10 @@ class Storage(Node):
         self.accepted = self.disk.get("accepted", 0)  # the greatest token that it has let in
 
     def let_in(self, token):
-        """Fencing: refuse a `token` below the highest seen. Reads count too, because a write follows them."""
+        """Fencing: refuse a `token` below the highest seen.
+
+        Reads count too, because a write follows them.
+        """
         if token < self.accepted:
             return False
         self.accepted = self.disk["accepted"] = token
@@ -157,7 +181,8 @@ class Storage(Node):
 
 
 class Worker(Node):
-    """Adds elements to the set: it reads the set and writes it back with one element more, under the lock.
+    """Adds elements to the set: it reads the set and writes it back with one element more, under
+    the lock.
 
     The first node is the lock server, the second one the storage.
     """
@@ -189,7 +214,10 @@ class Worker(Node):
 
     @on(Add)
     def add(self, msg, sender):
-        """Begin a client's read-modify-write by requesting the lock. Refuse it if another is in progress."""
+        """Begin a client's read-modify-write by requesting the lock.
+
+        Refuse it if another is in progress.
+        """
         if self.wish is not None:
             return Refused()
         self.wish, self._waiting = msg.value, self.later()
@@ -206,8 +234,11 @@ class Worker(Node):
         return later
 
     def acquire(self):
-        """Request the lock. The lease is counted from now, because the lock server cannot have started counting
-        earlier. A timer measures it, because the clock may jump meanwhile."""
+        """Request the lock.
+
+        The lease is counted from now, because the lock server cannot have started counting earlier.
+        A timer measures it, because the clock may jump meanwhile.
+        """
         self.request += 1
         self.attempt = self.request
         self.lease_timer = self.after(LEASE, self.end_attempt)
@@ -215,10 +246,13 @@ class Worker(Node):
 
     @on(Granted)
     def granted(self, msg, sender):
-        """Use a grant for the current request only: an earlier request's lease was counted from an earlier time."""
+        """Use a grant for the current request only: an earlier request's lease was counted from an
+        earlier time.
+        """
         if self.wish is None or msg.request != self.attempt or not self.lease_timer.pending:
             return
-        self.holding, self.token = True, msg.token
+        self.holding = True
+        self.token = msg.token
         self.send(self.storage(), Fetch(request=self.request, token=self.token))
 
     @on(Fetched)
@@ -260,10 +294,14 @@ class Worker(Node):
             self.acquire()
 
     def lease_over(self):
-        """Another worker may hold the lock now. The outcome of the write is unknown, so the client gets no answer."""
+        """Another worker may hold the lock now.
+
+        The outcome of the write is unknown, so the client gets no answer.
+        """
         if self.writing is not None:
             self.forget()
-        self.holding, self.token = False, None
+        self.holding = False
+        self.token = None
 
     def give_up(self):
         """Refuse the client's request if the lock was not granted in time."""

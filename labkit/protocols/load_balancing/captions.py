@@ -14,7 +14,9 @@ _REFUSALS = ("busy", "refused", "rejected")
 
 def subject(message: Mapping[str, Any]) -> Any:
     """Which request a message is about."""
-    found = next((message[name] for name in ("number", "request", "id", "n") if name in message), None)
+    found = next(
+        (message[name] for name in ("number", "request", "id", "n") if name in message), None
+    )
     return str(found) if isinstance(found, list | Mapping) else found
 
 
@@ -45,7 +47,9 @@ class LoadBalancingNarrator(Narrator):
         if "open" in found and isinstance(self.get(node, "open", attributes), Mapping):
             self._balancers.add(node)
             return True
-        return {"queue", "active"} <= found or ("asked" in found and not {"served", "done"}.isdisjoint(attributes))
+        return {"queue", "active"} <= found or (
+            "asked" in found and not {"served", "done"}.isdisjoint(attributes)
+        )
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return (
@@ -68,7 +72,8 @@ class LoadBalancingNarrator(Narrator):
             self._served = served[1]
         if self._over == FOLLOWED:
             return self.queue(step)
-        node, flight = step.node, step.flight
+        node = step.node
+        flight = step.flight
         sent = next((one for one in step.sent if subject(one.message) is not None), None)
         number = subject((flight or sent).message) if flight or sent else None  # type: ignore[union-attr]
         if (
@@ -96,7 +101,10 @@ class LoadBalancingNarrator(Narrator):
         if node in self._balancers and sent is not None:
             counts = self.get(node, "open")
             why: Phrase = (
-                ("That server has {} outstanding request(s), including this one.", counts[sent.receiver])
+                (
+                    "That server has {} outstanding request(s), including this one.",
+                    counts[sent.receiver],
+                )
                 if sent.receiver in counts
                 else ()
             )
@@ -105,8 +113,24 @@ class LoadBalancingNarrator(Narrator):
         waiting = self.length(node)
         if waiting:
             words = "Request {} is queued at {}.", number, node
-            return [Caption(words, ("The queue length is {}.", waiting), [node], labels=labels, chapter=chapter)]
-        return [Caption(("{} starts processing request {}.", node, number), (), [node], labels=labels, chapter=chapter)]
+            return [
+                Caption(
+                    words,
+                    ("The queue length is {}.", waiting),
+                    [node],
+                    labels=labels,
+                    chapter=chapter,
+                )
+            ]
+        return [
+            Caption(
+                ("{} starts processing request {}.", node, number),
+                (),
+                [node],
+                labels=labels,
+                chapter=chapter,
+            )
+        ]
 
     def length(self, node: str) -> int:
         """How many wait at a server."""
@@ -121,8 +145,13 @@ class LoadBalancingNarrator(Narrator):
         took = duration(step.time - self._came.pop(number))
         self._over += 1
         name = step.flight.name.lower()
-        words: Phrase = ("Request {} is complete.", number) if name in _ANSWERS else ("Request {} is rejected.", number)
-        chapter, why = ("Request {}", number), ("It took {}.", took)
+        words: Phrase = (
+            ("Request {} is complete.", number)
+            if name in _ANSWERS
+            else ("Request {} is rejected.", number)
+        )
+        chapter = ("Request {}", number)
+        why = ("It took {}.", took)
         return [Caption(words, why, [step.node], labels=labels, chapter=chapter)]
 
     def queue(self, step: Step) -> Iterable[Caption] | None:
@@ -131,13 +160,20 @@ class LoadBalancingNarrator(Narrator):
         if self.change(step, "queue") and self.length(node) >= 2 * self._longest:
             self._longest = self.length(node)
             others = {
-                one: self.length(one) for one in self.run.state if one != node and self.get(one, "active") is not None
+                one: self.length(one)
+                for one in self.run.state
+                if one != node and self.get(one, "active") is not None
             }
             why: Phrase = ()
             if others and min(others.values()) == 0:
                 idle = [one for one, length in others.items() if length == 0]
                 why = ("The queue at {} is empty.", idle)
-            return [Caption(("The queue length reaches {} at {}.", self._longest, node), why, [node])]
+            return [
+                Caption(("The queue length reaches {} at {}.", self._longest, node), why, [node])
+            ]
         if not step.changed:
             return None
-        return labels_only({}, summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())))
+        return labels_only(
+            {},
+            summary=("Served so far: {}. Waiting: {}.", self._served, sum(self._waiting.values())),
+        )

@@ -12,10 +12,25 @@ from labkit.view.director import HEADLINE, Caption, Narrator, Step, labels_only
 class MultiPaxosNarrator(Narrator):
     """A log of chosen commands, and a leader that proposes the next ones."""
 
-    names = {"log": ("log",), "role": ("role",), "promised": ("promised",), "proposals": ("proposals",)}
+    names = {
+        "log": ("log",),
+        "role": ("role",),
+        "promised": ("promised",),
+        "proposals": ("proposals",),
+    }
     needs = ("log", "role", "promised", "proposals")
     types = {"log": list}
-    minor = ("accepted", "ahead", "promises", "proposals", "last", "sessions", "store", "n", "leader")
+    minor = (
+        "accepted",
+        "ahead",
+        "promises",
+        "proposals",
+        "last",
+        "sessions",
+        "store",
+        "n",
+        "leader",
+    )
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "log", of="log")
@@ -27,7 +42,8 @@ class MultiPaxosNarrator(Narrator):
         node = step.node
         if step.kind in ("invoke", "ok", "crash", "start"):
             return None
-        role, log = self.change(step, "role"), self.change(step, "log")
+        role = self.change(step, "role")
+        log = self.change(step, "log")
         if role and role[1] == "candidate":
             why = ("It runs phase 1 once for all future commands.",)
             return [
@@ -40,7 +56,15 @@ class MultiPaxosNarrator(Narrator):
             ]
         if role and role[1] == "leader":
             title = ("{} leads", node)
-            return [Caption(("{} leads.", node), ("It has promises from a majority.",), [node], HEADLINE, title=title)]
+            return [
+                Caption(
+                    ("{} leads.", node),
+                    ("It has promises from a majority.",),
+                    [node],
+                    HEADLINE,
+                    title=title,
+                )
+            ]
         if log and log[1] and self.get(node, "role") == "leader":
             said = entry_words(log[1][-1]) or "a no-op"
             return [Caption(("Command {} is chosen: {}.", len(log[1]), said), (), [node], HEADLINE)]

@@ -1,4 +1,7 @@
-"""The invariant of Multi-Paxos. A node's public attribute `log` holds the commands that it knows are chosen."""
+"""The invariant of Multi-Paxos.
+
+A node's public attribute `log` holds the commands that it knows are chosen.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,8 @@ from labkit.check import Finding, Past, Rule, Step
 
 one_command_each = Rule(
     "One command per index",
-    "No two servers disagree on the command chosen at an index, even across restarts.",  # Lamport 2001, section 3
+    # Lamport 2001, section 3
+    "No two servers disagree on the command chosen at an index, even across restarts.",
     memory=list,
 )
 
@@ -21,7 +25,10 @@ def _disagrees(past: Past, step: Step) -> Finding | None:
             chosen.append((step.node, entry))
         other, first = chosen[index]
         if entry != first:
-            text = f"{other} has {_said(first)} at index {index + 1}, but {step.node} has {_said(entry)}"
+            text = (
+                f"{other} has {_said(first)} at index {index + 1}, but {step.node} has "
+                f"{_said(entry)}"
+            )
             return Finding(text, [other, step.node])
     return None
 

@@ -30,7 +30,11 @@ class CriticalSectionNarrator(Narrator):
         node, (_, phase) = step.node, change
         inside = [other for other in self.run.state if self.get(other, "phase") == CRITICAL]
         if phase == TRYING:
-            why: Phrase = ("{} is in the critical section.", inside) if inside else ("The critical section is empty.",)
+            why: Phrase = (
+                ("{} is in the critical section.", inside)
+                if inside
+                else ("The critical section is empty.",)
+            )
             return [Caption(("{} wants to enter the critical section.", node), why, [node])]
         if phase == EXITING:
             return [Caption(("{} leaves the critical section.", node), (), [node])]
@@ -38,6 +42,11 @@ class CriticalSectionNarrator(Narrator):
             return None
         if len(inside) > 1:
             words: Phrase = "{} are in the critical section at the same time!", inside
-            return [Caption(words, ("This violates mutual exclusion.",), inside, HEADLINE, chapter=words)]
-        words, chapter = ("{} enters the critical section.", node), ("{} is in the critical section", node)
+            return [
+                Caption(
+                    words, ("This violates mutual exclusion.",), inside, HEADLINE, chapter=words
+                )
+            ]
+        words = ("{} enters the critical section.", node)
+        chapter = ("{} is in the critical section", node)
         return [Caption(words, ("No other process is in it.",), [node], HEADLINE, chapter=chapter)]

@@ -1,8 +1,8 @@
 """Starvation-free locks from atomic registers. They assume that no process crashes.
 
-Gary L. Peterson, "Myths About the Mutual Exclusion Problem", Information Processing Letters 12(3), 1981, for two
-processes. Leslie Lamport, "A New Solution of Dijkstra's Concurrent Programming Problem", Communications of the ACM
-17(8), 1974, for any number; its registers need only be safe.
+Gary L. Peterson, "Myths About the Mutual Exclusion Problem", Information Processing Letters 12(3),
+1981, for two processes. Leslie Lamport, "A New Solution of Dijkstra's Concurrent Programming
+Problem", Communications of the ACM 17(8), 1974, for any number; its registers need only be safe.
 """
 
 from labkit.shared_memory import Array, Lock, Register
@@ -15,7 +15,8 @@ class Peterson(Lock):
     turn = Register(0)
 
     async def acquire(self):
-        me, other = self.me, 1 - self.me
+        me = self.me
+        other = 1 - self.me
         await self.flag[me].write(True)
         await self.turn.write(other)
         while await self.flag[other].read() and await self.turn.read() == other:
@@ -50,7 +51,9 @@ class Bakery(Lock):
         await self.choosing[self.me].write(False)
 
     async def is_before(self, other, mine):
-        """Whether the process `other` goes first: its number is below `mine`, or equal and its id is smaller."""
+        """Whether the process `other` goes first: its number is below `mine`, or equal and its id
+        is smaller.
+        """
         its = await self.number[other].read()
         return its != 0 and (its, other) < (mine, self.me)
 

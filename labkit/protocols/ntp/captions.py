@@ -11,7 +11,11 @@ from labkit.view.director import Caption, Narrator, Phrase, Step, duration, labe
 class ClockOffsetNarrator(Narrator):
     """Nodes that find out how far another clock is from theirs."""
 
-    names = {"offset": ("offset", "theta"), "error": ("error", "uncertainty"), "delay": ("delay", "round_trip")}
+    names = {
+        "offset": ("offset", "theta"),
+        "error": ("error", "uncertainty"),
+        "delay": ("delay", "round_trip"),
+    }
     needs = ("offset",)
     types = dict.fromkeys(names, float | None)
     minor = ("samples", "delay", "error")
@@ -23,7 +27,8 @@ class ClockOffsetNarrator(Narrator):
         return self.shows(node, "text", of="offset")
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node, change = step.node, self.change(step, "offset")
+        node = step.node
+        change = self.change(step, "offset")
         if step.kind in ("start", "crash"):
             return None
         if step.flight is None or change is None or change[1] is None:
@@ -33,11 +38,13 @@ class ClockOffsetNarrator(Narrator):
             words: Phrase = "{} asks {} for the time.", node, step.sent[0].receiver
             why: Phrase = ("The reply will be out of date by the time it arrives.",)
             return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
-        other, offset = step.flight.sender, float(change[1])
+        other = step.flight.sender
+        offset = float(change[1])
         words = "{} finds that {}'s clock is {} ahead.", node, other, duration(offset)
         if offset < 0:
             words = "{} finds that {}'s clock is {} behind.", node, other, duration(-offset)
-        error, delay = self.get(node, "error"), self.get(node, "delay")
+        error = self.get(node, "error")
+        delay = self.get(node, "delay")
         why = ()
         if error is not None or delay is not None:
             most = error if error is not None else delay / 2

@@ -1,9 +1,9 @@
 """NTP: offset and delay from four timestamps, and the choice among samples.
 
-David Mills, Jim Martin, Jack Burbank and William Kasch, "Network Time Protocol Version 4: Protocol and Algorithms
-Specification", RFC 5905, 2010: section 8 (on-wire protocol), section 10 (clock filter algorithm: of the last eight
-samples, the one with the least delay). Selection among several servers, and the discipline of the clock's rate
-(sections 11 and 12), are not part of this file.
+David Mills, Jim Martin, Jack Burbank and William Kasch, "Network Time Protocol Version 4: Protocol
+and Algorithms Specification", RFC 5905, 2010: section 8 (on-wire protocol), section 10 (clock
+filter algorithm: of the last eight samples, the one with the least delay). Selection among several
+servers, and the discipline of the clock's rate (sections 11 and 12), are not part of this file.
 """
 
 from labkit import Message, Node, on
@@ -39,7 +39,9 @@ class Server(Node):
 
 
 class Client(Node):
-    """A client: `offset` is how far the server's clock is ahead of its own, and `delay` the round trip, in seconds."""
+    """A client: `offset` is how far the server's clock is ahead of its own, and `delay` the round
+    trip, in seconds.
+    """
 
     SERVER = "n1"
     POLL = 0.5  # seconds; in practice 64 to 1024
@@ -57,21 +59,27 @@ class Client(Node):
 
     @on(Reply)
     def reply(self, msg, sender):
-        """Section 8: theta = ((T2 - T1) + (T3 - T4)) / 2 and delta = (T4 - T1) - (T3 - T2). Neither includes the
-        server's processing time."""
+        """Section 8: theta = ((T2 - T1) + (T3 - T4)) / 2 and delta = (T4 - T1) - (T3 - T2).
+
+        Neither includes the server's processing time.
+        """
         t4 = self.now
         offset = ((msg.t2 - msg.t1) + (msg.t3 - t4)) / 2
         delay = (t4 - msg.t1) - (msg.t3 - msg.t2)
         self.clock_filter(delay, offset)
 
     def clock_filter(self, delay, offset):
-        """Section 10: add a sample (`delay`, `offset`, in seconds), and use the recent one with the least delay."""
+        """Section 10: add a sample (`delay`, `offset`, in seconds), and use the recent one with the
+        least delay.
+        """
         self.samples = [*self.samples, (delay, offset)][-self.STAGES :]
         self.delay, self.offset = min(self.samples)
 
     @property
     def error(self):
-        """The offset is wrong by at most half the delay, however the delay divides between the two ways."""
+        """The offset is wrong by at most half the delay, however the delay divides between the two
+        ways.
+        """
         return None if self.delay is None else self.delay / 2
 
     def time(self):

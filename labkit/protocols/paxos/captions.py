@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    Step,
+    labels_only,
+    short,
+)
 
 
 class PaxosNarrator(Narrator):
@@ -22,11 +31,14 @@ class PaxosNarrator(Narrator):
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._asking: dict[str, tuple[Any, list[str]]] = {}  # each proposer's number, and whose promises it has
+        # each proposer's number, and whose promises it has
+        self._asking: dict[str, tuple[Any, list[str]]] = {}
         self._chosen: list[Any] = []
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        proposes = self.name(node, "chosen", attributes) is not None and any(map(self.accepts, self.run.state))
+        proposes = self.name(node, "chosen", attributes) is not None and any(
+            map(self.accepts, self.run.state)
+        )
         return proposes or super().knows(node, attributes)
 
     def accepts(self, node: str) -> bool:
@@ -36,7 +48,9 @@ class PaxosNarrator(Narrator):
     @property
     def members(self) -> list[str]:
         """The acceptors: all but those that are seen to be proposers alone."""
-        return [node for node in super().members if node not in self.run.state or self.accepts(node)]
+        return [
+            node for node in super().members if node not in self.run.state or self.accepts(node)
+        ]
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"].lower() in ("prepare", "promise", "accept", "accepted")
@@ -63,9 +77,17 @@ class PaxosNarrator(Narrator):
         if "prepare" in sent:
             self._asking[node] = number, []
             words: Phrase = "{} starts phase 1 with ballot {}.", node, short(number)
-            promises = any(self.name(other, "promised", has) for other, has in self.run.state.items())
-            why: Phrase = ("An acceptor that makes a promise rejects all lower ballots.",) if promises else ()
-            return [Caption(words, why, [node], labels=labels, chapter=("{} proposes", node), key="prepare")]
+            promises = any(
+                self.name(other, "promised", has) for other, has in self.run.state.items()
+            )
+            why: Phrase = (
+                ("An acceptor that makes a promise rejects all lower ballots.",) if promises else ()
+            )
+            return [
+                Caption(
+                    words, why, [node], labels=labels, chapter=("{} proposes", node), key="prepare"
+                )
+            ]
         heard = step.flight
         if heard is not None and heard.name.lower() == "promise" and node in self._asking:
             number, who = self._asking[node]
@@ -81,29 +103,49 @@ class PaxosNarrator(Narrator):
 
     def label(self, message: Mapping[str, Any]) -> str:
         """What a message says."""
-        name, number, value = message["$"].lower(), short(message.get("n"), 8), short(message.get("value"), 10)
+        name = message["$"].lower()
+        number = short(message.get("n"), 8)
+        value = short(message.get("value"), 10)
         if name == "promise":
             before = message.get("accepted_value")
             return "promised" if before is None else f"promised; accepted {short(before, 10)}"
-        return {"prepare": f"promise {number}?", "accept": f"accept {value}?", "accepted": "accepted"}.get(name, value)
+        return {
+            "prepare": f"promise {number}?",
+            "accept": f"accept {value}?",
+            "accepted": "accepted",
+        }.get(name, value)
 
     def propose(self, node: str, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
         _, who = self._asking.pop(node, (None, []))
         value = short(message.get("value"))
         had = [other for other in who if self.get(other, "value") is not None]
-        why: Phrase = ("{} of {} acceptors have promised.", len(who), len(self.members)) if who else ()
+        why: Phrase = (
+            ("{} of {} acceptors have promised.", len(who), len(self.members)) if who else ()
+        )
         if had and all(self.get(other, "value") == message.get("value") for other in had):
             why = ("{} had already accepted this value, so the proposer must adopt it.", had)
         return Caption(
-            ("{} proposes {}.", node, value), why, [node, *who], labels=labels, chapter=("{} proposes", node)
+            ("{} proposes {}.", node, value),
+            why,
+            [node, *who],
+            labels=labels,
+            chapter=("{} proposes", node),
         )
 
     def accept(self, step: Step, labels: dict[int, str]) -> Iterable[Caption]:
-        """An acceptor accepts a proposal. With a majority it is chosen, though nobody knows it yet."""
+        """An acceptor accepts a proposal.
+
+        With a majority it is chosen, though nobody knows it yet.
+        """
         node = step.node
-        number, value = self.get(node, "accepted"), self.get(node, "value")
+        number = self.get(node, "accepted")
+        value = self.get(node, "value")
         said = short(value)
-        who = [other for other in self.run.state if self.accepts(other) and self.get(other, "accepted") == number]
+        who = [
+            other
+            for other in self.run.state
+            if self.accepts(other) and self.get(other, "accepted") == number
+        ]
         if value in self._chosen:
             return labels_only(labels)
         if len(who) < self.majority:
@@ -120,27 +162,48 @@ class PaxosNarrator(Narrator):
             len(self.members),
         )
         title: Phrase = ("{} is chosen", said)
-        return [Caption(("{} is chosen.", said), why, who, HEADLINE, labels=labels, chapter=title, title=title)]
+        return [
+            Caption(
+                ("{} is chosen.", said),
+                why,
+                who,
+                HEADLINE,
+                labels=labels,
+                chapter=title,
+                title=title,
+            )
+        ]
 
 
 class SlotNarrator(Narrator):
-    """Servers that agree on a value for each slot. What they keep is up to them, so their messages tell the story."""
+    """Servers that agree on a value for each slot.
+
+    What they keep is up to them, so their messages tell the story.
+    """
 
     def __init__(self, run: RunState):
         super().__init__(run)
         self._proposed: set[tuple[int, Any]] = set()  # slots and numbers
-        self._told: dict[tuple[str, int], tuple[Any, Any, str]] = {}  # node, slot: the latest proposal it was told of
+        # node, slot: the latest proposal it was told of
+        self._told: dict[tuple[str, int], tuple[Any, Any, str]] = {}
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         fields = {
-            "Prepare": {"n"}, "Promise": {"n", "accepted"}, "Accept": {"slot", "n", "value"}, "Accepted": {"slot", "n"},
+            "Prepare": {"n"},
+            "Promise": {"n", "accepted"},
+            "Accept": {"slot", "n", "value"},
+            "Accepted": {"slot", "n"},
             "Refused": {"n"},
-        }  # fmt: skip
+        }
         return {"$", *fields.get(message["$"], ())} == set(message) and len(message) > 1
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
         sent = {flight.name: flight.message for flight in step.sent if self.wants(flight.message)}
-        labels = {flight.id: self.label(flight.message) for flight in step.sent if self.wants(flight.message)}
+        labels = {
+            flight.id: self.label(flight.message)
+            for flight in step.sent
+            if self.wants(flight.message)
+        }
         if "Prepare" in sent:
             why: Phrase = ("An acceptor that makes a promise rejects all lower ballots.",)
             words: Phrase = "{} starts phase 1 with ballot {}.", step.node, sent["Prepare"]["n"]
@@ -150,7 +213,9 @@ class SlotNarrator(Narrator):
             for old in heard.message["accepted"]:
                 latest = old["n"], old["value"], heard.sender
                 place = step.node, old["slot"]
-                self._told[place] = max(self._told.get(place, latest), latest, key=lambda one: one[0])
+                self._told[place] = max(
+                    self._told.get(place, latest), latest, key=lambda one: one[0]
+                )
         if "Accept" not in sent:
             return labels_only(labels) if labels or (heard and self.wants(heard.message)) else None
         proposal = sent["Accept"]
@@ -162,8 +227,15 @@ class SlotNarrator(Narrator):
         if acceptor and value == proposal["value"]:
             why = ("{} had already accepted this value, so the proposer must adopt it.", acceptor)
         words = "{} proposes {} for slot {}.", step.node, short(proposal["value"]), proposal["slot"]
-        return [Caption(words, why, [step.node], labels=labels, chapter=("Slot {}", proposal["slot"]))]
+        return [
+            Caption(words, why, [step.node], labels=labels, chapter=("Slot {}", proposal["slot"]))
+        ]
 
     def label(self, message: Mapping[str, Any]) -> str:
-        words = {"Prepare": f"promise {message['n']}?", "Promise": "promised", "Refused": "no", "Accepted": "accepted"}
+        words = {
+            "Prepare": f"promise {message['n']}?",
+            "Promise": "promised",
+            "Refused": "no",
+            "Accepted": "accepted",
+        }
         return words.get(message["$"]) or f"accept {short(message['value'], 10)}?"

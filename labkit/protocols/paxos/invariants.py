@@ -1,4 +1,5 @@
-"""The safety properties of consensus (Lamport 2001, section 2.1; Chandra and Toueg 1996, section 6.1).
+"""The safety properties of consensus (Lamport 2001, section 2.1; Chandra and Toueg 1996, section
+6.1).
 
 A node's decision is its public attribute `chosen` or `decision`, which is None until it decides.
 """
@@ -26,10 +27,14 @@ class Consensus(Specification):
 
 
 def _decided(step: Step) -> Any:
-    return next((step.changed[name] for name in DECISIONS if step.changed.get(name) is not None), None)
+    return next(
+        (step.changed[name] for name in DECISIONS if step.changed.get(name) is not None), None
+    )
 
 
-agreement = Rule("Agreement", "Only a single value is chosen, across all nodes, restarts and replies to clients.")
+agreement = Rule(
+    "Agreement", "Only a single value is chosen, across all nodes, restarts and replies to clients."
+)
 
 
 def _agrees(past: Past, node: str, value: Any) -> Finding | None:
@@ -57,6 +62,8 @@ validity = Rule("Validity", "Only a value that a client has proposed is chosen."
 
 @validity.on_change(*DECISIONS)
 def _not_proposed(past: Past, step: Step) -> Finding | None:
-    if (value := _decided(step)) is None or any(call.request["value"] == value for call in past.calls):
+    if (value := _decided(step)) is None or any(
+        call.request["value"] == value for call in past.calls
+    ):
         return None
     return Finding(f"{step.node} decided {value!r}, which nobody proposed", [step.node])

@@ -1,11 +1,11 @@
 """Paxos: agreement on a single value.
 
-Leslie Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001. Section 2.2 (choosing a value), 2.3 (learning a chosen
-value), 2.4 (progress) and 2.5 (the implementation): every node is a proposer, an acceptor and a learner, and a node's
-messages to itself are messages like all others.
+Leslie Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001. Section 2.2 (choosing a value),
+2.3 (learning a chosen value), 2.4 (progress) and 2.5 (the implementation): every node is a
+proposer, an acceptor and a learner, and a node's messages to itself are messages like all others.
 
-Limitations: without a majority that can talk, nothing is chosen; and an acceptor that loses its disk may
-break its promises.
+Limitations: without a majority that can talk, nothing is chosen; and an acceptor that loses its
+disk may break its promises.
 """
 
 from labkit import Message, Node, on
@@ -24,13 +24,17 @@ class Chosen(Message):
 
 
 class Prepare(Message):
-    """Phase 1a: a proposer asks for a promise not to accept any more proposals numbered less than `n`."""
+    """Phase 1a: a proposer asks for a promise not to accept any more proposals numbered less than
+    `n`.
+    """
 
     n: int
 
 
 class Promise(Message):
-    """Phase 1b: the promise, with the highest-numbered proposal that the acceptor has accepted (number 0: none)."""
+    """Phase 1b: the promise, with the highest-numbered proposal that the acceptor has accepted
+    (number 0: none).
+    """
 
     n: int
     accepted_n: int
@@ -57,8 +61,9 @@ class Paxos(Node):
     PATIENCE = (0.1, 0.3)  # seconds until a proposer tries again, times how often it has tried
 
     def start(self):
-        """On boot: an acceptor keeps its promise and what it accepted, a proposer the highest number it has tried
-        (section 2.5: all are on stable storage)."""
+        """On boot: an acceptor keeps its promise and what it accepted, a proposer the highest
+        number it has tried (section 2.5: all are on stable storage).
+        """
         self.promised = self.disk.get("promised", 0)
         self.accepted_n, self.accepted_value = self.disk.get("accepted", (0, None))
         self.tried = self.disk.get("tried", 0)
@@ -84,7 +89,9 @@ class Paxos(Node):
 
     @on(Propose)
     def client_proposes(self, msg, sender):
-        """Answer at once if this node has learned the chosen value; otherwise propose the client's value."""
+        """Answer at once if this node has learned the chosen value; otherwise propose the client's
+        value.
+        """
         if self.chosen is not None:
             return Chosen(value=self.chosen)
         self._waiting = [*self._waiting, later := self.later()]
@@ -94,31 +101,41 @@ class Paxos(Node):
         return later
 
     def next_number(self):
-        """Section 2.5: "different proposers choose their numbers from disjoint sets of numbers", and each remembers the
-        highest one it has tried."""
+        """Section 2.5: "different proposers choose their numbers from disjoint sets of numbers",
+        and each remembers the highest one it has tried.
+        """
         everyone = sorted([*self.peers, self.id])
         round = max(self.tried, self.promised) // len(everyone) + 1
         return round * len(everyone) + everyone.index(self.id)
 
     def prepare(self):
-        """Phase 1a: "A proposer selects a proposal number n and sends a prepare request with number n to a majority of
-        acceptors". It goes to all: whoever answers is part of the majority."""
+        """Phase 1a: "A proposer selects a proposal number n and sends a prepare request with number
+        n to a majority of acceptors". It goes to all: whoever answers is part of the majority.
+        """
         self.tried = self.disk["tried"] = self.next_number()
-        self.phase, self.promises = 1, {}
+        self.phase = 1
+        self.promises = {}
         self.send_to_all(Prepare(n=self.tried))
         self.tries += 1
-        self.retry_timer = self.after(self.tries * self.random.uniform(*self.PATIENCE), self.try_again)
+        self.retry_timer = self.after(
+            self.tries * self.random.uniform(*self.PATIENCE), self.try_again
+        )
 
     def try_again(self):
-        """Section 2.4: two proposers that keep outbidding each other get nothing chosen. So each backs off for a
-        random, growing time, until one has long enough to complete both phases, however slow the network is."""
+        """Section 2.4: two proposers that keep outbidding each other get nothing chosen.
+
+        So each backs off for a random, growing time, until one has long enough to complete both
+        phases, however slow the network is.
+        """
         if self.chosen is None:
             self.prepare()
 
     @on(Promise)
     def promise(self, msg, sender):
-        """Phase 2a: with promises from a majority, ask them to accept "a proposal numbered n with a value v, where v
-        is the value of the highest-numbered proposal among the responses", or the proposer's own if there is none."""
+        """Phase 2a: with promises from a majority, ask them to accept "a proposal numbered n with a
+        value v, where v is the value of the highest-numbered proposal among the responses", or the
+        proposer's own if there is none.
+        """
         if self.phase != 1 or msg.n != self.tried:
             return
         self.promises = self.promises | {sender: (msg.accepted_n, msg.accepted_value)}
@@ -127,7 +144,9 @@ class Paxos(Node):
             self.send_to_all(Accept(n=self.tried, value=self.value_to_propose()))
 
     def value_to_propose(self):
-        """Property P2c: the value of the highest-numbered proposal that the majority has accepted; any, if none."""
+        """Property P2c: the value of the highest-numbered proposal that the majority has accepted;
+        any, if none.
+        """
         n, value = max(self.promises.values(), key=lambda proposal: proposal[0])
         return value if n else self.wish
 
@@ -135,8 +154,10 @@ class Paxos(Node):
 
     @on(Prepare)
     def prepare_request(self, msg, sender):
-        """Phase 1b: "If an acceptor receives a prepare request with number n greater than that of any prepare request
-        to which it has already responded, then it responds" with a promise, and what it has accepted."""
+        """Phase 1b: "If an acceptor receives a prepare request with number n greater than that of
+        any prepare request to which it has already responded, then it responds" with a promise, and
+        what it has accepted.
+        """
         if msg.n <= self.promised:
             return None
         self.promised = self.disk["promised"] = msg.n
@@ -144,8 +165,10 @@ class Paxos(Node):
 
     @on(Accept)
     def accept_request(self, msg, sender):
-        """Phase 2b: "it accepts the proposal unless it has already responded to a prepare request having a number
-        greater than n". An acceptance is on stable storage before anybody hears of it (section 2.5)."""
+        """Phase 2b: "it accepts the proposal unless it has already responded to a prepare request
+        having a number greater than n". An acceptance is on stable storage before anybody hears of
+        it (section 2.5).
+        """
         if msg.n < self.promised:
             return
         self.promised = self.disk["promised"] = msg.n
@@ -156,7 +179,9 @@ class Paxos(Node):
 
     @on(Accepted)
     def learn(self, msg, sender):
-        """Section 2.3: a value is chosen once a majority of acceptors has accepted one proposal with it."""
+        """Section 2.3: a value is chosen once a majority of acceptors has accepted one proposal
+        with it.
+        """
         if self.chosen is not None:
             return
         self.acceptors = self.acceptors | {msg.n: self.acceptors.get(msg.n, set()) | {sender}}
@@ -164,6 +189,7 @@ class Paxos(Node):
             self.chosen = msg.value
             for later in self._waiting:
                 self.answer(later, Chosen(value=self.chosen))
-            self._waiting, self.phase = [], None
+            self._waiting = []
+            self.phase = None
             if self.retry_timer is not None:
                 self.retry_timer.cancel()

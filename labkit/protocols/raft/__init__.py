@@ -1,20 +1,28 @@
-"""Raft (Ongaro and Ousterhout 2014; Ongaro 2014): elections, log replication, snapshots, pre-vote, membership changes,
-and reads that bypass the log.
+"""Raft (Ongaro and Ousterhout 2014; Ongaro 2014): elections, log replication, snapshots, pre-vote,
+membership changes, and reads that bypass the log.
 
-`Raft` is the complete server. It is built in layers, each a module in `nodes` that extends the one before:
-`RaftElection`, `RaftLog`, `RaftWithSnapshots`, `RaftWithPreVote`, `RaftWithMembership`, `Raft`. `RaftWithLeases` serves
-reads under a lease, and `RaftPart` replicates a state machine of your own.
+`Raft` is the complete server. It is built in layers, each a module in `nodes` that extends the one
+before: `RaftElection`, `RaftLog`, `RaftWithSnapshots`, `RaftWithPreVote`, `RaftWithMembership`,
+`Raft`. `RaftWithLeases` serves reads under a lease, and `RaftPart` replicates a state machine of
+your own.
 
-Clients send `Get`, `Put`, `Append` and `Cas` from `labkit.protocols.sessions`. An operator sends `AddServer`,
-`RemoveServer`, `ChangeMembers` and `TransferLeadership`. A server that does not lead answers `Refused(leader=...)`.
+Clients send `Get`, `Put`, `Append` and `Cas` from `labkit.protocols.sessions`. An operator sends
+`AddServer`, `RemoveServer`, `ChangeMembers` and `TransferLeadership`. A server that does not lead
+answers `Refused(leader=...)`.
 
-These attributes of a server are public: `role`, `term`, `leader`, `log` (its first entry is the one after index
-`discarded`), `commit_index`, `last_applied`, `store`, `sessions`, and `members` (groups of ids: one, or two during a
-joint change).
+These attributes of a server are public: `role`, `term`, `leader`, `log` (its first entry is the one
+after index `discarded`), `commit_index`, `last_applied`, `store`, `sessions`, and `members` (groups
+of ids: one, or two during a joint change).
 """
 
 from labkit.protocols.raft.nodes.election import RaftElection, Vote
-from labkit.protocols.raft.nodes.leadership import PreVote, RequestPreVote, RequestVote, TimeoutNow, TransferLeadership
+from labkit.protocols.raft.nodes.leadership import (
+    PreVote,
+    RequestPreVote,
+    RequestVote,
+    TimeoutNow,
+    TransferLeadership,
+)
 from labkit.protocols.raft.nodes.log import Appended, AppendEntries, Entry, RaftLog
 from labkit.protocols.raft.nodes.membership import AddServer, ChangeMembers, RemoveServer
 from labkit.protocols.raft.nodes.part import RaftPart

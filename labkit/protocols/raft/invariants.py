@@ -1,8 +1,9 @@
 """Safety and liveness properties of Raft (Ongaro and Ousterhout 2014, Figure 3; Ongaro 2014).
 
-They read these public attributes. Elections: `role` and `term`; votes are messages named `Vote(term, granted)`. The
-log: `log` (a list of entries with a `term`), `commit_index` and `last_applied`, with indexes from 1. Compaction:
-`discarded`, the number of entries before `log`. Membership: `members` (one group of ids, or two in a joint change).
+They read these public attributes. Elections: `role` and `term`; votes are messages named
+`Vote(term, granted)`. The log: `log` (a list of entries with a `term`), `commit_index` and
+`last_applied`, with indexes from 1. Compaction: `discarded`, the number of entries before `log`.
+Membership: `members` (one group of ids, or two in a joint change).
 """
 
 from __future__ import annotations
@@ -26,9 +27,17 @@ election_safety = Rule("Election Safety", "At most one leader is elected in a te
 @election_safety.on_change("role", "term")
 def _two_leaders(past: Past, step: Step) -> Finding | None:
     term = step.after["term"]
-    if step.after["role"] == "leader" and (first := past.memory.setdefault(term, step.node)) != step.node:
-        hint = "A leader needs the votes of a majority in its term. Whose votes did each of them count?"
-        return Finding(f"two leaders in term {term}: {first} and {step.node}", [first, step.node], hint)
+    if (
+        step.after["role"] == "leader"
+        and (first := past.memory.setdefault(term, step.node)) != step.node
+    ):
+        hint = (
+            "A leader needs the votes of a majority in its term. Whose votes did each of them "
+            "count?"
+        )
+        return Finding(
+            f"two leaders in term {term}: {first} and {step.node}", [first, step.node], hint
+        )
     return None
 
 
@@ -54,7 +63,9 @@ def _grants(past: Past, vote: Envelope) -> Finding | None:
 
 @one_vote_per_term.on_change("role")
 def _counts_its_own(past: Past, step: Step) -> Finding | None:
-    return _vote(past, step, step.after["term"], step.node) if step.after["role"] == "leader" else None
+    return (
+        _vote(past, step, step.after["term"], step.node) if step.after["role"] == "leader" else None
+    )
 
 
 elected_by_majority = Rule(
@@ -64,8 +75,8 @@ elected_by_majority = Rule(
 )
 elected_by_members = Rule(
     "Elected by a majority",
-    "A leader has the votes of a majority of the members; in a joint configuration, of both the old and the new "
-    "members.",
+    "A leader has the votes of a majority of the members; in a joint configuration, of both the "
+    "old and the new members.",
     memory=lambda: defaultdict(set),
 )
 
@@ -79,18 +90,25 @@ def _count(past: Past, step: Step) -> None:
 
 @elected_by_majority.on_change("role", "term")
 def _too_few(past: Past, step: Step, group: Sequence[str] = ()) -> Finding | None:
-    node, term, group = step.node, step.after["term"], group or past.nodes
+    node = step.node
+    term = step.after["term"]
+    group = group or past.nodes
     voters = [id for id in group if id == node or id in past.memory[node, term]]
     if step.after["role"] != "leader" or 2 * len(voters) > len(group):
         return None
     diagnosis, hint = miscounted(past, step, len(voters), len(group))
-    text = f"{node} is the leader of term {term} with only {len(voters)} of {len(group)} votes ({', '.join(voters)})"
+    text = (
+        f"{node} is the leader of term {term} with only {len(voters)} of {len(group)} votes "
+        f"({', '.join(voters)})"
+    )
     return Finding(text, [node], hint, diagnosis)
 
 
 @elected_by_members.on_change("role", "term")
 def _too_few_members(past: Past, step: Step) -> Finding | None:
-    return next(filter(None, (_too_few(past, step, group) for group in step.after["members"] or [()])), None)
+    return next(
+        filter(None, (_too_few(past, step, group) for group in step.after["members"] or [()])), None
+    )
 
 
 terms_only_grow = Rule("Monotonic terms", "A server's term never decreases, even across a crash.")
@@ -98,12 +116,16 @@ terms_only_grow = Rule("Monotonic terms", "A server's term never decreases, even
 
 @terms_only_grow.on_change("term")
 def _term_decreases(past: Past, step: Step) -> Finding | None:
-    term, node = step.after["term"], step.node
+    term = step.after["term"]
+    node = step.node
     if isinstance(term, int) and term < (highest := past.memory.get(node, term)):
         text = f"{node} went back from term {highest} to term {term}"
         if step.cause == "boot":
             return Finding(
-                f"{text} after a restart", [node], "The term must be on disk before it is used", "not-durable"
+                f"{text} after a restart",
+                [node],
+                "The term must be on disk before it is used",
+                "not-durable",
             )
         return Finding(text, [node], "Which message may change a server's term?", "decreased")
     past.memory[node] = term if isinstance(term, int) else 0
@@ -111,8 +133,13 @@ def _term_decreases(past: Past, step: Step) -> Finding | None:
 
 
 def leader_within(seconds: float) -> Rule:
-    """The rule that a connected majority has exactly one leader after `seconds` of a stable period, and keeps it."""
-    statement = f"Once the network is stable, a majority elects one leader within {seconds:g} s, and keeps it."
+    """The rule that a connected majority has exactly one leader after `seconds` of a stable period,
+    and keeps it.
+    """
+    statement = (
+        f"Once the network is stable, a majority elects one leader within {seconds:g} s, and "
+        "keeps it."
+    )
     rule = Rule("Stable leader", statement, "liveness")
 
     @rule.on_stable(seconds)
@@ -122,21 +149,32 @@ def leader_within(seconds: float) -> Rule:
         when = f"{seconds:g} s after the last fault"
         if len(leaders) > 1:
             hint = "What does a leader do when a message has a higher term than its own?"
-            return Finding(f"{' and '.join(leaders)} are both leaders {when}", leaders, hint, "two-leaders")
+            return Finding(
+                f"{' and '.join(leaders)} are both leaders {when}", leaders, hint, "two-leaders"
+            )
         if majority and not leaders:
             diagnosis, hint = no_leader(past, majority, past.now - seconds)
             return Finding(
-                f"there is no leader {when}, although {', '.join(majority)} are connected", majority, hint, diagnosis
+                f"there is no leader {when}, although {', '.join(majority)} are connected",
+                majority,
+                hint,
+                diagnosis,
             )
         return None
 
     @rule.on_change("role", "term")
     def _deposed(past: Past, step: Step) -> Finding | None:
-        node, term = step.node, step.after["term"] or 0
+        node = step.node
+        term = step.after["term"] or 0
         for leader, (its, since) in past.memory.items() if past.stable_for > STEADY else ():
             ousted = term > its or (node == leader and step.after["role"] != "leader")
             settled = past.now > since + STEADY or past.stable_for > seconds
-            if ousted and settled and since >= past.up.get(leader, past.now) and {node, leader} <= {*past.majority()}:
+            if (
+                ousted
+                and settled
+                and since >= past.up.get(leader, past.now)
+                and {node, leader} <= {*past.majority()}
+            ):
                 what = f"moves to term {term}" if term > its else "steps down"
                 text = f"{node} {what}, although {leader} is the leader of term {its}"
                 text += f" and no fault has occurred for {past.stable_for:.1f} s"
@@ -167,9 +205,11 @@ def entry_in_words(entry: Any) -> str:
 
 
 class Logs:
-    """The whole logs of all servers, with discarded entries restored. `prefixes[node][i]` numbers the first i + 1
-    entries of a log, so that two prefixes are equal if their numbers are. `committed` is the longest committed
-    prefix."""
+    """The whole logs of all servers, with discarded entries restored.
+
+    `prefixes[node][i]` numbers the first i + 1 entries of a log, so that two prefixes are equal if
+    their numbers are. `committed` is the longest committed prefix.
+    """
 
     def __init__(self) -> None:
         self.logs: dict[str, list[Any]] = defaultdict(list)
@@ -179,21 +219,36 @@ class Logs:
         self._numbers: dict[tuple[int, str], int] = {}
 
     def update(self, step: Step) -> int:
-        """Record a server's log after a step. Returns how many entries at its beginning are unchanged."""
-        node, old, same = step.node, self.logs[step.node], len(self.logs[step.node])
+        """Record a server's log after a step.
+
+        Returns how many entries at its beginning are unchanged.
+        """
+        node = step.node
+        old = self.logs[step.node]
+        same = len(self.logs[step.node])
         if "log" in step.changed or "discarded" in step.changed:
-            log, discarded = step.after["log"] or [], step.after["discarded"] or 0
+            log = step.after["log"] or []
+            discarded = step.after["discarded"] or 0
             if discarded:  # they were committed, so some server had them
-                known = (one for one in (self.committed, old, *self.logs.values()) if len(one) >= discarded)
+                known = (
+                    one
+                    for one in (self.committed, old, *self.logs.values())
+                    if len(one) >= discarded
+                )
                 log = next(known, old + [None] * discarded)[:discarded] + log
             if log[:same] != old:
-                same = next(place for place, entry in enumerate(old) if log[place : place + 1] != [entry])
+                same = next(
+                    place for place, entry in enumerate(old) if log[place : place + 1] != [entry]
+                )
             prefixes = self.prefixes[node][:same]
             for entry in log[same:]:
                 prefixes.append(
-                    self._numbers.setdefault((prefixes[-1] if prefixes else -1, repr(entry)), len(self._numbers))
+                    self._numbers.setdefault(
+                        (prefixes[-1] if prefixes else -1, repr(entry)), len(self._numbers)
+                    )
                 )
-            self.logs[node], self.prefixes[node] = log, prefixes
+            self.logs[node] = log
+            self.prefixes[node] = prefixes
         if len(self.committed) < (index := step.after["commit_index"] or 0) <= len(self.logs[node]):
             self.committed = self.logs[node][:index]
         return same
@@ -209,30 +264,44 @@ log_matching = Rule(
 
 @log_matching.on_change(*LOG)
 def _logs_differ(past: Past, step: Step) -> Finding | None:
-    logs, node = past.memory, step.node
+    logs = past.memory
+    node = step.node
     for place in range(logs.update(step), len(logs.logs[node])):
-        term, prefix = (logs.logs[node][place] or {}).get("term"), logs.prefixes[node][place]
+        term = (logs.logs[node][place] or {}).get("term")
+        prefix = logs.prefixes[node][place]
         first, other = logs.facts.setdefault((place, term), (prefix, node))
         if first != prefix:
             who = f"{other} and {node} have each had" if other != node else f"{node} has twice had"
             diagnosis, hint = mismatch(step)
-            text = f"{who} an entry of term {term} at index {place + 1}, in logs that differ up to that index"
+            text = (
+                f"{who} an entry of term {term} at index {place + 1}, in logs that differ up to "
+                "that index"
+            )
             return Finding(text, [other, node], hint, diagnosis)
     return None
 
 
-leader_append_only = Rule("Leader Append-Only", "A leader never overwrites or deletes entries in its log.", memory=Logs)
+leader_append_only = Rule(
+    "Leader Append-Only", "A leader never overwrites or deletes entries in its log.", memory=Logs
+)
 
 
 @leader_append_only.on_change(*LOG)
 def _leader_rewrites(past: Past, step: Step) -> Finding | None:
-    length, leads = len(past.memory.logs[step.node]), step.after["role"] == "leader"
-    if (same := past.memory.update(step)) < length and leads and not {"role", "term"} & step.changed.keys():
+    length = len(past.memory.logs[step.node])
+    leads = step.after["role"] == "leader"
+    if (
+        (same := past.memory.update(step)) < length
+        and leads
+        and not {"role", "term"} & step.changed.keys()
+    ):
         text = (
-            f"{step.node}, the leader of term {step.after['term']}, changed or deleted its own entry at index "
-            f"{same + 1}"
+            f"{step.node}, the leader of term {step.after['term']}, changed or deleted its own "
+            f"entry at index {same + 1}"
         )
-        return Finding(text, [step.node], "A leader only appends. Only the followers' logs are overwritten")
+        return Finding(
+            text, [step.node], "A leader only appends. Only the followers' logs are overwritten"
+        )
     return None
 
 
@@ -245,10 +314,15 @@ leader_completeness = Rule(
 
 @leader_completeness.on_change(*LOG, "role")
 def _incomplete(past: Past, step: Step) -> Finding | None:
-    logs, node, term = past.memory, step.node, step.after["term"] or 0
+    logs = past.memory
+    node = step.node
+    term = step.after["term"] or 0
     logs.update(step)
-    commits, leaders = logs.facts.setdefault("commits", {}), logs.facts.setdefault("leaders", {})  # by term
-    index, pairs = min(step.after["commit_index"] or 0, len(logs.logs[node])), list[tuple[int, int]]()
+    # by term
+    commits = logs.facts.setdefault("commits", {})
+    leaders = logs.facts.setdefault("leaders", {})
+    index = min(step.after["commit_index"] or 0, len(logs.logs[node]))
+    pairs: list[tuple[int, int]] = []
     if step.after["role"] == "leader" and term not in leaders:
         leaders[term] = node, logs.prefixes[node]
         pairs += [(since, term) for since in commits if since < term]
@@ -258,15 +332,19 @@ def _incomplete(past: Past, step: Step) -> Finding | None:
     for since, later in pairs:
         (index, prefixes, log, who), (leader, held) = commits[since], leaders[later]
         if held[index - 1 : index] != prefixes[index - 1 : index]:
-            place = next(place for place in range(index) if held[place : place + 1] != [prefixes[place]])
+            place = next(
+                place for place in range(index) if held[place : place + 1] != [prefixes[place]]
+            )
             text = (
-                f"{who} committed index {place + 1} in term {since} ({entry_in_words(log[place])}), but {leader} was "
-                f"elected leader of term {later} although its log is missing that entry"
+                f"{who} committed index {place + 1} in term {since} "
+                f"({entry_in_words(log[place])}), but {leader} was elected leader of term {later} "
+                "although its log is missing that entry"
             )
             return Finding(
                 text,
                 [who, leader],
-                f"Was that entry stored on a majority? If so, why did one of those servers vote for {leader}?",
+                "Was that entry stored on a majority? If so, why did one of those servers vote "
+                f"for {leader}?",
             )
     return None
 
@@ -278,43 +356,58 @@ state_machine_safety = Rule(
 
 @state_machine_safety.on_change(*LOG, "last_applied")
 def _applied_differently(past: Past, step: Step) -> Finding | None:
-    logs, node = past.memory, step.node
+    logs = past.memory
+    node = step.node
     logs.update(step)
     start = 0 if step.cause == "boot" else step.before["last_applied"] or 0
-    for index, entry in enumerate(logs.logs[node][start : step.after["last_applied"] or 0], start + 1):
+    for index, entry in enumerate(
+        logs.logs[node][start : step.after["last_applied"] or 0], start + 1
+    ):
         first, other = logs.facts.setdefault(index, (node, entry))
         if other != entry:
             text = (
-                f"at index {index}, {first} applied {entry_in_words(other)}, but {node} applied {entry_in_words(entry)}"
+                f"at index {index}, {first} applied {entry_in_words(other)}, but {node} applied "
+                f"{entry_in_words(entry)}"
             )
             return Finding(text, [first, node])
     return None
 
 
 committed_entries_stay = Rule(
-    "Durable commits", "A server never changes or loses an entry that it knows to be committed.", memory=Logs
+    "Durable commits",
+    "A server never changes or loses an entry that it knows to be committed.",
+    memory=Logs,
 )
 
 
 @committed_entries_stay.on_change(*LOG)
 def _committed_entry_lost(past: Past, step: Step) -> Finding | None:
-    logs, node = past.memory, step.node
+    logs = past.memory
+    node = step.node
     if (same := logs.update(step)) < logs.facts.get(node, 0):
-        text = f"{node} knew that index {same + 1} was committed, and then changed or lost that entry"
+        text = (
+            f"{node} knew that index {same + 1} was committed, and then changed or lost that entry"
+        )
         if step.cause == "boot":
             hint = "Entries must be on disk before they count towards a majority"
             if step.after["discarded"]:
-                hint = "Which snapshot and log entries did it find on its disk, and which did it keep?"
+                hint = (
+                    "Which snapshot and log entries did it find on its disk, and which did it keep?"
+                )
             return Finding(f"{text} after a restart", [node], hint, "not-durable")
         return Finding(text, [node], "When may a follower delete an entry?", "deleted")
-    logs.facts[node] = max(logs.facts.get(node, 0), min(step.after["commit_index"] or 0, len(logs.logs[node])))
+    logs.facts[node] = max(
+        logs.facts.get(node, 0), min(step.after["commit_index"] or 0, len(logs.logs[node]))
+    )
     return None
 
 
 # --- clients, compaction and availability (Ongaro 2014, chapters 4 to 6)
 
 sends_clients_on = Rule(
-    "Redirection", "A server that rejects a command because it is not the leader never names itself as the leader."
+    "Redirection",
+    "A server that rejects a command because it is not the leader never names itself as the "
+    "leader.",
 )
 
 
@@ -322,14 +415,17 @@ sends_clients_on = Rule(
 def _names_itself(past: Past, call: Call) -> Finding | None:
     if call.reply and call.reply["$"] == "Refused" and call.reply["leader"] == call.node:
         text = (
-            f"{call.node} rejected {call.client}'s command because it is not the leader, but named itself as the leader"
+            f"{call.node} rejected {call.client}'s command because it is not the leader, but "
+            "named itself as the leader"
         )
         return Finding(text, [call.node])
     return None
 
 
 at_most_once = Rule(
-    "At most once", "A command takes effect once, however often it is retried.", memory=lambda: defaultdict(set)
+    "At most once",
+    "A command takes effect once, however often it is retried.",
+    memory=lambda: defaultdict(set),
 )
 
 
@@ -344,25 +440,35 @@ def _repeated(past: Past, call: Call) -> Finding | None:
     read = call.reply and call.reply["value"]
     for element in read if isinstance(read, list) else ():
         if (times := read.count(element)) > len(past.memory[element]):  # type: ignore[union-attr]
-            text = f"{element!r} was appended once, but {call.client} reads it {times} times: {show(tuple(read))}"  # type: ignore[arg-type]
+            text = (
+                f"{element!r} was appended once, but {call.client} reads it {times} times: "
+                f"{show(tuple(read))}"
+            )  # type: ignore[arg-type]
             return Finding(text, [call.node])
     return None
 
 
 def log_stays_small(most: int) -> Rule:
-    """The rule that no server keeps more than `most` entries that it has applied (Ongaro 2014, section 5.1)."""
+    """The rule that no server keeps more than `most` entries that it has applied (Ongaro 2014,
+    section 5.1).
+    """
     rule = Rule("Compaction", f"A server keeps at most {most} applied entries in its log.", "cost")
 
     @rule.on_change("last_applied", "discarded")
     def _too_long(past: Past, step: Step) -> Finding | None:
         if (kept := (step.after["last_applied"] or 0) - (step.after["discarded"] or 0)) > most:
-            return Finding(f"{step.node} keeps {kept} applied entries in its log instead of a snapshot", [step.node])
+            return Finding(
+                f"{step.node} keeps {kept} applied entries in its log instead of a snapshot",
+                [step.node],
+            )
         return None
 
     return rule
 
 
-leads_with_a_majority = Rule("Check quorum", "A leader that is partitioned from the majority steps down.", "liveness")
+leads_with_a_majority = Rule(
+    "Check quorum", "A leader that is partitioned from the majority steps down.", "liveness"
+)
 
 
 @leads_with_a_majority.on_stable(0.7)
@@ -371,25 +477,33 @@ def _leads_alone(past: Past) -> Finding | None:
     for node in past.up if majority else ():
         if node not in majority and past.state[node]["role"] == "leader":
             return Finding(
-                f"{node} is still the leader {past.stable_for:.1f} s after it was cut off from the majority", [node]
+                f"{node} is still the leader {past.stable_for:.1f} s after it was cut off from "
+                "the majority",
+                [node],
             )
     return None
 
 
-undisturbed = Rule("No disruption", "While a leader can reach a majority, no server starts a new term.", "liveness")
+undisturbed = Rule(
+    "No disruption", "While a leader can reach a majority, no server starts a new term.", "liveness"
+)
 
 
 @undisturbed.on_change("role", "term")
 def _disrupts(past: Past, step: Step) -> Finding | None:
-    led, term = past.memory, step.after["term"]
+    led = past.memory
+    term = step.after["term"]
     if not led and step.after["role"] == "leader":
         led.update(term=term, leader=step.node)
     elif led and term > led["term"]:
         text = (
-            f"{step.node} moves to term {term}, although {led['leader']} is the leader of term {led['term']} and can "
-            "reach a majority"
+            f"{step.node} moves to term {term}, although {led['leader']} is the leader of term "
+            f"{led['term']} and can reach a majority"
         )
-        hint = "Before a server starts a new term, it asks the others whether they have lost their leader (pre-vote)"
+        hint = (
+            "Before a server starts a new term, it asks the others whether they have lost their "
+            "leader (pre-vote)"
+        )
         return Finding(text, [step.node, led["leader"]], hint)
     return None
 

@@ -24,14 +24,21 @@ class RingElectionNarrator(Narrator):
         return "number" in message
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node, mine, role = step.node, self.get(step.node, "number"), self.change(step, "role")
-        labels = {flight.id: str(flight.message["number"]) for flight in step.sent if "number" in flight.message}
+        node = step.node
+        mine = self.get(step.node, "number")
+        role = self.change(step, "role")
+        labels = {
+            flight.id: str(flight.message["number"])
+            for flight in step.sent
+            if "number" in flight.message
+        }
         if role and role[1] == "leader":
             return [self.lead(step, mine, labels)]
         if step.flight is None:
             if not labels:
                 return None
-            sends, many = "{} sends its number around the ring.", "{} send their numbers around the ring."
+            sends = "{} sends its number around the ring."
+            many = "{} send their numbers around the ring."
             return [
                 Caption(
                     (sends, node),
@@ -44,9 +51,18 @@ class RingElectionNarrator(Narrator):
         number = step.flight.message.get("number")
         if number is None or step.flight.name.lower() in ("elected", "leader"):
             return labels_only(labels)
-        passed = any(flight.message.get("number") == number and flight.name == step.flight.name for flight in step.sent)
+        passed = any(
+            flight.message.get("number") == number and flight.name == step.flight.name
+            for flight in step.sent
+        )
         arrived = {step.flight.id: str(number)}
-        if passed or not isinstance(number, int) or number in self._stopped or mine is None or mine <= number:
+        if (
+            passed
+            or not isinstance(number, int)
+            or number in self._stopped
+            or mine is None
+            or mine <= number
+        ):
             return labels_only(arrived | labels)
         self._stopped[number] = node
         words = "Number {} is discarded at {}.", number, node
@@ -54,7 +70,11 @@ class RingElectionNarrator(Narrator):
         return [Caption(words, why, [node], labels=arrived | labels, since=step.flight.time)]
 
     def lead(self, step: Step, mine: Any, labels: dict[int, str]) -> Caption:
-        node, home = step.node, step.flight is not None and step.flight.message.get("number") == mine
-        why: Phrase = ("Its number, {}, has travelled all the way around the ring.", mine) if home else ()
-        words, title = ("{} leads.", node), ("{} is elected", node)
+        node = step.node
+        home = step.flight is not None and step.flight.message.get("number") == mine
+        why: Phrase = (
+            ("Its number, {}, has travelled all the way around the ring.", mine) if home else ()
+        )
+        words = ("{} leads.", node)
+        title = ("{} is elected", node)
         return Caption(words, why, [node], HEADLINE, labels=labels, chapter=title, title=title)

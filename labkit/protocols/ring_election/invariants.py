@@ -1,4 +1,7 @@
-"""Properties of an election in a ring. Nodes have the public attributes `role`, `number` and `leader`."""
+"""Properties of an election in a ring.
+
+Nodes have the public attributes `role`, `number` and `leader`.
+"""
 
 from __future__ import annotations
 
@@ -9,14 +12,23 @@ unique_leader = Rule("Unique leader", "At most one node is ever elected.")
 
 @unique_leader.on_change("role")
 def _second_leader(past: Past, step: Step) -> Finding | None:
-    if step.after["role"] == "leader" and (first := past.memory.setdefault("leader", step.node)) != step.node:
+    if (
+        step.after["role"] == "leader"
+        and (first := past.memory.setdefault("leader", step.node)) != step.node
+    ):
         return Finding(f"both {first} and {step.node} were elected", [first, step.node])
     return None
 
 
 def elected_within(seconds: float) -> Rule:
-    """The rule that, after `seconds` of a stable period, every node knows that the highest number leads."""
-    rule = Rule("Termination", f"Once the network is stable, a leader is elected within {seconds:g} s.", "liveness")
+    """The rule that, after `seconds` of a stable period, every node knows that the highest number
+    leads.
+    """
+    rule = Rule(
+        "Termination",
+        f"Once the network is stable, a leader is elected within {seconds:g} s.",
+        "liveness",
+    )
 
     @rule.on_stable(seconds)
     def _undecided(past: Past) -> Finding | None:
@@ -25,7 +37,10 @@ def elected_within(seconds: float) -> Rule:
         highest = max(state["number"] for state in past.state.values())
         for node, state in past.state.items():
             if state["leader"] != highest:
-                return Finding(f"{node}'s leader is {state['leader']}, but the highest number is {highest}", [node])
+                return Finding(
+                    f"{node}'s leader is {state['leader']}, but the highest number is {highest}",
+                    [node],
+                )
         return None
 
     return rule

@@ -1,11 +1,13 @@
 """What clients ask of a replicated key-value store, and the store itself with its client sessions.
 
-Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, section 6.3: a client that got no
-answer asks again, so a command may reach the state machine twice. Each client gives its commands serial numbers, and
-the state machine keeps, for each client, the last one that it applied and what it answered. (The thesis lets the store
-hand out the clients' identifiers, and expires old ones; here a client is known by its id.)
+Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, section 6.3: a
+client that got no answer asks again, so a command may reach the state machine twice. Each client
+gives its commands serial numbers, and the state machine keeps, for each client, the last one that
+it applied and what it answered. (The thesis lets the store hand out the clients' identifiers, and
+expires old ones; here a client is known by its id.)
 
-A client must therefore have only one numbered command outstanding: one that a later command overtakes is not applied.
+A client must therefore have only one numbered command outstanding: one that a later command
+overtakes is not applied.
 """
 
 from labkit import Message
@@ -26,7 +28,10 @@ class Put(Message):
 
 
 class Append(Message):
-    """Add an element to the list that a key holds. A single value that was put there becomes the first element."""
+    """Add an element to the list that a key holds.
+
+    A single value that was put there becomes the first element.
+    """
 
     key: str
     value: str | int | None
@@ -83,8 +88,9 @@ def execute(store: dict, command: Command) -> Answer:
 
 
 def execute_once(store: dict, sessions: dict, client: str, command: Command) -> Answer:
-    """Apply `command` to `store`, unless `sessions` shows that `client` has used its serial number: then return the
-    saved answer (thesis, Figure 6.1)."""
+    """Apply `command` to `store`, unless `sessions` shows that `client` has used its serial number:
+    then return the saved answer (thesis, Figure 6.1).
+    """
     serial = getattr(command, "serial", None)
     if serial is None:
         return execute(store, command)

@@ -27,14 +27,22 @@ class ControllerNarrator(Narrator):
         change = self.change(step, "configurations")
         if step.kind == "crash":
             return None
-        known = [len(self.get(node, "configurations") or ()) for node in self.members if node != step.node]
+        known = [
+            len(self.get(node, "configurations") or ())
+            for node in self.members
+            if node != step.node
+        ]
         if change is None or step.kind == "start" or len(change[1]) <= max(known, default=0):
             return ()
         old, new = change[1][-2:] if len(change[1]) > 1 else ({"owners": {}}, change[1][-1])
-        moved = [shard for shard, group in new["owners"].items() if old["owners"].get(shard) != group]
+        moved = [
+            shard for shard, group in new["owners"].items() if old["owners"].get(shard) != group
+        ]
         words: Phrase = "Configuration {} is decided.", new["number"]
         why: Phrase = ("{} of {} shards get a new owner.", len(moved), len(new["owners"]))
-        return [Caption(words, why, [step.node], HEADLINE, chapter=("Configuration {}", new["number"]))]
+        return [
+            Caption(words, why, [step.node], HEADLINE, chapter=("Configuration {}", new["number"]))
+        ]
 
 
 class ShardGroupNarrator(Narrator):
@@ -55,28 +63,44 @@ class ShardGroupNarrator(Narrator):
         if step.kind in ("start", "crash"):
             return None
         labels = {flight.id: label for flight in step.sent if (label := said(flight.message))}
-        return self.moved(step, labels) or self.transaction(step, labels) or (labels_only(labels) if labels else ())
+        return (
+            self.moved(step, labels)
+            or self.transaction(step, labels)
+            or (labels_only(labels) if labels else ())
+        )
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].startswith("raft.") else None
 
     def moved(self, step: Step, labels: dict[int, str]) -> list[Caption]:
         """The first server of a group to know that its group has more shards now, or fewer."""
-        change, group = self.change(step, "owns"), group_of(step.node)
-        others = [self.get(node, "owns") for node in self.members if group_of(node) == group and node != step.node]
+        change = self.change(step, "owns")
+        group = group_of(step.node)
+        others = [
+            self.get(node, "owns")
+            for node in self.members
+            if group_of(node) == group and node != step.node
+        ]
         if change is None or change[1] in others:
             return []
-        old, new = set(change[0] or ()), set(change[1])
+        old = set(change[0] or ())
+        new = set(change[1])
         if gone := [str(shard) for shard in sorted(old - new)]:
             why: Phrase = ("No group serves a moving shard until its new owner has all the data.",)
             words: Phrase = (
-                "Group {} hands off shard {}." if len(gone) == 1 else "Group {} hands off shards {}.",
+                "Group {} hands off shard {}."
+                if len(gone) == 1
+                else "Group {} hands off shards {}.",
                 group,
                 gone,
             )
             return [Caption(words, why, [step.node], labels=labels)]
         if come := [str(shard) for shard in sorted(new - old)]:
-            words = "Group {} now owns shard {}." if len(come) == 1 else "Group {} now owns shards {}.", group, come
+            words = (
+                "Group {} now owns shard {}." if len(come) == 1 else "Group {} now owns shards {}.",
+                group,
+                come,
+            )
             return [Caption(words, (), [step.node], labels=labels)]
         return []
 
@@ -84,7 +108,11 @@ class ShardGroupNarrator(Narrator):
         """A transaction on several shards begins or ends."""
         heard = step.flight.message if step.flight else {}
         for flight in step.sent:
-            if flight.message["$"] == "Prepare" and heard.get("$") == "Transact" and len(heard["commands"]) > 1:
+            if (
+                flight.message["$"] == "Prepare"
+                and heard.get("$") == "Transact"
+                and len(heard["commands"]) > 1
+            ):
                 words: Phrase = (
                     "{} coordinates {}'s transaction.",
                     step.node,
@@ -95,7 +123,9 @@ class ShardGroupNarrator(Narrator):
             if flight.message["$"] == "Outcome" and heard.get("$") == "Done":
                 committed = flight.message["committed"]
                 words = (
-                    "{}'s transaction is committed." if committed else "{}'s transaction is aborted.",
+                    "{}'s transaction is committed."
+                    if committed
+                    else "{}'s transaction is aborted.",
                     flight.receiver,
                 )
                 return [Caption(words, (), [step.node, flight.receiver], labels=labels)]

@@ -1,7 +1,7 @@
 """Invariants of a sharded store, which hold through shard moves and crashes.
 
-A server's public attribute `owns` lists the shards that its group serves, as of the log position `index`, or else
-`raft.last_applied`.
+A server's public attribute `owns` lists the shards that its group serves, as of the log position
+`index`, or else `raft.last_applied`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ SETTLED = 3.0  # seconds of a stable period in which every shard must reach an o
 
 
 def steps(request: Any, reply: Any) -> dict[str, Any] | None:
-    """A transaction's `request` and `reply` as the appends and reads of a history. Other commands are omitted."""
+    """A transaction's `request` and `reply` as the appends and reads of a history.
+
+    Other commands are omitted.
+    """
     if type(request).__name__ != "Transact":
         return None
     committed = getattr(reply, "committed", False)
@@ -43,7 +46,8 @@ def strict_serializability(meaning: Callable[[Any, Any], dict[str, Any] | None])
     """
     rule = Rule(
         "Strict serializability",
-        "Each transaction takes effect once, atomically, at an instant between its invocation and its reply.",
+        "Each transaction takes effect once, atomically, at an instant between its invocation "
+        "and its reply.",
     )
 
     @rule.on_end
@@ -51,16 +55,26 @@ def strict_serializability(meaning: Callable[[Any, Any], dict[str, Any] | None])
         from labkit.check.transactions import serializable
 
         history = session_history(past.trace, meaning)
-        verdict = serializable(history, "list-append", consistency="strict-serializable", max_steps=5_000_000)
+        verdict = serializable(
+            history, "list-append", consistency="strict-serializable", max_steps=5_000_000
+        )
         if verdict:
             return None
         if verdict.outcome != VIOLATED:
             raise Undecided(f"Strict serializability: {verdict.why}")
-        anomaly, named = verdict.anomalies[0], verdict.transactions
-        words = "; ".join(step.words for step in anomaly.steps if step.kind in ("ww", "wr", "rw")) or anomaly.words
-        text = re.sub(r"\bT\d+\b", lambda name: str(named[name[0]].process), words).removesuffix(".")
+        anomaly = verdict.anomalies[0]
+        named = verdict.transactions
+        words = (
+            "; ".join(step.words for step in anomaly.steps if step.kind in ("ww", "wr", "rw"))
+            or anomaly.words
+        )
+        text = re.sub(r"\bT\d+\b", lambda name: str(named[name[0]].process), words).removesuffix(
+            "."
+        )
         last = max(named[name].end or 0.0 for name in anomaly.transactions)
-        call = min((one for one in past.calls if one.reply), key=lambda one: abs((one.ended or 0.0) - last))
+        call = min(
+            (one for one in past.calls if one.reply), key=lambda one: abs((one.ended or 0.0) - last)
+        )
         hint = "Is there one order of the transactions that explains all of these replies?"
         return Finding(text, [call.client, call.node], hint, "no-serial-order", call)
 
@@ -71,7 +85,9 @@ strictly_serializable = strict_serializability(steps)
 
 
 def owned(past: Past) -> dict[str, list[Any]]:
-    """The shards of each group, according to its server that has applied the most log entries in `past`."""
+    """The shards of each group, according to its server that has applied the most log entries in
+    `past`.
+    """
     latest: dict[str, tuple[int, list[Any]]] = {}
     for step in past.steps():
         _note(latest, step)
@@ -79,9 +95,14 @@ def owned(past: Past) -> dict[str, list[Any]]:
 
 
 def _note(latest: dict[str, tuple[int, list[Any]]], step: Step) -> None:
-    group, owns = step.node.rstrip(digits), step.after["owns"]
+    group = step.node.rstrip(digits)
+    owns = step.after["owns"]
     applied = step.after.get("index", step.after["raft.last_applied"])
-    if isinstance(applied, int) and isinstance(owns, list) and applied >= latest.get(group, (0, []))[0]:
+    if (
+        isinstance(applied, int)
+        and isinstance(owns, list)
+        and applied >= latest.get(group, (0, []))[0]
+    ):
         latest[group] = applied, owns
 
 
@@ -92,14 +113,27 @@ one_owner = Rule("One owner", "No two groups serve the same shard at the same ti
 def _two_owners(past: Past, step: Step) -> Finding | None:
     _note(past.memory, step)
     group = step.node.rstrip(digits)
-    for other, (_, shards) in past.memory.items() if "owns" in step.changed and group in past.memory else ():
-        if other != group and (both := [shard for shard in shards if shard in past.memory[group][1]]):
-            hint = "Does the old owner stop before it sends a shard, and does the new one wait for exactly that copy?"
-            return Finding(f"groups {group} and {other} both serve shard {both[0]}", [step.node], hint)
+    for other, (_, shards) in (
+        past.memory.items() if "owns" in step.changed and group in past.memory else ()
+    ):
+        if other != group and (
+            both := [shard for shard in shards if shard in past.memory[group][1]]
+        ):
+            hint = (
+                "Does the old owner stop before it sends a shard, and does the new one wait for "
+                "exactly that copy?"
+            )
+            return Finding(
+                f"groups {group} and {other} both serve shard {both[0]}", [step.node], hint
+            )
     return None
 
 
-all_owned = Rule("Every shard is owned", f"Every shard has an owner after {SETTLED:g} s without a fault.", "liveness")
+all_owned = Rule(
+    "Every shard is owned",
+    f"Every shard has an owner after {SETTLED:g} s without a fault.",
+    "liveness",
+)
 
 
 @all_owned.on_end
@@ -108,5 +142,7 @@ def _orphan(past: Past) -> Finding | None:
         return None
     served = [shard for shards in owned(past).values() for shard in shards]
     if served and (lost := [shard for shard in SHARDS if shard not in served]):
-        return Finding(f"no group serves shard {lost[0]}, after {past.stable_for:.1f} s without a fault")
+        return Finding(
+            f"no group serves shard {lost[0]}, after {past.stable_for:.1f} s without a fault"
+        )
     return None

@@ -41,32 +41,56 @@ class SharedMemoryNarrator(Narrator):
         answers = [flight for flight in step.sent if flight.receiver in self.run.state]
         if not answers:
             return None
-        to, value = answers[0].receiver, answers[0].message.get("value")
+        to = answers[0].receiver
+        value = answers[0].message.get("value")
         doing = _STEP.match(str(self.run.state[to].get("next", "")))
         labels = {answers[0].id: short(value, 12) if answers[0].name == "Value" else "done"}
-        if doing is None:  # it enters or leaves a critical section, which is told where that is known
+        # it enters or leaves a critical section, which is told where that is known
+        if doing is None:
             return labels_only(labels)
-        place, op = doing["place"], doing["op"]
+        place = doing["place"]
+        op = doing["op"]
         if op == "write":
             words: Phrase = "{} sets {} to {}.", to, place, doing["value"]
         elif op == "read":
             words = "{} reads {} and gets {}.", to, place, short(value)
         else:
-            words = "{} calls {}.{}({}), which returns {}.", to, place, op, doing["value"], short(value)
+            words = (
+                "{} calls {}.{}({}), which returns {}.",
+                to,
+                place,
+                op,
+                doing["value"],
+                short(value),
+            )
         since = None if step.flight is None or step.flight.sender != to else step.flight.time
         if since is not None and step.flight is not None:
             labels[step.flight.id] = f"{place}?" if op == "read" else f"{place} = {doing['value']}"
-        return [Caption(words, (), [to, MEMORY], labels=labels, since=since, key=f"{op} {place.split('[')[0]}")]
+        return [
+            Caption(
+                words,
+                (),
+                [to, MEMORY],
+                labels=labels,
+                since=since,
+                key=f"{op} {place.split('[')[0]}",
+            )
+        ]
 
     def finish(self, step: Step) -> Iterable[Caption] | None:
         """A process has done all its steps."""
         if "result" not in step.changed or step.changed["result"] is None:
             return None if "phase" in step.changed else ()
-        node, result = step.node, step.changed["result"]
-        others = [self.run.state[one].get("result") for one in self.run.state if one not in (node, MEMORY)]
+        node = step.node
+        result = step.changed["result"]
+        others = [
+            self.run.state[one].get("result") for one in self.run.state if one not in (node, MEMORY)
+        ]
         known = [other for other in others if other is not None]
         why: Phrase = (
-            ("This agrees with all earlier results.",) if known and all(other == result for other in known) else ()
+            ("This agrees with all earlier results.",)
+            if known and all(other == result for other in known)
+            else ()
         )
         if known and not why:
             why = ("Another process returned {}.", short(known[0]))

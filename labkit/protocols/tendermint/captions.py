@@ -5,7 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import DETAIL, HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
+from labkit.view.director import (
+    DETAIL,
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    Step,
+    labels_only,
+    short,
+)
 
 VOTES = {
     "Prevote": ("{} prevotes for {} in round {}.", "{} prevotes nil in round {}."),
@@ -18,20 +28,39 @@ class TendermintNarrator(Narrator):
 
     names = {"round": ("round",), "locked": ("locked_value",), "decision": ("decision",)}
     needs = ("round", "locked", "decision")
-    minor = ("round", "step", "prevoted", "locked_value", "locked_round", "valid_value", "valid_round")
+    minor = (
+        "round",
+        "step",
+        "prevoted",
+        "locked_value",
+        "locked_round",
+        "valid_value",
+        "valid_round",
+    )
 
     def __init__(self, run: RunState):
         super().__init__(run)
-        self._seen: set[tuple[str, ...]] = set()  # a node, and a message that it has sent or received
-        self._told: dict[tuple[str, str, int], Any] = {}  # node, signer, round: the first proposal that it got
+        # a node, and a message that it has sent or received
+        self._seen: set[tuple[str, ...]] = set()
+        # node, signer, round: the first proposal that it got
+        self._told: dict[tuple[str, str, int], Any] = {}
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        return message["$"] in ("Proposal", *VOTES) and message.keys() >= {"round", "value", "signer"}
+        return message["$"] in ("Proposal", *VOTES) and message.keys() >= {
+            "round",
+            "value",
+            "signer",
+        }
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        heard, sent = step.flight, [flight for flight in step.sent if self.wants(flight.message)]
+        heard = step.flight
+        sent = [flight for flight in step.sent if self.wants(flight.message)]
         captions = []
-        if heard is not None and self.wants(heard.message) and self.is_new(step.node, heard.message):
+        if (
+            heard is not None
+            and self.wants(heard.message)
+            and self.is_new(step.node, heard.message)
+        ):
             captions += self.told(step) if heard.name == "Proposal" else []
         for flight in sent:
             if self.is_new(step.node, message := flight.message):
@@ -40,7 +69,9 @@ class TendermintNarrator(Narrator):
         if (decided := self.change(step, "decision")) and decided[1] is not None:
             words: Phrase = "{} decides {}.", step.node, short(decided[1])
             captions.append(Caption(words, (), [step.node], HEADLINE, chapter=("Decision",)))
-        return captions or (labels_only({}) if sent or (heard and self.wants(heard.message)) else None)
+        return captions or (
+            labels_only({}) if sent or (heard and self.wants(heard.message)) else None
+        )
 
     def is_new(self, node: str, message: Mapping[str, Any]) -> bool:
         size = len(self._seen)
@@ -48,22 +79,47 @@ class TendermintNarrator(Narrator):
         return len(self._seen) > size
 
     def label(self, message: Mapping[str, Any]) -> str:
-        return f"{message['$']} {'nil' if message['value'] is None else short(message['value'], 10)}"
+        return (
+            f"{message['$']} {'nil' if message['value'] is None else short(message['value'], 10)}"
+        )
 
     def told(self, step: Step) -> list[Caption]:
-        """A proposal arrives. Its signature may be forged, so the caption says only in whose name it is."""
+        """A proposal arrives.
+
+        Its signature may be forged, so the caption says only in whose name it is.
+        """
         assert step.flight is not None
-        message, node = step.message, step.node
+        message = step.message
+        node = step.node
         first = self._told.setdefault((node, message["signer"], message["round"]), message["value"])
-        words = "{} is told in {}'s name: {} for round {}.", node, message["signer"], short(message["value"])
+        words = (
+            "{} is told in {}'s name: {} for round {}.",
+            node,
+            message["signer"],
+            short(message["value"]),
+        )
         why: Phrase = ("Earlier it was told {}.", short(first)) if first != message["value"] else ()
         labels = {step.flight.id: self.label(message)}
-        return [Caption((*words, message["round"]), why, [node, step.sender], labels=labels, since=step.flight.time)]
+        return [
+            Caption(
+                (*words, message["round"]),
+                why,
+                [node, step.sender],
+                labels=labels,
+                since=step.flight.time,
+            )
+        ]
 
     def signs(self, node: str, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
-        round, value = message["round"], message["value"]
+        round = message["round"]
+        value = message["value"]
         if message["signer"] not in ("", node.removesuffix("'")):
-            words: Phrase = "{} sends {} in {}'s name.", node, self.label(message), message["signer"]
+            words: Phrase = (
+                "{} sends {} in {}'s name.",
+                node,
+                self.label(message),
+                message["signer"],
+            )
         elif message["$"] == "Proposal":
             words = "{} proposes {} in round {}.", node, short(value), round
             return Caption(words, (), [node], labels=labels, chapter=("Round {}", round))

@@ -1,14 +1,15 @@
 """Tendermint, for one height.
 
-Ethan Buchman, Jae Kwon and Zarko Milosevic, "The latest gossip on BFT consensus", 2018. Algorithm 1, with one method
-for each `upon` rule.
+Ethan Buchman, Jae Kwon and Zarko Milosevic, "The latest gossip on BFT consensus", 2018. Algorithm
+1, with one method for each `upon` rule.
 
-Assumptions (section II): fewer than a third of the nodes are Byzantine, and signatures cannot be forged. Safety needs
-no timing. Termination needs partial synchrony: messages between correct nodes are never lost, and are eventually
-timely. A node that restarts forgets its votes, so it counts as Byzantine.
+Assumptions (section II): fewer than a third of the nodes are Byzantine, and signatures cannot be
+forged. Safety needs no timing. Termination needs partial synchrony: messages between correct nodes
+are never lost, and are eventually timely. A node that restarts forgets its votes, so it counts as
+Byzantine.
 
-Differences from the paper: all nodes have the same voting power, a vote carries the value instead of its hash, and the
-gossip layer is flooding.
+Differences from the paper: all nodes have the same voting power, a vote carries the value instead
+of its hash, and the gossip layer is flooding.
 """
 
 from labkit import Message, Node, Signed, on
@@ -21,7 +22,10 @@ class Start(Message):
 
 
 class Proposal(Signed):
-    """The value of a round's proposer. valid_round: an earlier round in which a quorum prevoted for it, or -1."""
+    """The value of a round's proposer.
+
+    valid_round: an earlier round in which a quorum prevoted for it, or -1.
+    """
 
     round: int
     value: str
@@ -46,13 +50,18 @@ class Tendermint(Node):
     """A validator. Its `decision` is None until it has decided."""
 
     drawn = {"label": "prevoted", "badge": "round"}
-    TIMEOUT, INCREASE = 0.1, 0.02  # seconds; timeouts grow with the round, until they exceed the network's delay
+    # seconds; timeouts grow with the round, until they exceed the network's delay
+    TIMEOUT = 0.1
+    INCREASE = 0.02
 
     def start(self):
-        self.round, self.step = -1, None
+        self.round = -1
+        self.step = None
         self.prevoted = self.decision = None
-        self.locked_value, self.locked_round = None, -1
-        self.valid_value, self.valid_round = None, -1
+        self.locked_value = None
+        self.locked_round = -1
+        self.valid_value = None
+        self.valid_round = -1
         self._members = sorted([self.id, *self.peers], key=lambda id: (len(id), id))
         self._faulty = (len(self._members) - 1) // 3
         self._quorum = len(self._members) - self._faulty  # 2f + 1 of 3f + 1
@@ -92,18 +101,31 @@ class Tendermint(Node):
     def proposals(self, round):
         """The logged proposals for `round` that its proposer has signed."""
         logged = self._log.get(round, ())
-        return [msg for msg in logged if isinstance(msg, Proposal) and msg.signer == self.proposer(round)]
+        return [
+            msg
+            for msg in logged
+            if isinstance(msg, Proposal) and msg.signer == self.proposer(round)
+        ]
 
     def has_quorum(self, kind, round, value=...):
-        """Whether a quorum has signed this kind of vote in this round: for this value, or by default for any."""
-        votes = (msg for msg in self._log.get(round, ()) if isinstance(msg, kind) and value in (..., msg.value))
+        """Whether a quorum has signed this kind of vote in this round: for this value, or by
+        default for any.
+        """
+        votes = (
+            msg
+            for msg in self._log.get(round, ())
+            if isinstance(msg, kind) and value in (..., msg.value)
+        )
         return len({msg.signer for msg in votes}) >= self._quorum
 
     # --- actions
 
     def start_round(self, round):
-        """StartRound: the proposer of `round` proposes its valid value or its input; the others set a timeout."""
-        self.round, self.step = round, "propose"
+        """StartRound: the proposer of `round` proposes its valid value or its input; the others set
+        a timeout.
+        """
+        self.round = round
+        self.step = "propose"
         if self.proposer(round) == self.id:
             value = self._own if self.valid_value is None else self.valid_value
             self.gossip(self.sign(Proposal(round, value, self.valid_round)))
@@ -112,7 +134,8 @@ class Tendermint(Node):
 
     def prevote(self, value):
         """Sign and gossip a prevote for `value` (None: nil)."""
-        self.step, self.prevoted = "prevote", value
+        self.step = "prevote"
+        self.prevoted = value
         self.gossip(self.sign(Prevote(self.round, value)))
 
     def precommit(self, value):
@@ -127,7 +150,9 @@ class Tendermint(Node):
             self.after(self.TIMEOUT + self.round * self.INCREASE, self.timeout, self.round, step)
 
     def timeout(self, round, step):
-        """When `step` of the current `round` times out, vote nil; after the precommit step, start the next round."""
+        """When `step` of the current `round` times out, vote nil; after the precommit step, start
+        the next round.
+        """
         if round != self.round or self.decision is not None:
             return
         if step == "precommit":
@@ -157,18 +182,28 @@ class Tendermint(Node):
                 self.start_round(round)
 
     def upon_proposal(self):
-        """The two rules for a proposal: of a new value, and of one that had a quorum of prevotes in `valid_round`."""
+        """The two rules for a proposal: of a new value, and of one that had a quorum of prevotes in
+        `valid_round`.
+        """
         for msg in self.proposals(self.round):
             earlier = msg.valid_round
-            justified = earlier == -1 or (0 <= earlier < self.round and self.has_quorum(Prevote, earlier, msg.value))
+            justified = earlier == -1 or (
+                0 <= earlier < self.round and self.has_quorum(Prevote, earlier, msg.value)
+            )
             if self.step == "propose" and justified:
                 allowed = self.locked_round <= earlier or self.locked_value == msg.value
                 self.prevote(msg.value if allowed and self.valid(msg.value) else None)
 
     def upon_prevotes_for_value(self):
-        """Upon a quorum of prevotes for a proposal, note it as valid; in the prevote step, lock and precommit it."""
+        """Upon a quorum of prevotes for a proposal, note it as valid; in the prevote step, lock and
+        precommit it.
+        """
         for msg in self.proposals(self.round):
-            if self.step != "propose" and self.valid(msg.value) and self.has_quorum(Prevote, self.round, msg.value):
+            if (
+                self.step != "propose"
+                and self.valid(msg.value)
+                and self.has_quorum(Prevote, self.round, msg.value)
+            ):
                 if self.step == "prevote":
                     self.locked_value, self.locked_round = msg.value, self.round
                     self.precommit(msg.value)
@@ -190,5 +225,9 @@ class Tendermint(Node):
         """A quorum of precommits decides, in whichever round."""
         for round in self._log:
             for msg in self.proposals(round):
-                if self.decision is None and self.valid(msg.value) and self.has_quorum(Precommit, round, msg.value):
+                if (
+                    self.decision is None
+                    and self.valid(msg.value)
+                    and self.has_quorum(Precommit, round, msg.value)
+                ):
                     self.decision = msg.value

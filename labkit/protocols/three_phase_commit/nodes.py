@@ -1,14 +1,15 @@
 """Three-phase commit between two participants, without logs: what it gains, and what it assumes.
 
-Dale Skeen, "Nonblocking Commit Protocols", SIGMOD 1981; Philip Bernstein, Vassos Hadzilacos and Nathan Goodman,
-"Concurrency Control and Recovery in Database Systems", 1987, section 7.5.
+Dale Skeen, "Nonblocking Commit Protocols", SIGMOD 1981; Philip Bernstein, Vassos Hadzilacos and
+Nathan Goodman, "Concurrency Control and Recovery in Database Systems", 1987, section 7.5.
 
-Between the votes and the decision, the coordinator tells everybody that all have voted yes. So nobody commits while
-another is still uncertain, and the participants can settle it among themselves when the coordinator has crashed.
+Between the votes and the decision, the coordinator tells everybody that all have voted yes. So
+nobody commits while another is still uncertain, and the participants can settle it among themselves
+when the coordinator has crashed.
 
-Limitations: a silent node counts as crashed. If the network splits, or a message takes longer than the
-timeout, both sides decide by themselves, and not always alike. The termination protocol has a single round, so it
-does not tolerate the crash of a participant while it runs.
+Limitations: a silent node counts as crashed. If the network splits, or a message takes longer than
+the timeout, both sides decide by themselves, and not always alike. The termination protocol has a
+single round, so it does not tolerate the crash of a participant while it runs.
 """
 
 from labkit import Message, Node, on
@@ -39,7 +40,9 @@ class Abort(Message):
 
 
 class StateRequest(Message):
-    """Termination protocol: a participant asks for the other's state, because the coordinator is silent."""
+    """Termination protocol: a participant asks for the other's state, because the coordinator is
+    silent.
+    """
 
 
 class State(Message):
@@ -57,11 +60,15 @@ class Coordinator(Node):
         if not await self.ask_all(CanCommit()):
             self.broadcast(Abort())
             return
-        await self.ask_all(PreCommit())  # one that doesn't answer has crashed, and will learn the decision later
+        # one that doesn't answer has crashed, and will learn the decision later
+        await self.ask_all(PreCommit())
         self.broadcast(DoCommit())
 
     async def ask_all(self, question):
-        """Send `question` to each participant in turn. Returns whether all have answered in time."""
+        """Send `question` to each participant in turn.
+
+        Returns whether all have answered in time.
+        """
         answered = 0
         for peer in self.peers:
             try:
@@ -102,7 +109,9 @@ class Participant(Node):
             self.state = "committed" if isinstance(msg, DoCommit) else "aborted"
 
     async def terminate(self):
-        """Termination protocol: ask the other participant for its state, and decide without the coordinator."""
+        """Termination protocol: ask the other participant for its state, and decide without the
+        coordinator.
+        """
         if self.state not in ("uncertain", "ready"):
             return
         other = next(peer for peer in self.peers if peer != self.coordinator)
@@ -114,8 +123,11 @@ class Participant(Node):
             self.state = self.decide(theirs)
 
     def decide(self, theirs):
-        """Commit if either participant has reached "ready", because then neither has aborted. Otherwise abort, because
-        neither has committed. theirs: the other participant's state, or "crashed" if it did not reply."""
+        """Commit if either participant has reached "ready", because then neither has aborted.
+
+        Otherwise abort, because neither has committed. theirs: the other participant's state, or
+        "crashed" if it did not reply.
+        """
         return "committed" if {"ready", "committed"} & {self.state, theirs} else "aborted"
 
     @on(StateRequest)

@@ -6,7 +6,16 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    Step,
+    labels_only,
+    short,
+)
 
 
 def fresh(change: tuple[Any, Any] | None) -> dict[str, Any]:
@@ -14,10 +23,15 @@ def fresh(change: tuple[Any, Any] | None) -> dict[str, Any]:
     old, new = change or ({}, {})
     if not isinstance(new, Mapping):
         return {}
-    return {str(key): value for key, value in new.items() if not isinstance(old, Mapping) or old.get(key) != value}
+    return {
+        str(key): value
+        for key, value in new.items()
+        if not isinstance(old, Mapping) or old.get(key) != value
+    }
 
 
-COORDINATOR = "coordinator"  # the id under which a coordinator is recognised whatever its attributes
+# the id under which a coordinator is recognised whatever its attributes
+COORDINATOR = "coordinator"
 
 
 @dataclass
@@ -34,7 +48,11 @@ class Ballot:
 class TwoPhaseCommitNarrator(Narrator):
     """A coordinator that asks for votes, and participants that wait for its decision."""
 
-    names = {"log": ("log", "records"), "decision": ("decision", "decisions", "outcome"), "votes": ("votes",)}
+    names = {
+        "log": ("log", "records"),
+        "decision": ("decision", "decisions", "outcome"),
+        "votes": ("votes",),
+    }
     needs = ("log", "decision")
     minor = ("last", "unacknowledged", "writes")
 
@@ -44,13 +62,17 @@ class TwoPhaseCommitNarrator(Narrator):
         self._asked: set[str] = set()  # participants that asked what was decided
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return super().knows(node, attributes) and isinstance(self.get(node, "log", attributes), Mapping)
+        return super().knows(node, attributes) and isinstance(
+            self.get(node, "log", attributes), Mapping
+        )
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "transaction" in message
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        return {"decisionrequest": "decision requests", "acknowledged": ""}.get(message["$"].lower())
+        return {"decisionrequest": "decision requests", "acknowledged": ""}.get(
+            message["$"].lower()
+        )
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="decision")
@@ -59,19 +81,29 @@ class TwoPhaseCommitNarrator(Narrator):
         return {ballot.coordinator: (ballot.yes, ballot.asked) for ballot in self._ballots.values()}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node, labels = step.node, {flight.id: self.label(flight.message) for flight in step.sent}
+        node = step.node
+        labels = {flight.id: self.label(flight.message) for flight in step.sent}
         if step.kind == "crash":
             return self.crash(step)
         if step.kind == "invoke" and step.sent and "key" in step.sent[0].message:
-            to, said = step.sent[0].receiver, self.label(step.sent[0].message).removesuffix("?")
+            to = step.sent[0].receiver
+            said = self.label(step.sent[0].message).removesuffix("?")
             return [
                 Caption(
-                    ("{} asks {} to write {}.", node, to, said), (), [node, to], labels=labels, chapter=("{}", said)
+                    ("{} asks {} to write {}.", node, to, said),
+                    (),
+                    [node, to],
+                    labels=labels,
+                    chapter=("{}", said),
                 )
             ]
         if step.kind in ("start", "invoke"):
             return None
-        requests = [flight for flight in step.sent if "key" in flight.message and "transaction" in flight.message]
+        requests = [
+            flight
+            for flight in step.sent
+            if "key" in flight.message and "transaction" in flight.message
+        ]
         if requests:
             return [self.begin(step, requests[0].message, len(requests), labels)]
         heard = step.flight.message if step.flight else {}
@@ -92,7 +124,12 @@ class TwoPhaseCommitNarrator(Narrator):
         if decided and node in self._asked and step.flight is not None:
             self._asked.discard(node)
             number, decision = next(iter(decided.items()))
-            words = "{} learns that transaction {} {}.", node, number, "commits" if decision == "commit" else "aborts"
+            words = (
+                "{} learns that transaction {} {}.",
+                node,
+                number,
+                "commits" if decision == "commit" else "aborts",
+            )
             told = {step.flight.id: str(decision)}
             return [
                 Caption(
@@ -109,14 +146,22 @@ class TwoPhaseCommitNarrator(Narrator):
             return "yes" if message["yes"] else "no"
         if "key" in message:
             return f"{short(message['key'], 8)} = {short(message.get('value'), 8)}?"
-        return str(message.get("decision", {"decisionrequest": "decision?"}.get(message["$"].lower(), "done")))
+        return str(
+            message.get(
+                "decision", {"decisionrequest": "decision?"}.get(message["$"].lower(), "done")
+            )
+        )
 
-    def begin(self, step: Step, message: Mapping[str, Any], asked: int, labels: dict[int, str]) -> Caption:
-        node, said = step.node, self.label(message).removesuffix("?")
+    def begin(
+        self, step: Step, message: Mapping[str, Any], asked: int, labels: dict[int, str]
+    ) -> Caption:
+        node = step.node
+        said = self.label(message).removesuffix("?")
         self._ballots[str(message["transaction"])] = Ballot(node, said, asked)
         words: Phrase = "{} asks the participants to prepare {}.", node, said
         why: Phrase = (
-            "A single no vote aborts the transaction. A participant that votes yes must wait for the decision.",
+            "A single no vote aborts the transaction. A participant that votes yes must wait for "
+            "the decision.",
         )
         return Caption(words, why, [node], labels=labels, chapter=("{}", said))
 
@@ -133,17 +178,28 @@ class TwoPhaseCommitNarrator(Narrator):
         words: Phrase = ("Transaction {} commits." if commits else "Transaction {} aborts.", number)
         title = ("{} is committed" if commits else "{} is aborted", ballot.said)
         nodes = [step.node, *ballot.yes]
-        return Caption(words, why, nodes, HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title)
+        return Caption(
+            words, why, nodes, HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title
+        )
 
     def crash(self, step: Step) -> Iterable[Caption] | None:
         """Without its coordinator, a participant that has voted yes is in doubt."""
-        self._ballots = {number: one for number, one in self._ballots.items() if one.coordinator != step.node}
+        self._ballots = {
+            number: one for number, one in self._ballots.items() if one.coordinator != step.node
+        }
         if self.name(step.node, "votes", step.before) is None:
             return None
         logs = {node: self.get(node, "log") for node in self.run.state}
-        doubt = [node for node, log in logs.items() if isinstance(log, Mapping) and "yes" in log.values()]
-        why: Phrase = ("{} voted yes and cannot decide without the coordinator.", doubt) if len(doubt) > 1 else ()
-        words, chapter = ("{}, the coordinator, crashes.", step.node), ("{} crashes", step.node)
+        doubt = [
+            node for node, log in logs.items() if isinstance(log, Mapping) and "yes" in log.values()
+        ]
+        why: Phrase = (
+            ("{} voted yes and cannot decide without the coordinator.", doubt)
+            if len(doubt) > 1
+            else ()
+        )
+        words = ("{}, the coordinator, crashes.", step.node)
+        chapter = ("{} crashes", step.node)
         return [Caption(words, why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
 
 
@@ -153,9 +209,12 @@ class BankTransferNarrator(Narrator):
     names = {"accounts": ("accounts",), "in_doubt": ("in_doubt",)}
     needs = ("accounts", "in_doubt")
     fields = {
-        "Prepare": ("transaction", "changes"), "Vote": ("transaction", "yes"), "Decision": ("transaction", "commit"),
-        "DecisionRequest": ("transaction",), "Outcome": ("committed",),
-    }  # fmt: skip
+        "Prepare": ("transaction", "changes"),
+        "Vote": ("transaction", "yes"),
+        "Decision": ("transaction", "commit"),
+        "DecisionRequest": ("transaction",),
+        "Outcome": ("committed",),
+    }
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -175,7 +234,8 @@ class BankTransferNarrator(Narrator):
         return {ballot.coordinator: (ballot.yes, ballot.asked) for ballot in self._ballots.values()}
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node, labels = step.node, {flight.id: said_of(flight.message) for flight in step.sent}
+        node = step.node
+        labels = {flight.id: said_of(flight.message) for flight in step.sent}
         sent = {flight.name: flight for flight in reversed(step.sent)}
         heard = step.flight.message if step.flight else {}
         if step.kind == "crash":
@@ -193,7 +253,9 @@ class BankTransferNarrator(Narrator):
             )
             return [Caption(words, (), [node])]
         messages = [heard, *(flight.message for flight in step.sent)]
-        if step.kind in ("start", "invoke") or not any("transaction" in message for message in messages):
+        if step.kind in ("start", "invoke") or not any(
+            "transaction" in message for message in messages
+        ):
             return None
         if heard.get("$") == "Vote":
             ballot = self._ballots.get(str(heard["transaction"]))
@@ -211,14 +273,20 @@ class BankTransferNarrator(Narrator):
         return labels_only(labels)
 
     def begin(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
-        name, said, banks = str(message["transaction"]), said_of(message), list(message["changes"])
+        name = str(message["transaction"])
+        said = said_of(message)
+        banks = list(message["changes"])
         self._ballots[name] = Ballot(step.node, said, len(banks))
         words: Phrase = "{} asks {} to prepare transaction {}.", step.node, banks, name
-        why: Phrase = ("A single no vote aborts the transaction. A bank that votes yes must wait for the decision.",)
+        why: Phrase = (
+            "A single no vote aborts the transaction. A bank that votes yes must wait for the "
+            "decision.",
+        )
         return Caption(words, why, [step.node, *banks], labels=labels, chapter=("{}", said))
 
     def decide(self, step: Step, message: Mapping[str, Any], labels: dict[int, str]) -> Caption:
-        name, commit = str(message["transaction"]), message["commit"]
+        name = str(message["transaction"])
+        commit = message["commit"]
         ballot = self._ballots.pop(name)
         why: Phrase = ()
         if commit and len(set(ballot.yes)) == ballot.asked:
@@ -227,16 +295,34 @@ class BankTransferNarrator(Narrator):
             why = ("{} voted no.", ballot.no[0])
         elif not commit and len(set(ballot.yes)) < ballot.asked:
             why = ("Not all votes arrived before the timeout.",)
-        words: Phrase = ("Transaction {} is committed." if commit else "Transaction {} is aborted.", name)
+        words: Phrase = (
+            "Transaction {} is committed." if commit else "Transaction {} is aborted.",
+            name,
+        )
         title = ("Transfer of {} committed" if commit else "Transfer of {} aborted", ballot.said)
-        return Caption(words, why, [step.node], HEADLINE, labels=labels, chapter=("{}", ballot.said), title=title)
+        return Caption(
+            words,
+            why,
+            [step.node],
+            HEADLINE,
+            labels=labels,
+            chapter=("{}", ballot.said),
+            title=title,
+        )
 
     def doubt(self, step: Step, name: str, labels: dict[int, str]) -> Iterable[Caption]:
         if (step.node, name) in self._asked:
             return labels_only(labels)
         self._asked.add((step.node, name))
         words: Phrase = "{} asks for the decision on transaction {}.", step.node, name
-        return [Caption(words, ("It has voted yes, so it cannot decide on its own.",), [step.node], labels=labels)]
+        return [
+            Caption(
+                words,
+                ("It has voted yes, so it cannot decide on its own.",),
+                [step.node],
+                labels=labels,
+            )
+        ]
 
     def crash(self, step: Step) -> Iterable[Caption] | None:
         """Without the coordinator, somebody may stay in doubt."""
@@ -248,7 +334,16 @@ class BankTransferNarrator(Narrator):
         if len(doubt) == 1:
             why = ("{} is in doubt: it voted yes and does not know the decision.", doubt[0])
         chapter = ("{} crashes", step.node)
-        return [Caption(("The coordinator crashes.",), why, [step.node, *doubt], HEADLINE, "fault", chapter=chapter)]
+        return [
+            Caption(
+                ("The coordinator crashes.",),
+                why,
+                [step.node, *doubt],
+                HEADLINE,
+                "fault",
+                chapter=chapter,
+            )
+        ]
 
 
 def said_of(message: Mapping[str, Any]) -> str:

@@ -1,7 +1,8 @@
 """The properties of atomic commitment (Bernstein, Hadzilacos and Goodman 1987, section 7.3).
 
-Nodes have a public attribute `decision` ({transaction: "commit" or "abort"}), and vote with messages named
-`Vote(transaction, yes)`. The first node is the coordinator, and all others are participants.
+Nodes have a public attribute `decision` ({transaction: "commit" or "abort"}), and vote with
+messages named `Vote(transaction, yes)`. The first node is the coordinator, and all others are
+participants.
 """
 
 from __future__ import annotations
@@ -10,10 +11,16 @@ from labkit.check import Envelope, Finding, Past, Rule, Step
 
 
 def _decisions(step: Step) -> list[tuple[str, str]]:
-    """The transactions that a node decides in this step, with their decisions. A boot repeats all earlier ones."""
-    now, before = step.after["decision"], {} if step.cause == "boot" else step.before["decision"] or {}
+    """The transactions that a node decides in this step, with their decisions.
+
+    A boot repeats all earlier ones.
+    """
+    now = step.after["decision"]
+    before = {} if step.cause == "boot" else step.before["decision"] or {}
     return (
-        [(name, how) for name, how in now.items() if how and how != before.get(name)] if isinstance(now, dict) else []
+        [(name, how) for name, how in now.items() if how and how != before.get(name)]
+        if isinstance(now, dict)
+        else []
     )
 
 
@@ -25,19 +32,27 @@ def _disagrees(past: Past, step: Step) -> Finding | None:
     for name, made in _decisions(step):
         other, first = past.memory.setdefault(name, (step.node, made))
         if first != made and other != step.node:
-            text = f"{other} decided to {first} transaction {name}, but {step.node} decided to {made} it"
+            text = (
+                f"{other} decided to {first} transaction {name}, but {step.node} decided to "
+                f"{made} it"
+            )
             return Finding(text, [other, step.node])
     return None
 
 
-decisions_stand = Rule("AC2, decisions stand", "A process never reverses its decision, even across a crash.")
+decisions_stand = Rule(
+    "AC2, decisions stand", "A process never reverses its decision, even across a crash."
+)
 
 
 @decisions_stand.on_change("decision")
 def _reverses(past: Past, step: Step) -> Finding | None:
     for name, made in _decisions(step):
         if (first := past.memory.setdefault((step.node, name), made)) != made:
-            return Finding(f"{step.node} decided to {first} transaction {name}, and then to {made} it", [step.node])
+            return Finding(
+                f"{step.node} decided to {first} transaction {name}, and then to {made} it",
+                [step.node],
+            )
     return None
 
 
@@ -45,7 +60,9 @@ commit_needs_all_votes = Rule(
     "AC3, commit needs every Yes", "A transaction commits only if all participants voted Yes."
 )
 no_trivial_abort = Rule(
-    "AC4, no trivial abort", "A transaction commits if there is no fault and no participant votes No.", "liveness"
+    "AC4, no trivial abort",
+    "A transaction commits if there is no fault and no participant votes No.",
+    "liveness",
 )
 
 
@@ -70,17 +87,25 @@ def _lacks_a_vote(past: Past, step: Step) -> Finding | None:
 def _aborts(past: Past, step: Step) -> Finding | None:
     if past.faults or past.period.since != max(past.up.values(), default=0.0):
         return None
-    for vote in (one for one in step.sent if one.kind == "Vote"):  # `on_send` handlers run after this one
+    # `on_send` handlers run after this one
+    for vote in (one for one in step.sent if one.kind == "Vote"):
         _votes(past, vote)
     for name, made in _decisions(step):
-        if made == "abort" and not any(past.memory.get((node, name)) is False for node in past.nodes):
-            text = f"{step.node} decided to abort transaction {name}, although nothing failed and nobody voted No"
+        if made == "abort" and not any(
+            past.memory.get((node, name)) is False for node in past.nodes
+        ):
+            text = (
+                f"{step.node} decided to abort transaction {name}, although nothing failed and "
+                "nobody voted No"
+            )
             return Finding(text, [step.node])
     return None
 
 
 def all_decide(seconds: float = 2.0) -> Rule:
-    """AC5: the rule that each process that voted decides, once all faults have been repaired for `seconds`."""
+    """AC5: the rule that each process that voted decides, once all faults have been repaired for
+    `seconds`.
+    """
     rule = Rule(
         "AC5, all decide",
         f"Once all faults are repaired, every process that voted decides within {seconds:g} s.",
@@ -89,7 +114,8 @@ def all_decide(seconds: float = 2.0) -> Rule:
 
     @rule.on_send("Vote")
     def _voted(past: Past, vote: Envelope) -> None:
-        node, name = vote.sender, str(vote["transaction"])
+        node = vote.sender
+        name = str(vote["transaction"])
 
         def undecided() -> Finding | None:
             if name in (past.state[node]["decision"] or ()):
@@ -98,7 +124,8 @@ def all_decide(seconds: float = 2.0) -> Rule:
                 past.when_stable(seconds, undecided)
                 return None
             return Finding(
-                f"{node} voted on transaction {name}, but has still not decided {seconds:g} s after the last fault",
+                f"{node} voted on transaction {name}, but has still not decided {seconds:g} s "
+                "after the last fault",
                 [node],
             )
 
@@ -107,13 +134,16 @@ def all_decide(seconds: float = 2.0) -> Rule:
     return rule
 
 
-one_books_alone = Rule("All or nothing", 'No participant has the `state` "committed" while another has "aborted".')
+one_books_alone = Rule(
+    "All or nothing", 'No participant has the `state` "committed" while another has "aborted".'
+)
 
 
 @one_books_alone.on_change("state")
 def _ends_differently(past: Past, step: Step) -> Finding | None:
     ended = {str(state["state"]): node for node, state in past.state.items()}
     if "committed" in ended and "aborted" in ended:
-        one, other = ended["committed"], ended["aborted"]
+        one = ended["committed"]
+        other = ended["aborted"]
         return Finding(f"{one} commits, but {other} aborts", [one, other])
     return None

@@ -1,19 +1,23 @@
 """Two-phase commit with presumed abort, recovery and cooperative termination.
 
-Jim Gray, "Notes on Data Base Operating Systems", 1978, section 5.8.3; Philip Bernstein, Vassos Hadzilacos and Nathan
-Goodman, "Concurrency Control and Recovery in Database Systems", 1987, chapter 7 (the protocol, 7.4; cooperative
-termination and recovery, 7.4 and 7.5); C. Mohan, Bruce Lindsay and Ron Obermarck, "Transaction Management in the R*
-Distributed Database Management System", TODS 1986, section 3 (presumed abort).
+Jim Gray, "Notes on Data Base Operating Systems", 1978, section 5.8.3; Philip Bernstein, Vassos
+Hadzilacos and Nathan Goodman, "Concurrency Control and Recovery in Database Systems", 1987, chapter
+7 (the protocol, 7.4; cooperative termination and recovery, 7.4 and 7.5); C. Mohan, Bruce Lindsay
+and Ron Obermarck, "Transaction Management in the R* Distributed Database Management System", TODS
+1986, section 3 (presumed abort).
 
-Limitations: while the coordinator is down, nobody can begin a transaction, and participants that have voted
-Yes may have to wait for it, with their keys locked. What a node knows is on its disk, and lost with that.
+Limitations: while the coordinator is down, nobody can begin a transaction, and participants that
+have voted Yes may have to wait for it, with their keys locked. What a node knows is on its disk,
+and lost with that.
 """
 
 from labkit import Message, Node, on
 
 
 class Transact(Message):
-    """A client asks for a transaction: every participant is to write this value to this key, or none of them."""
+    """A client asks for a transaction: every participant is to write this value to this key, or
+    none of them.
+    """
 
     key: str
     value: str
@@ -66,9 +70,12 @@ class Coordinator(Node):
     RESEND = 0.1  # seconds between two attempts to tell a decision to commit
 
     def start(self):
-        """Recovery: resend each logged commit to the participants that have not acknowledged it. A transaction without
-        a log record is presumed aborted (R*, section 3.1)."""
-        self.log = self.disk.get("log", {})  # transaction: "commit", or "end" once all have acknowledged it
+        """Recovery: resend each logged commit to the participants that have not acknowledged it.
+
+        A transaction without a log record is presumed aborted (R*, section 3.1).
+        """
+        # transaction: "commit", or "end" once all have acknowledged it
+        self.log = self.disk.get("log", {})
         self.last = self.disk.get("last", 0)
         self.votes = {}  # transaction: who has voted Yes so far
         self.unacknowledged = {}
@@ -87,7 +94,10 @@ class Coordinator(Node):
 
     @on(Transact)
     def begin(self, msg, sender):
-        """First phase: ask all participants for their votes. A transaction's number is never used again."""
+        """First phase: ask all participants for their votes.
+
+        A transaction's number is never used again.
+        """
         self.last = self.disk["last"] = self.last + 1
         transaction = self.last
         self.votes = self.votes | {transaction: set()}
@@ -118,7 +128,10 @@ class Coordinator(Node):
             self.decide(transaction, "abort")
 
     def decide(self, transaction, decision):
-        """Announce the `decision` on `transaction`. A commit is logged first; an abort need not be logged."""
+        """Announce the `decision` on `transaction`.
+
+        A commit is logged first; an abort need not be logged.
+        """
         self.votes = {other: votes for other, votes in self.votes.items() if other != transaction}
         if decision == "commit":
             self.write_log(transaction, "commit")
@@ -146,7 +159,10 @@ class Coordinator(Node):
 
     @on(DecisionRequest)
     def decision_request(self, msg, sender):
-        """Reply with the decision. A transaction that is neither logged nor in progress is presumed aborted."""
+        """Reply with the decision.
+
+        A transaction that is neither logged nor in progress is presumed aborted.
+        """
         if msg.transaction in self.votes:
             return None
         decision = "commit" if msg.transaction in self.log else "abort"
@@ -154,23 +170,31 @@ class Coordinator(Node):
 
 
 class Participant(Node):
-    """A resource manager. It votes No if another transaction that is not decided yet writes the same key."""
+    """A resource manager.
+
+    It votes No if another transaction that is not decided yet writes the same key.
+    """
 
     ASK = (0.1, 0.3)  # seconds that a participant stays uncertain before it asks, and asks again
 
     def start(self):
-        """Recovery: if the log has a Yes but no decision for a transaction, this participant is uncertain and must ask
-        for the decision (BHG, section 7.4, recovery)."""
+        """Recovery: if the log has a Yes but no decision for a transaction, this participant is
+        uncertain and must ask for the decision (BHG, section 7.4, recovery).
+        """
         self.log = self.disk.get("log", {})  # transaction: "yes", "commit" or "abort"
         self.writes = self.disk.get("writes", {})  # transaction: the key and the value to write
         self.store = self.disk.get("store", {})
-        self.decision = {transaction: record for transaction, record in self.log.items() if record != "yes"}
+        self.decision = {
+            transaction: record for transaction, record in self.log.items() if record != "yes"
+        }
         for transaction in self.uncertain():
             self.after(self.random.uniform(*self.ASK), self.ask, transaction)
 
     def uncertain(self):
-        """The transactions for which it has voted Yes without knowing the decision. It can neither commit nor abort
-        them by itself, and their keys stay locked."""
+        """The transactions for which it has voted Yes without knowing the decision.
+
+        It can neither commit nor abort them by itself, and their keys stay locked.
+        """
         return [transaction for transaction, record in self.log.items() if record == "yes"]
 
     def write_log(self, transaction, record):
@@ -180,13 +204,18 @@ class Participant(Node):
 
     @on(VoteRequest)
     def vote_request(self, msg, sender):
-        """First phase: what is to be written and the Yes are on stable storage before the vote leaves. A participant
-        that votes No has decided to abort."""
+        """First phase: what is to be written and the Yes are on stable storage before the vote
+        leaves.
+
+        A participant that votes No has decided to abort.
+        """
         record = self.log.get(msg.transaction)
         if record is None:
             record = "yes" if self.can_commit(msg) else "abort"
             if record == "yes":
-                self.writes = self.disk["writes"] = self.writes | {msg.transaction: [msg.key, msg.value]}
+                self.writes = self.disk["writes"] = self.writes | {
+                    msg.transaction: [msg.key, msg.value]
+                }
                 self.after(self.random.uniform(*self.ASK), self.ask, msg.transaction)
                 self.write_log(msg.transaction, "yes")
             else:
@@ -206,8 +235,11 @@ class Participant(Node):
             self.send(self.coordinator(), Acknowledged(transaction=msg.transaction))
 
     def decide(self, transaction, decision):
-        """Carry out the `decision` on `transaction`. The writes precede the log record, so that a crash between the two
-        makes recovery repeat them rather than lose them."""
+        """Carry out the `decision` on `transaction`.
+
+        The writes precede the log record, so that a crash between the two makes recovery repeat
+        them rather than lose them.
+        """
         if decision == "commit":
             key, value = self.writes[transaction]
             self.store = self.disk["store"] = self.store | {key: value}
@@ -219,16 +251,22 @@ class Participant(Node):
         return min([self.id, *self.peers], key=lambda id: (len(id), id))
 
     def ask(self, transaction):
-        """Timeout action: while uncertain about `transaction`, keep asking all nodes (the cooperative termination
-        protocol). If only uncertain participants answer, all of them are blocked."""
+        """Timeout action: while uncertain about `transaction`, keep asking all nodes (the
+        cooperative termination protocol).
+
+        If only uncertain participants answer, all of them are blocked.
+        """
         if self.log.get(transaction) == "yes":
             self.broadcast(DecisionRequest(transaction=transaction))
             self.after(self.random.uniform(*self.ASK), self.ask, transaction)
 
     @on(DecisionRequest)
     def decision_request(self, msg, sender):
-        """Cooperative termination: a participant that knows the decision reports it. One that has not voted yet aborts
-        unilaterally, and reports that. An uncertain one cannot help."""
+        """Cooperative termination: a participant that knows the decision reports it.
+
+        One that has not voted yet aborts unilaterally, and reports that. An uncertain one cannot
+        help.
+        """
         if msg.transaction not in self.log:
             self.decide(msg.transaction, "abort")
         if msg.transaction in self.decision:

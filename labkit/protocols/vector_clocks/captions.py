@@ -10,7 +10,11 @@ from labkit.view.director import Caption, Narrator, Phrase, Step, short
 
 def numbers(clock: Any) -> str:
     """A clock as it is written in books: "[1, 0, 2]"."""
-    return f"[{', '.join(str(count) for count in clock.values())}]" if isinstance(clock, Mapping) else str(clock)
+    return (
+        f"[{', '.join(str(count) for count in clock.values())}]"
+        if isinstance(clock, Mapping)
+        else str(clock)
+    )
 
 
 class VectorClockNarrator(Narrator):
@@ -43,13 +47,25 @@ class VectorClockNarrator(Narrator):
                         [node],
                     )
                 ]
-            words: Phrase = "{} sends {} to {}.", node, self.text(step.sent[0].message), step.sent[0].receiver
+            words: Phrase = (
+                "{} sends {} to {}.",
+                node,
+                self.text(step.sent[0].message),
+                step.sent[0].receiver,
+            )
             why: Phrase = ("The message carries its clock: {}.", numbers(new))
             return [Caption(words, why, [node, step.sent[0].receiver], labels=labels)]
         stamp = self.get(node, "clock", step.flight.message)
         labels[step.flight.id] = self.label(step.flight.message)
         words = "{}'s clock advances to {}.", node, numbers(new)
-        return [Caption(words, self.because(node, old, stamp, new), [node, step.flight.sender], labels=labels)]
+        return [
+            Caption(
+                words,
+                self.because(node, old, stamp, new),
+                [node, step.flight.sender],
+                labels=labels,
+            )
+        ]
 
     def because(self, node: str, old: Any, stamp: Any, new: Any) -> Phrase:
         """How the new time comes about, where it follows the rule."""

@@ -10,23 +10,28 @@ from labkit.check import Envelope, Finding, Past, Rule, Step
 if TYPE_CHECKING:
     import networkx as nx
 
-ACTIONS = ("start", "send", "deliver", "timer", "note", "crash")  # what a node does, or what happens to it
+# what a node does, or what happens to it
+ACTIONS = ("start", "send", "deliver", "timer", "note", "crash")
 
 
 def happened_before(trace: Trace) -> nx.DiGraph:
-    """The happened-before relation of `trace` (Lamport 1978), against which any logical clock can be checked.
+    """The happened-before relation of `trace` (Lamport 1978), against which any logical clock can
+    be checked.
 
-    Each vertex is an event's `seq`, with the attribute `event`. Edges lead to the next event of the same node, and from
-    a send to its receipt. One event happened before another if there is a path between them (`networkx.has_path`).
+    Each vertex is an event's `seq`, with the attribute `event`. Edges lead to the next event of the
+    same node, and from a send to its receipt. One event happened before another if there is a path
+    between them (`networkx.has_path`).
 
-    An event is the start of a node, a send, a receipt, a timer that fires, a note, or a crash. Clients count as nodes.
+    An event is the start of a node, a send, a receipt, a timer that fires, a note, or a crash.
+    Clients count as nodes.
     """
     import networkx as nx
 
     graph = nx.DiGraph()
     last: dict[str, int] = {}
     sent: dict[int | None, int] = {}
-    latest: dict[tuple[str | None, str | None], int] = {}  # the last message from one node to another
+    # the last message from one node to another
+    latest: dict[tuple[str | None, str | None], int] = {}
     for event in trace.select(*ACTIONS, "duplicate"):
         node = str(event.node)
         if event.kind == "duplicate":
@@ -44,14 +49,16 @@ def happened_before(trace: Trace) -> nx.DiGraph:
 
 
 exact_clocks = Rule(
-    "Exact clocks", "Entry p of a vector clock counts p's send and receive events in the node's causal past."
+    "Exact clocks",
+    "Entry p of a vector clock counts p's send and receive events in the node's causal past.",
 )
 
 
 @exact_clocks.on_step
 def _miscounts(past: Past, step: Step) -> Finding | None:
     node = step.node
-    known: dict[str | Envelope, dict[str, int]] = past.memory  # for each node, and for each message when it was sent
+    # for each node, and for each message when it was sent
+    known: dict[str | Envelope, dict[str, int]] = past.memory
     clock = known.get(node, dict.fromkeys(past.nodes, 0))
     if step.message is not None and step.message.kind == "Stamped":
         stamp = known[step.message.original or step.message]

@@ -1,1 +1,4 @@
-"""Adapts JupyterLite's kernel to labkit. This package runs in the learner's browser, as an IPython extension."""
+"""Adapts JupyterLite's kernel to labkit.
+
+This package runs in the learner's browser, as an IPython extension.
+"""

@@ -59,10 +59,14 @@ def _adapt(app: Any, document: nodes.document) -> None:
         if section.get("slug") and section["slug"] not in section["ids"]:
             section["ids"].append(section["slug"])
     for reference in document.findall(pending_xref):
-        reference.attributes.pop("refspecific", None)  # or a type would link to any class of the same name
+        # or a type would link to any class of the same name
+        reference.attributes.pop("refspecific", None)
     for output in document.findall(nodes.raw):
-        html = _MATH.sub(lambda found: _mathml(unescape(found[2]), found[1] == "div"), output.astext())
-        if "no-search" not in output["classes"]:  # HTML in a Markdown cell, which Jupyter typesets too
+        html = _MATH.sub(
+            lambda found: _mathml(unescape(found[2]), found[1] == "div"), output.astext()
+        )
+        # HTML in a Markdown cell, which Jupyter typesets too
+        if "no-search" not in output["classes"]:
             html = _DOLLARS.sub(lambda found: _mathml(unescape(found[1]), False), html)
         output[:] = [nodes.Text(html)]
 

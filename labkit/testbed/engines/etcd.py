@@ -26,7 +26,8 @@ class Etcd(Engine):
     serializable: bool = False
 
     def start(self, machine: Machine) -> None:
-        self._ports, self._token = {id: machine.port() for id in self.ids}, ""
+        self._ports = {id: machine.port() for id in self.ids}
+        self._token = ""
         peers = {id: machine.port() for id in self.ids}
         proxies = {id: _url(machine.proxy(id, port)) for id, port in peers.items()}
         machine.write("token.key", secrets.token_hex(32))
@@ -39,7 +40,8 @@ class Etcd(Engine):
                 "listen-peer-urls": _url(peers[id]),
                 "initial-advertise-peer-urls": proxies[id],
                 "initial-cluster": ",".join(f"{member}={url}" for member, url in proxies.items()),
-                "auth-token": "jwt,priv-key=token.key,sign-method=HS256,ttl=24h",  # valid on every member, and restarts
+                # valid on every member, and restarts
+                "auth-token": "jwt,priv-key=token.key,sign-method=HS256,ttl=24h",
                 "bcrypt-cost": 4,
             }
             machine.start(id, "etcd", *(f"--{name}={value}" for name, value in options.items()))
@@ -53,27 +55,37 @@ class Etcd(Engine):
         def post(path: str, fields: dict[str, str]) -> Any:
             try:
                 return self._post("n1", path, fields)
-            except Exception as error:  # an earlier attempt may have timed out and still taken effect
+            except Exception as error:
+                # an earlier attempt may have timed out and still taken effect
                 said = str(getattr(error, "detail_text", ""))
-                if "already exists" in said or (path == "auth/enable" and "user name is empty" in said):
+                if "already exists" in said or (
+                    path == "auth/enable" and "user name is empty" in said
+                ):
                     return True
                 raise
 
         machine.wait("n1", "elect a leader", self.leader)
         machine.wait("n1", "create a user", post, "auth/user/add", user)
-        machine.wait("n1", "grant a role", post, "auth/user/grant", {"user": "root", "role": "root"})
+        machine.wait(
+            "n1", "grant a role", post, "auth/user/grant", {"user": "root", "role": "root"}
+        )
         machine.wait("n1", "require a password", post, "auth/enable", {})
-        self._token = machine.wait("n1", "accept the password", post, "auth/authenticate", user)["token"]
+        self._token = machine.wait("n1", "accept the password", post, "auth/authenticate", user)[
+            "token"
+        ]
 
     def _post(self, id: str, path: str, fields: dict[str, str]) -> Any:
         with closing(self.connect(id, timeout=1)) as connection:
             return connection.client.post(connection.client.get_url(path), json=fields)
 
     def connect(self, id: str, timeout: float = PATIENCE) -> _Connection:
-        """A new connection to the member `id`, whose requests fail after `timeout` seconds and are never retried."""
+        """A new connection to the member `id`, whose requests fail after `timeout` seconds and are
+        never retried.
+        """
         from etcd3gw import Etcd3Client
 
-        client = Etcd3Client(LOOPBACK, self._ports[id], timeout=timeout, api_path="/v3/")  # it never retries
+        # it never retries
+        client = Etcd3Client(LOOPBACK, self._ports[id], timeout=timeout, api_path="/v3/")
         client.session.trust_env = False  # an HTTP proxy must not see the token
         client.session.headers.update({"Authorization": self._token} if self._token else {})
         return _Connection(client, self.serializable)
@@ -85,7 +97,8 @@ class Etcd(Engine):
         if not isinstance(error, Etcd3Exception | RequestException):
             return None
         refused = "Failed to establish a new connection" in str(getattr(error, "detail_text", ""))
-        return "fail" if refused else "info"  # after "leader changed" or "timed out", a write may still be committed
+        # after "leader changed" or "timed out", a write may still be committed
+        return "fail" if refused else "info"
 
     def leader(self) -> str | None:
         from etcd3gw.exceptions import Etcd3Exception
@@ -101,7 +114,8 @@ class Etcd(Engine):
 
 class _Connection:
     def __init__(self, client: Any, serializable: bool):
-        self.client, self._serializable = client, serializable
+        self.client = client
+        self._serializable = serializable
 
     def read(self, key: str, value: None) -> Any:
         found = self.client.get(key, serializable=self._serializable)

@@ -17,12 +17,15 @@ WAIT_MILLISECONDS = 200
 
 @dataclass(kw_only=True)
 class Valkey(Engine):
-    """Three Valkey servers, of which n1 starts as the primary. Sentinel suspects a server after one second.
+    """Three Valkey servers, of which n1 starts as the primary.
 
-    The operations are "add" of a number to the set at a key, and "read" of that set. Before each one, a client asks its
-    own node's Sentinel for the primary, and then goes there.
+    Sentinel suspects a server after one second.
 
-    wait: how many replicas must confirm a write (the command WAIT). If fewer do within 0.2 s, its outcome is unknown.
+    The operations are "add" of a number to the set at a key, and "read" of that set. Before each
+    one, a client asks its own node's Sentinel for the primary, and then goes there.
+
+    wait: how many replicas must confirm a write (the command WAIT). If fewer do within 0.2 s, its
+    outcome is unknown.
     """
 
     name = "Valkey"
@@ -39,8 +42,12 @@ class Valkey(Engine):
             machine.write(f"{id}/server.conf", self._server_settings(id))
             machine.start(id, "valkey-server", f"{id}/server.conf")
         machine.wait("n1", "connect both replicas", self._replicating)
-        for id in self.ids:  # only now, because a Sentinel looks for new replicas only every ten seconds
-            machine.write(f"{id}/sentinel.conf", self._sentinel_settings(id, machine.proxy(id, self._sentinels[id])))
+        # only now, because a Sentinel looks for new replicas only every ten seconds
+        for id in self.ids:
+            machine.write(
+                f"{id}/sentinel.conf",
+                self._sentinel_settings(id, machine.proxy(id, self._sentinels[id])),
+            )
             machine.start(id, "valkey-server", f"{id}/sentinel.conf", "--sentinel")
         for id in self.ids:
             machine.wait(id, "find the other Sentinels and the replicas", self._acquainted, id)
@@ -77,8 +84,11 @@ class Valkey(Engine):
 
     def _acquainted(self, id: str) -> bool:
         with closing(self._client(self._sentinels[id])) as sentinel:
-            # With the default periods, an old primary would be demoted only eight seconds after a partition.
-            sentinel.execute_command("SENTINEL", "DEBUG", "PUBLISH-PERIOD", 300, "INFO-PERIOD", 500, "PING-PERIOD", 200)
+            # With the default periods, an old primary would be demoted only eight seconds after a
+            # partition.
+            sentinel.execute_command(
+                "SENTINEL", "DEBUG", "PUBLISH-PERIOD", 300, "INFO-PERIOD", 500, "PING-PERIOD", 200
+            )
             others = sentinel.sentinel_sentinels(SERVICE) + sentinel.sentinel_slaves(SERVICE)
             return [one["flags"] for one in others] == ["sentinel", "sentinel", "slave", "slave"]
 
@@ -88,10 +98,14 @@ class Valkey(Engine):
         from valkey.retry import Retry
 
         never = Retry(NoBackoff(), 0)
-        return valkey.Valkey(LOOPBACK, port, password=self._password, socket_timeout=timeout, retry=never)
+        return valkey.Valkey(
+            LOOPBACK, port, password=self._password, socket_timeout=timeout, retry=never
+        )
 
     def connect(self, id: str) -> _Connection:
-        servers = {self._proxies[one]: self._client(port, PATIENCE) for one, port in self._servers.items()}
+        servers = {
+            self._proxies[one]: self._client(port, PATIENCE) for one, port in self._servers.items()
+        }
         return _Connection(self._client(self._sentinels[id], PATIENCE), servers, self.wait)
 
     def outcome(self, error: Exception) -> Literal["fail", "info"] | None:
@@ -116,7 +130,9 @@ class _Connection:
     """servers: a client of each server, by the port that the Sentinels know it by."""
 
     def __init__(self, sentinel: Any, servers: dict[int, Any], wait: int):
-        self._sentinel, self._servers, self._wait = sentinel, servers, wait
+        self._sentinel = sentinel
+        self._servers = servers
+        self._wait = wait
 
     def _primary(self) -> Any:
         from valkey.exceptions import ValkeyError
@@ -127,9 +143,12 @@ class _Connection:
             raise ConnectionRefusedError(f"the Sentinel did not name a primary: {error}") from error
 
     def add(self, key: str, value: int) -> None:
-        commands = self._primary().pipeline(transaction=False)  # WAIT covers only the writes of its own connection
+        # WAIT covers only the writes of its own connection
+        commands = self._primary().pipeline(transaction=False)
         commands.sadd(key, json.dumps(value))
-        replies = (commands.wait(self._wait, WAIT_MILLISECONDS) if self._wait else commands).execute()
+        replies = (
+            commands.wait(self._wait, WAIT_MILLISECONDS) if self._wait else commands
+        ).execute()
         if self._wait and replies[1] < self._wait:
             raise TimeoutError(f"{replies[1]} replicas confirmed the write")
 

@@ -1,7 +1,9 @@
-"""`python -m labkit.testbed.supervisor PROGRAM...`: serves a `Machine` until its owner closes it or dies.
+"""`python -m labkit.testbed.supervisor PROGRAM...`: serves a `Machine` until its owner closes it or
+dies.
 
-A request is a JSON line `[number, method, arguments]` on standard input, and the reply is `[number, error, result]`.
-The proxies need this process of their own: in a kernel, any cell that blocks would partition the cluster.
+A request is a JSON line `[number, method, arguments]` on standard input, and the reply is `[number,
+error, result]`. The proxies need this process of their own: in a kernel, any cell that blocks would
+partition the cluster.
 """
 
 from __future__ import annotations
@@ -26,7 +28,8 @@ from labkit.testbed.supervisor.processes import Processes
 
 async def serve(folder: Path, programs: list[Path], ended: Callable[[], bool]) -> None:
     """Answer requests until the input ends or `ended()` is true."""
-    loop, requests = asyncio.get_running_loop(), asyncio.StreamReader(limit=2**24)
+    loop = asyncio.get_running_loop()
+    requests = asyncio.StreamReader(limit=2**24)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(requests), sys.stdin)
     processes = Processes(folder, programs)
     network = Network(processes)
@@ -57,7 +60,10 @@ async def _call(method: Callable[..., Any], arguments: list[Any]) -> tuple[str, 
 
 
 def _drop_privileges() -> None:
-    """Become the unprivileged user. Python's own files may be unreadable afterwards, so nothing is imported later."""
+    """Become the unprivileged user.
+
+    Python's own files may be unreadable afterwards, so nothing is imported later.
+    """
     import pwd
 
     user = pwd.getpwnam(USER)
@@ -67,7 +73,8 @@ def _drop_privileges() -> None:
 
 
 def main() -> None:
-    parent, signals = os.getppid(), list[int]()
+    parent = os.getppid()
+    signals: list[int] = []
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, lambda number, _: signals.append(number))
     os.umask(0o077)
@@ -77,7 +84,8 @@ def main() -> None:
     tempfile.tempdir = None  # find one that this user can write to
     folder = Path(tempfile.mkdtemp(prefix="labkit-testbed-"))
     try:
-        with suppress(BrokenPipeError):  # watch the parent too, because a fork of it may keep the input open
+        # watch the parent too, because a fork of it may keep the input open
+        with suppress(BrokenPipeError):
             asyncio.run(serve(folder, programs, lambda: bool(signals) or os.getppid() != parent))
     finally:
         shutil.rmtree(folder, ignore_errors=True)

@@ -21,16 +21,23 @@ from labkit.testbed.engines.base import EngineError, install_command
 from labkit.testbed.machine import START_LIMIT
 
 LOG_LINES = 12
-PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
+PR_SET_PDEATHSIG = 1
+PR_SET_CHILD_SUBREAPER = 36
 
 
 class Processes:
-    """Runs `programs` in `folder`. `running` has the processes that were started for each node, without children."""
+    """Runs `programs` in `folder`.
+
+    `running` has the processes that were started for each node, without children.
+    """
 
     def __init__(self, folder: Path, programs: list[Path]):
-        self._folder, self._programs = folder, {path.name: path for path in programs}
+        self._folder = folder
+        self._programs = {path.name: path for path in programs}
         self._commands: dict[str, list[list[str]]] = defaultdict(list)
-        self._logs: dict[str, IO[bytes]] = defaultdict(lambda: tempfile.TemporaryFile("a+b", dir=folder))  # noqa: SIM115
+        self._logs: dict[str, IO[bytes]] = defaultdict(
+            lambda: tempfile.TemporaryFile("a+b", dir=folder)
+        )  # noqa: SIM115
         self.running: dict[str, list[subprocess.Popen[bytes]]] = defaultdict(list)
         _prctl(PR_SET_CHILD_SUBREAPER, 1)  # the orphans of a killed server become our children
 
@@ -39,7 +46,8 @@ class Processes:
         (self._folder / name).write_text(text, encoding="utf-8")
 
     async def run(self, id: str, command: list[str]) -> None:
-        process, deadline = self._spawn(id, command), time.monotonic() + START_LIMIT
+        process = self._spawn(id, command)
+        deadline = time.monotonic() + START_LIMIT
         while process.poll() is None and time.monotonic() < deadline:
             await asyncio.sleep(0.02)
         if process.returncode != 0:
@@ -52,12 +60,15 @@ class Processes:
 
     def _spawn(self, id: str, command: list[str]) -> subprocess.Popen[bytes]:
         if command[0] not in self._programs:
-            raise EngineError(f"{id} cannot run {command[0]}: add it to the `programs` of the adapter.")
+            raise EngineError(
+                f"{id} cannot run {command[0]}: add it to the `programs` of the adapter."
+            )
         try:
             process = subprocess.Popen(
                 [self._programs[command[0]], *command[1:]],
                 cwd=self._folder,
-                env={"HOME": str(self._folder), "PATH": "/usr/bin:/bin", "LC_ALL": "C"},  # ETCD_*, PG* change settings
+                # ETCD_*, PG* change settings
+                env={"HOME": str(self._folder), "PATH": "/usr/bin:/bin", "LC_ALL": "C"},
                 stdin=subprocess.DEVNULL,
                 stdout=self._logs[id],
                 stderr=subprocess.STDOUT,
@@ -65,7 +76,8 @@ class Processes:
             )
         except OSError as error:
             raise EngineError(
-                f"{command[0]} cannot be run: {error.strerror}. Reinstall it: `{install_command()}`."
+                f"{command[0]} cannot be run: {error.strerror}. Reinstall it: "
+                f"`{install_command()}`."
             ) from None
         self.running[id].append(process)
         return process
@@ -80,17 +92,28 @@ class Processes:
 
     def _failure(self, id: str, process: subprocess.Popen[bytes]) -> EngineError:
         assert isinstance(process.args, list)
-        log, status = self.log(id), process.returncode
+        log = self.log(id)
+        status = process.returncode
         ended = "did not finish in time" if status is None else f"ended with status {status}"
-        fix = f"If the log does not explain it, try the engines from conda-forge: `{install_command()}`."
+        fix = (
+            "If the log does not explain it, try the engines from conda-forge: "
+            f"`{install_command()}`."
+        )
         if "already in use" in log.lower():
-            fix = "Another program has taken its port. Create the cluster again, and it gets other ports."
+            fix = (
+                "Another program has taken its port. Create the cluster again, and it gets other "
+                "ports."
+            )
         return EngineError(f"{Path(process.args[0]).name} on {id} {ended}. {fix} {log}")
 
     def log(self, id: str) -> str:
         self._logs[id].seek(0)
         lines = self._logs[id].read().decode(errors="replace").splitlines()[-LOG_LINES:]
-        return "\n  ".join(["The end of its log:", *(line[:300] for line in lines)]) if lines else "Its log is empty."
+        return (
+            "\n  ".join(["The end of its log:", *(line[:300] for line in lines)])
+            if lines
+            else "Its log is empty."
+        )
 
     def family(self, id: str) -> list[psutil.Process]:
         """A node's processes and their descendants: PostgreSQL has one for each connection."""
@@ -142,9 +165,14 @@ def _prctl(option: int, value: int) -> None:
 
 
 def _remove_shared_memory(creators: set[int]) -> None:
-    """Remove the System V segments of these dead processes. PostgreSQL has one, which outlives a `kill -9`."""
+    """Remove the System V segments of these dead processes.
+
+    PostgreSQL has one, which outlives a `kill -9`.
+    """
     with suppress(OSError):
-        table = subprocess.run(["ipcs", "-m", "-p"], capture_output=True, text=True, check=False).stdout
+        table = subprocess.run(
+            ["ipcs", "-m", "-p"], capture_output=True, text=True, check=False
+        ).stdout
         for row in map(str.split, table.splitlines()):
             if len(row) > 2 and row[-2].isdigit() and int(row[-2]) in creators:
                 segment = next(field for field in row if field.isdigit())

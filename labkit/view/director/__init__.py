@@ -1,7 +1,9 @@
-"""The director turns a trace into a story: captions with their timing, grouped into chapters (docs/captions.md).
+"""The director turns a trace into a story: captions with their timing, grouped into chapters
+(docs/captions.md).
 
-It reads a run step by step and asks the narrators for captions. They are found in the `captions.py` of each reference
-protocol and of the current course's units and labs; `DefaultNarrator` covers all other programs.
+It reads a run step by step and asks the narrators for captions. They are found in the `captions.py`
+of each reference protocol and of the current course's units and labs; `DefaultNarrator` covers all
+other programs.
 """
 
 from labkit.catalog.plugins import CaptionWarning

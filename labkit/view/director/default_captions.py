@@ -9,11 +9,15 @@ from labkit.engine.descriptions import sides
 from labkit.view.director.caption import DETAIL, HEADLINE, STEP, Caption, Narrator, RunState, Step
 from labkit.view.director.templates import Phrase, duration, short
 
-_SAYING = ("text", "value", "amount", "key", "name", "number")  # fields that tell what a message is about
+# fields that tell what a message is about
+_SAYING = ("text", "value", "amount", "key", "name", "number")
 
 
 class DefaultNarrator(Narrator):
-    """Captions the steps that no other narrator takes. It skips attributes that an active narrator calls `minor`."""
+    """Captions the steps that no other narrator takes.
+
+    It skips attributes that an active narrator calls `minor`.
+    """
 
     def __init__(self, run: RunState, others: Collection[Narrator]):
         super().__init__(run)
@@ -27,19 +31,32 @@ class DefaultNarrator(Narrator):
             return fault(step)
         if step.notes:
             because = cause(step) if step.flight or step.kind == "timer" else ()
-            return [Caption(("{}: {}", step.node, _ended(note)), because, [step.node]) for note in step.notes]
+            return [
+                Caption(("{}: {}", step.node, _ended(note)), because, [step.node])
+                for note in step.notes
+            ]
         if not step.changed or step.kind == "start":
             return ()
         name = self.main_attribute(step)
         if name is None:
             return ()
         effect = change(name, step.before.get(name), step.changed[name])
-        return [with_cause(step, Caption(cause(step), effect, [step.node], DETAIL, key=f"{name} {effect[0]}"))]
+        return [
+            with_cause(
+                step, Caption(cause(step), effect, [step.node], DETAIL, key=f"{name} {effect[0]}")
+            )
+        ]
 
     def has_own_caption(self, step: Step) -> bool:
-        """Whether the program has a template for this step: `drawn = {"says": {"rallies": "{} won {} rallies."}}`."""
+        """Whether the program has a template for this step: `drawn = {"says": {"rallies": "{} won
+        {} rallies."}}`.
+        """
         own = self.run.drawn.get(step.node, {}).get("says", {})
-        return bool(own) and step.kind not in ("start", "crash") and any(name in own for name in step.changed)
+        return (
+            bool(own)
+            and step.kind not in ("start", "crash")
+            and any(name in own for name in step.changed)
+        )
 
     def own_captions(self, step: Step) -> list[Caption]:
         """The captions from the program's own templates."""
@@ -51,22 +68,34 @@ class DefaultNarrator(Narrator):
         return captions
 
     def carried(self, node: str) -> dict[str, Any] | None:
-        """For a protocol's node, which is coloured by its role: its label or badge, or else its first attribute."""
+        """For a protocol's node, which is coloured by its role: its label or badge, or else its
+        first attribute.
+        """
         state = self.run.state.get(node, {})
-        shown = [name for what, name in self.run.drawn.get(node, {}).items() if what in ("label", "badge")]
+        shown = [
+            name
+            for what, name in self.run.drawn.get(node, {}).items()
+            if what in ("label", "badge")
+        ]
         name = next((name for name in [*shown, *state] if name in state and name != "role"), None)
         return {"kind": "text", "of": name} if name else None
 
     def main_attribute(self, step: Step) -> str | None:
-        """The changed attribute to caption: one that the class names in `drawn`, else the first that is not a number,
-        else the first. None if all are minor."""
+        """The changed attribute to caption: one that the class names in `drawn`, else the first
+        that is not a number, else the first.
+
+        None if all are minor.
+        """
         shown = self.run.drawn.get(step.node, {})
         minor = {name for narrator in self._others if narrator.known for name in narrator.minor}
         for what in ("label", "badge", "role"):
             if shown.get(what) in step.changed and shown[what] not in minor:
                 return shown[what]
         names = [name for name in step.changed if name not in minor]
-        return next((name for name in names if not is_number(step.changed[name])), names[0] if names else None)
+        return next(
+            (name for name in names if not is_number(step.changed[name])),
+            names[0] if names else None,
+        )
 
 
 def cause(step: Step) -> Phrase:
@@ -79,7 +108,9 @@ def cause(step: Step) -> Phrase:
 
 
 def with_cause(step: Step, caption: Caption) -> Caption:
-    """Make the caption begin when the message that caused the step was sent, or those that are lost, and label them."""
+    """Make the caption begin when the message that caused the step was sent, or those that are
+    lost, and label them.
+    """
     flights = step.sent if step.kind == "drop" else [step.flight] if step.flight else []
     if flights:
         caption.since = flights[0].time
@@ -117,7 +148,11 @@ def says(message: Mapping[str, Any]) -> str:
         return f"{short(message['key'], 12)} = {short(message['value'], 12)}"
     if len(fields) == 1 and message[fields[0]] is True:
         return name
-    field = fields[0] if len(fields) == 1 else next((field for field in _SAYING if field in message), None)
+    field = (
+        fields[0]
+        if len(fields) == 1
+        else next((field for field in _SAYING if field in message), None)
+    )
     if field is None or isinstance(message[field], list | dict) or message[field] in ("", None):
         return name
     value = short(message[field], 14)
@@ -136,7 +171,16 @@ def _start(step: Step) -> Sequence[Caption]:
     if step.data is None or step.data <= 1:
         return ()
     words = ("{} restarts.", step.node)
-    return [Caption(words, ("Only the data on its disk has survived.",), [step.node], HEADLINE, "fault", chapter=words)]
+    return [
+        Caption(
+            words,
+            ("Only the data on its disk has survived.",),
+            [step.node],
+            HEADLINE,
+            "fault",
+            chapter=words,
+        )
+    ]
 
 
 def _crash(step: Step) -> Sequence[Caption]:
@@ -158,7 +202,8 @@ _DROPPED = {
     "partition": "No message crosses the partition.",
     "cut": "The link is cut.",
 }
-UNPREDICTABLE = ("loss", "corrupt", "queue")  # the other reasons follow from a fault that has its own caption
+# the other reasons follow from a fault that has its own caption
+UNPREDICTABLE = ("loss", "corrupt", "queue")
 
 
 def _drop(step: Step) -> Sequence[Caption]:
@@ -168,7 +213,12 @@ def _drop(step: Step) -> Sequence[Caption]:
         words = "The messages from {} to {} are lost.", step.node, receivers
     why = (_DROPPED[step.data],) if step.data in _DROPPED else ()
     weight = STEP if step.data in UNPREDICTABLE else DETAIL
-    return [with_cause(step, Caption(words, why, [step.node, *receivers], weight, "loss", key=f"drop {step.data}"))]
+    return [
+        with_cause(
+            step,
+            Caption(words, why, [step.node, *receivers], weight, "loss", key=f"drop {step.data}"),
+        )
+    ]
 
 
 def _partition(step: Step) -> Sequence[Caption]:
@@ -201,7 +251,9 @@ def _link(step: Step) -> Sequence[Caption]:
     value = settings.get(name) if name else None
     if name == "latency":
         ends = value if isinstance(value, list | tuple) else [value]
-        said: list[Any] = [" to ".join(duration(float(end or 0)) if is_number(end) else short(end) for end in ends)]
+        said: list[Any] = [
+            " to ".join(duration(float(end or 0)) if is_number(end) else short(end) for end in ends)
+        ]
     else:
         said = [f"{value:.0%}"] if is_number(value) else []
     what = _LINKS[name] if name else "messages are delivered normally"
@@ -217,13 +269,18 @@ def _link(step: Step) -> Sequence[Caption]:
 
 def _add(step: Step) -> Sequence[Caption]:
     if step.data is None:
-        return _plain("{} joins the cluster.", "The other nodes do not know about it yet.", HEADLINE)(step)
-    words, why = ("{} is a twin of {}.", step.node, step.data), ("The other nodes cannot tell the two apart.",)
+        return _plain(
+            "{} joins the cluster.", "The other nodes do not know about it yet.", HEADLINE
+        )(step)
+    words = ("{} is a twin of {}.", step.node, step.data)
+    why = ("The other nodes cannot tell the two apart.",)
     return [Caption(words, why, [step.node, step.data], HEADLINE, "fault", chapter=words)]
 
 
 def _damage(step: Step) -> Sequence[Caption]:
-    return _plain("{} loses its disk." if step.data["how"] == "wiped" else "{}'s disk is corrupted.")(step)
+    return _plain(
+        "{} loses its disk." if step.data["how"] == "wiped" else "{}'s disk is corrupted."
+    )(step)
 
 
 def _plain(template: str, why: str = "", weight: int = STEP) -> Callable[[Step], Sequence[Caption]]:
@@ -251,12 +308,18 @@ def _slow(step: Step) -> Sequence[Caption]:
 
 
 def _clock(step: Step) -> Sequence[Caption]:
-    node, jump, rate = step.node, float(step.data.get("jump") or 0.0), step.data.get("rate", 1)
+    node = step.node
+    jump = float(step.data.get("jump") or 0.0)
+    rate = step.data.get("rate", 1)
     words: Phrase = ("{}'s clock is correct again.", node)
     if rate != 1:
         words = "{}'s clock runs {} times as fast.", node, short(rate)
     elif offset := float(step.data.get("offset") or 0.0):
-        words = "{}'s clock is {} ahead." if offset > 0 else "{}'s clock is {} behind.", node, duration(abs(offset))
+        words = (
+            "{}'s clock is {} ahead." if offset > 0 else "{}'s clock is {} behind.",
+            node,
+            duration(abs(offset)),
+        )
     why = ("It jumped by {}.", duration(abs(jump))) if jump else ()
     return [Caption(words, why, [node], STEP, "fault")]
 
@@ -265,7 +328,15 @@ def _invoke(step: Step) -> Sequence[Caption]:
     to, _ = step.data
     labels = {flight.id: says(flight.message) for flight in step.sent[:1]}
     message = step.sent[0].message if step.sent else {"$": "something"}
-    return [Caption(("{} sends {} to {}.", step.node, says(message), to), (), [step.node, to], STEP, labels=labels)]
+    return [
+        Caption(
+            ("{} sends {} to {}.", step.node, says(message), to),
+            (),
+            [step.node, to],
+            STEP,
+            labels=labels,
+        )
+    ]
 
 
 def _ok(step: Step) -> Sequence[Caption]:
@@ -274,7 +345,9 @@ def _ok(step: Step) -> Sequence[Caption]:
     answer = says(step.flight.message)
     words = ("{} receives the reply {}.", step.node, answer)
     nodes = [step.node, step.flight.sender]
-    return [Caption(words, (), nodes, DETAIL, labels={step.flight.id: answer}, since=step.flight.time)]
+    return [
+        Caption(words, (), nodes, DETAIL, labels={step.flight.id: answer}, since=step.flight.time)
+    ]
 
 
 def _info(step: Step) -> Sequence[Caption]:
@@ -286,7 +359,8 @@ def _nothing(step: Step) -> Sequence[Caption]:
     return ()
 
 
-_SETTINGS = ("link", "clock", "slow", "faulty")  # at the very beginning they set the scene: nothing happens yet
+# at the very beginning they set the scene: nothing happens yet
+_SETTINGS = ("link", "clock", "slow", "faulty")
 _FAULTS: dict[str, Callable[[Step], Sequence[Caption]]] = {
     "start": _start,
     "crash": _crash,

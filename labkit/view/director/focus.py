@@ -1,4 +1,6 @@
-"""What an animation is about: the state to watch, the steps to caption, the period to show, and the outcome."""
+"""What an animation is about: the state to watch, the steps to caption, the period to show, and the
+outcome.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,8 @@ Outcome = str | tuple[str, str]  # a headline, or a headline and a line of detai
 
 @dataclass(frozen=True)
 class Focus:
-    """The options of `Cluster.view` and `Replay` that make an animation answer one question (docs/captions.md).
+    """The options of `Cluster.view` and `Replay` that make an animation answer one question
+    (docs/captions.md).
 
     title: the heading, usually the question.
     watch: what labels and colours the nodes: the name of a public attribute, or a function of a node's id and its
@@ -44,25 +47,40 @@ class Focus:
     outcome: Outcome | Callable[[Any], Outcome] | None = None
 
     def check(self, trace: Trace) -> None:
-        """Raises LabkitError if the period is not within `trace`, or if no node has the watched attribute."""
+        """Raises LabkitError if the period is not within `trace`, or if no node has the watched
+        attribute.
+        """
         if not 0 <= self.start <= trace.now:
-            raise LabkitError(f"start={self.start:g} is outside the run, which lasts from 0 to {trace.now:g} s")
+            raise LabkitError(
+                f"start={self.start:g} is outside the run, which lasts from 0 to {trace.now:g} s"
+            )
         if self.end < self.start:
             raise LabkitError(f"end={self.end:g} is before start={self.start:g}")
         if isinstance(self.watch, str):
             parts = {node: drawn.get("part") for node, drawn in trace.drawn.items()}
-            names = {inner(name, parts.get(one.node or "")) for one in trace.select("state") for name in one.data}
+            names = {
+                inner(name, parts.get(one.node or ""))
+                for one in trace.select("state")
+                for name in one.data
+            }
             if names and self.watch not in names:
                 raise LabkitError(
-                    f"no node has a public attribute {self.watch!r}; they have {', '.join(sorted(names))}"
+                    f"no node has a public attribute {self.watch!r}; they have "
+                    f"{', '.join(sorted(names))}"
                 )
 
     def sentence(self, step: Step, state: Mapping[str, Any]) -> str | None:
-        """The caption from `says` for `step`, at a node in this `state`. "" suppresses that of a fault or loss."""
+        """The caption from `says` for `step`, at a node in this `state`. "" suppresses that of a
+        fault or loss.
+        """
         arrived = step.flight.name if step.flight else None
         for key, text in self.says.items():
             if key in (step.kind, arrived) or (key in step.changed and step.kind != "start"):
-                sentence = text.format_map({**state, **_fields(step)}) if isinstance(text, str) else text(step)
+                sentence = (
+                    text.format_map({**state, **_fields(step)})
+                    if isinstance(text, str)
+                    else text(step)
+                )
                 if sentence:
                     return sentence
         return "" if step.kind in self.says else None
@@ -80,4 +98,8 @@ def _fields(step: Step) -> dict[str, Any]:
     if not flights:
         return {"node": step.node}
     receivers = join_names([flight.receiver for flight in flights])
-    return flights[0].message | {"node": step.node, "sender": flights[0].sender, "receiver": receivers}
+    return flights[0].message | {
+        "node": step.node,
+        "sender": flights[0].sender,
+        "receiver": receivers,
+    }

@@ -21,9 +21,11 @@ Result = TypeVar("Result")
 
 
 def narrators() -> list[type[Narrator]]:
-    """The subclasses of `Narrator` in each `captions.py` of the current course and of the reference protocols.
+    """The subclasses of `Narrator` in each `captions.py` of the current course and of the reference
+    protocols.
 
-    They are in order of precedence: those with more `needs` first, and among equals the course's first.
+    They are in order of precedence: those with more `needs` first, and among equals the course's
+    first.
     """
     return _defined_in(caption_modules()[0])
 
@@ -33,7 +35,9 @@ def _defined_in(modules: Iterable[ModuleType]) -> list[type[Narrator]]:
         kind
         for module in modules
         for kind in vars(module).values()
-        if isinstance(kind, type) and issubclass(kind, Narrator) and kind.__module__ == module.__name__
+        if isinstance(kind, type)
+        and issubclass(kind, Narrator)
+        and kind.__module__ == module.__name__
     ]
     return sorted(kinds, key=lambda kind: -len(kind.needs))
 
@@ -41,14 +45,17 @@ def _defined_in(modules: Iterable[ModuleType]) -> list[type[Narrator]]:
 class NarratorSet:
     """The narrators of one run. One that raises an exception is reported, and is not used again.
 
-    active: the narrators in use. problems: a sentence for each error so far; each was also a `CaptionWarning`.
+    active: the narrators in use. problems: a sentence for each error so far; each was also a
+    `CaptionWarning`.
     """
 
     def __init__(self, run: RunState):
         self._run = run
         self.active: list[Narrator] = []
-        self._matching: dict[str, tuple[int, list[Narrator]]] = {}  # by node: its number of attributes, its narrators
-        self._typed: dict[tuple[str, str], list[tuple[Narrator, str]]] = {}  # by node and attribute: its readers
+        # by node: its number of attributes, its narrators
+        self._matching: dict[str, tuple[int, list[Narrator]]] = {}
+        # by node and attribute: its readers
+        self._typed: dict[tuple[str, str], list[tuple[Narrator, str]]] = {}
         modules, self.problems = caption_modules()
         for problem in self.problems:
             warnings.warn(problem, CaptionWarning, stacklevel=1)
@@ -59,7 +66,10 @@ class NarratorSet:
                 self._report(kind, error)
 
     def of(self, node: str | None) -> list[Narrator]:
-        """The narrators that recognize a node. They are asked again when its number of attributes changes."""
+        """The narrators that recognize a node.
+
+        They are asked again when its number of attributes changes.
+        """
         if node is None:
             return []
         state = self._run.state.get(node)
@@ -75,20 +85,31 @@ class NarratorSet:
     def _prune(self) -> None:
         """Update the matches after a narrator was dropped, or has begun to ignore a node."""
         for node, (size, matching) in self._matching.items():
-            self._matching[node] = size, [one for one in matching if one in self.active and node not in one.ignored]
+            self._matching[node] = (
+                size,
+                [one for one in matching if one in self.active and node not in one.ignored],
+            )
 
     def check_types(self, step: Step) -> None:
-        """Make each narrator ignore the node if the step gives an attribute a value outside its `types`."""
+        """Make each narrator ignore the node if the step gives an attribute a value outside its
+        `types`.
+        """
         node = step.node
         for name, value in step.changed.items():
-            key = node if self._run.drawn.get(node) else "", name  # `drawn` may rename a node's attributes
+            # `drawn` may rename a node's attributes
+            key = node if self._run.drawn.get(node) else "", name
             if key not in self._typed:
                 typed = [(one, item) for one in self.active for item in one.types]
                 self._typed[key] = [
-                    (one, item) for one, item in typed if self.call(one, one.name, node, item, {name: value})
+                    (one, item)
+                    for one, item in typed
+                    if self.call(one, one.name, node, item, {name: value})
                 ]
             for narrator, item in self._typed[key]:
-                if node in narrator.ignored or narrator.name(node, item, self._run.state.get(node, {})) != name:
+                if (
+                    node in narrator.ignored
+                    or narrator.name(node, item, self._run.state.get(node, {})) != name
+                ):
                     continue
                 if not self.call(narrator, _has_type, value, narrator.types[item]):
                     narrator.ignored.add(node)
@@ -97,14 +118,18 @@ class NarratorSet:
 
     def check_fields(self, message: Mapping[str, Any]) -> None:
         """Drop the narrators whose `fields` show that they mean another message by this name."""
-        self.active[:] = [one for one in self.active if message.keys() >= {*one.fields.get(message["$"], ())}]
+        self.active[:] = [
+            one for one in self.active if message.keys() >= {*one.fields.get(message["$"], ())}
+        ]
         self._prune()
 
     def captions(self, narrator: Narrator, step: Step) -> list[Caption] | None:
         """The result of `narrator.tell(step)`, or None if that fails or is malformed."""
         return self.call(narrator, _checked_captions, narrator, step)
 
-    def call(self, narrator: Narrator, function: Callable[..., Result], *arguments: Any) -> Result | None:
+    def call(
+        self, narrator: Narrator, function: Callable[..., Result], *arguments: Any
+    ) -> Result | None:
         """Call a narrator's code. Returns None if it raises an exception."""
         try:
             return function(*arguments)
@@ -118,14 +143,19 @@ class NarratorSet:
     def _report(self, kind: type[Narrator], error: Exception) -> None:
         """Report an exception at the last line of the narrator's own module that was running."""
         frames = traceback.walk_tb(error.__traceback__)
-        lines = [line for frame, line in frames if frame.f_globals.get("__name__") == kind.__module__]
+        lines = [
+            line for frame, line in frames if frame.f_globals.get("__name__") == kind.__module__
+        ]
         file = Path(getattr(sys.modules.get(kind.__module__), "__file__", None) or kind.__module__)
         place = f"{file.parent.name}/{file.name}" + (f", line {lines[-1]}" if lines else "")
         self.problems.append(
-            f"{place}: the narrator {kind.__name__} failed at {self._run.time:.3f} s with {type(error).__name__}: "
-            f"{error}. The run is not affected, and the animation continues without this narrator."
+            f"{place}: the narrator {kind.__name__} failed at {self._run.time:.3f} s with "
+            f"{type(error).__name__}: {error}. The run is not affected, and the animation "
+            "continues without this narrator."
         )
-        warnings.warn_explicit(self.problems[-1], CaptionWarning, str(file), lines[-1] if lines else 0)
+        warnings.warn_explicit(
+            self.problems[-1], CaptionWarning, str(file), lines[-1] if lines else 0
+        )
 
 
 def _has_type(value: Any, expected: Any) -> bool:
@@ -139,16 +169,24 @@ def _has_type(value: Any, expected: Any) -> bool:
 
 
 def _checked_captions(narrator: Narrator, step: Step) -> list[Caption] | None:
-    """A malformed caption raises here, where its narrator is known, instead of later in the pacing or the browser."""
+    """A malformed caption raises here, where its narrator is known, instead of later in the pacing
+    or the browser.
+    """
     result = narrator.tell(step)
     captions = None if result is None else list(result)
     for caption in captions or ():
         if not LABELS_ONLY <= caption.weight <= HEADLINE or not caption.words:
             raise ValueError("a caption needs text, and a weight from LABELS_ONLY to HEADLINE")
-        phrases = [phrase for phrase in (caption.words, caption.why, caption.chapter, caption.title) if phrase]
+        phrases = [
+            phrase
+            for phrase in (caption.words, caption.why, caption.chapter, caption.title)
+            if phrase
+        ]
         for phrase in phrases:
             if isinstance(phrase, str):
-                raise TypeError(f"a phrase is a tuple of a template and its values: write ({phrase!r},)")
+                raise TypeError(
+                    f"a phrase is a tuple of a template and its values: write ({phrase!r},)"
+                )
             say(phrase)
         if caption.weight != LABELS_ONLY:
             json.dumps([phrases, list(caption.nodes), caption.labels])

@@ -15,20 +15,23 @@ SHORTEST = 1.2  # real seconds that a caption stays, at least
 LONGEST = 3.7  # and at most
 READ = 0.003  # real seconds added per character when a template is shown for the first time
 FLIGHT = 0.8  # real seconds that an important message is on the screen, at least
-LEAD = 0.6  # real seconds for the flight of the message that causes a caption, before its words appear
+# real seconds for the flight of the message that causes a caption, before its words appear
+LEAD = 0.6
 QUIET = 0.7  # real seconds that a quiet period takes, at most
 MOMENT = 1e-5  # virtual seconds between two captions of the same instant
 HELD = 0.1  # virtual seconds that a caption waits, at most, for the messages of its step to arrive
 FRESH_FAULTS = 4  # the first so many faults of a kind reset the repetition counts
 AT_ONCE = {1: 2, 2: 4, 3: 8}  # by weight: how often a caption is repeated without a break
-BREAK = {1: 15.0, 2: 2.0, 3: 3.0}  # by weight: real seconds of the first break; each further one is that much longer
+# by weight: real seconds of the first break; each further one is that much longer
+BREAK = {1: 15.0, 2: 2.0, 3: 3.0}
 OUTDATED = 3  # changes in a gap after which the previous caption gives way to a summary
 LABELS = 12  # labelled messages in one caption, at most
 FOLDED = 8  # skipped captions in the first summary; each further one holds that many more
 IDLE_TRAFFIC = "For {}, nothing changes. The nodes exchange {} message(s) ({})."
 
 CaptionData = dict[str, Any]  # a caption as the frontend reads it
-Votes = dict[str, tuple[list[str], int]]  # for each node that collects votes, whose it has, and how many it needs
+# for each node that collects votes, whose it has, and how many it needs
+Votes = dict[str, tuple[list[str], int]]
 
 
 class RepetitionLimit:
@@ -50,7 +53,8 @@ class RepetitionLimit:
         self._last[key] = playing_time
         if fault:
             self._faults.add(key)
-            if self._times[key] <= FRESH_FAULTS:  # show its consequences, even if they were shown before
+            # show its consequences, even if they were shown before
+            if self._times[key] <= FRESH_FAULTS:
                 for other in self._times.keys() - self._faults:
                     self._times[other] = min(self._times[other], 1)
         return self._times[key] == 1
@@ -59,31 +63,42 @@ class RepetitionLimit:
 class Pacing:
     """Turns the narrators' captions into a sequence that covers the run without gaps, as JSON data.
 
-    A caption that repeats is skipped for longer and longer, and each skipped period gets one summary. The
-    sequence begins at the virtual time `start`.
+    A caption that repeats is skipped for longer and longer, and each skipped period gets one
+    summary. The sequence begins at the virtual time `start`.
     """
 
-    def __init__(self, arrivals: Arrivals, names: dict[Any, str], votes: Callable[[], Votes], start: float) -> None:
+    def __init__(
+        self, arrivals: Arrivals, names: dict[Any, str], votes: Callable[[], Votes], start: float
+    ) -> None:
         self.captions: list[CaptionData] = []  # they cover the run up to `_edge`
         self.last_change = -1.0  # when a public attribute changed last
-        self.untold = deque([-1.0] * OUTDATED, OUTDATED)  # the times of the latest visible changes without a caption
+        # the times of the latest visible changes without a caption
+        self.untold = deque([-1.0] * OUTDATED, OUTDATED)
         self._edge = start
         self._open: CaptionData | None = None  # the caption that begins there, if one does
         self._latest = "", -1.0  # what the open caption is of, and when it happened
         self._new = False  # whether its template is shown for the first time
         self._rest = 0.0  # when what it has sent will have arrived
-        self._arrivals, self._names, self._votes = arrivals, names, votes
+        self._arrivals = arrivals
+        self._names = names
+        self._votes = votes
         self._playing_time = 0.0  # real seconds so far
         self._repetitions = RepetitionLimit()
-        self._summaries: deque[tuple[float, Phrase]] = deque(maxlen=50)  # of things that are not told one by one
-        self._skipped = self._folds = 0  # captions skipped since the last one shown; summaries so far
-        self._landed: list[tuple[float, float]] = []  # the latest flights that matter: when they were sent, and arrived
+        # of things that are not told one by one
+        self._summaries: deque[tuple[float, Phrase]] = deque(maxlen=50)
+        # captions skipped since the last one shown; summaries so far
+        self._skipped = self._folds = 0
+        # the latest flights that matter: when they were sent, and arrived
+        self._landed: list[tuple[float, float]] = []
         self._typical_latency = 0.0  # virtual seconds that such flights take, about
         self._chapter: Phrase = ()
 
     def add(self, caption: Caption, time: float, sent: float | None, rest: float) -> None:
-        """Show or skip a caption for a step at `time`. sent: when the message that caused the step was sent. rest: when
-        the messages that the step sent will have arrived."""
+        """Show or skip a caption for a step at `time`.
+
+        sent: when the message that caused the step was sent. rest: when the messages that the step
+        sent will have arrived.
+        """
         if sent is not None and (caption.weight > LABELS_ONLY or caption.since is not None):
             self._landed = [*self._landed[-7:], (sent, time)]
         if caption.weight == LABELS_ONLY:
@@ -111,7 +126,9 @@ class Pacing:
         self._new = self._repetitions.record(key, self._playing_time, caption.kind == "fault")
         self._open = self._as_data(caption, since, time, gap)
         if votes := self._votes():
-            self._open["votes"] = {node: {"from": list(who), "need": need} for node, (who, need) in votes.items()}
+            self._open["votes"] = {
+                node: {"from": list(who), "need": need} for node, (who, need) in votes.items()
+            }
         self._rest = max(since, time, min(rest, time + HELD))
         if not self.captions and not caption.labels and rest <= time:
             self._rest = math.inf  # an opening stays until something happens
@@ -129,27 +146,38 @@ class Pacing:
         """When a caption begins. The previous one stays while an important message is in flight."""
         since = max(time if caption.since is None else caption.since, self._earliest())
         if sent is not None:
-            self._typical_latency += (time - sent - self._typical_latency) / 8 if self._typical_latency else time - sent
-            if since - self._rest <= 2 * self._typical_latency:  # something that matters was under way, or nearly so
+            self._typical_latency += (
+                (time - sent - self._typical_latency) / 8 if self._typical_latency else time - sent
+            )
+            # something that matters was under way, or nearly so
+            if since - self._rest <= 2 * self._typical_latency:
                 self._rest = since
             elif self._open is not None:  # show it fly
                 since = max(min(sent, since), self._earliest())
         return since
 
     def _leave_out(self, time: float) -> None:
-        """Skip a caption. A long skipped period is split now and then, so that it shows progress."""
+        """Skip a caption.
+
+        A long skipped period is split now and then, so that it shows progress.
+        """
         self._skipped += 1
         if self._skipped >= FOLDED * (self._folds + 1):
             self._folds += 1
             self._settle(max(time, self._earliest()) + MOMENT)
 
     def _join(self, caption: Caption, time: float, rest: float) -> bool:
-        """Add a skipped caption's labels to the open one, if that is recent. Returns whether it is."""
+        """Add a skipped caption's labels to the open one, if that is recent.
+
+        Returns whether it is.
+        """
         if self._open is None or time > self._rest + 2 * self._typical_latency:
             return False
         self._rest = max(self._rest, min(rest, self._open["from"] + 2 * HELD))
         if caption.labels and len(self._open.get("messages", ())) < LABELS:
-            self._open.setdefault("messages", []).extend([id, label] for id, label in caption.labels.items())
+            self._open.setdefault("messages", []).extend(
+                [id, label] for id, label in caption.labels.items()
+            )
         return True
 
     def _merge(self, caption: Caption) -> None:
@@ -181,13 +209,16 @@ class Pacing:
         segments = self._segments(end)
         self.captions += segments
         self._playing_time += sum(segment["seconds"] for segment in segments)
-        self._edge, self._open, self._skipped = end, None, 0
+        self._edge = end
+        self._open = None
+        self._skipped = 0
         self._arrivals.forget(end)
         return bool(segments) and segments[-1]["kind"] in ("quiet", "same")
 
     def _segments(self, end: float) -> list[CaptionData]:
         """The captions from `_edge` to `end`: the open one, and the gap after it."""
-        segments, start = [], self._edge
+        segments = []
+        start = self._edge
         if self._open is not None:
             rest = min(max(self._rest, self._earliest()), end)
             if end - rest <= max((rest - start) / 2, 3 * self._typical_latency):
@@ -196,7 +227,8 @@ class Pacing:
             start = rest
         if start < end:
             segments.append(self._gap(start, end))
-            if len(segments) == 2 and "headline" in segments[1]:  # otherwise the caption stays during the gap
+            # otherwise the caption stays during the gap
+            if len(segments) == 2 and "headline" in segments[1]:
                 segments[0]["seconds"] = round(segments[0]["seconds"] + LEAD, 2)
         return segments
 
@@ -206,7 +238,10 @@ class Pacing:
             return {"seconds": self._seconds(caption, caption["from"], end)}
         ahead = caption["at"] - caption["from"]
         lead = round(LEAD * ahead / max(ahead, self._typical_latency / 2), 2)
-        return {"lead": lead, "seconds": round(lead + self._seconds(caption, caption["at"], end), 2)}
+        return {
+            "lead": lead,
+            "seconds": round(lead + self._seconds(caption, caption["at"], end), 2),
+        }
 
     def _seconds(self, caption: CaptionData, start: float, end: float) -> float:
         """How long a caption stays: long enough to read it, and to see its messages travel."""
@@ -226,20 +261,32 @@ class Pacing:
         return round(min(seconds, LONGEST), 2)
 
     def _gap(self, start: float, end: float) -> CaptionData:
-        """The caption for a period of silence, of messages that change nothing, or of skipped captions."""
+        """The caption for a period of silence, of messages that change nothing, or of skipped
+        captions.
+        """
         arrived = self._arrivals.between(start, end)
         counts: Counter[str] = Counter()
         for message_type, count in arrived.items():
             counts[self._names.get(message_type, "message")] += count
         del counts[""]
         common = [name for name, _ in counts.most_common(2)] + ["others"] * (len(counts) > 2)
-        changed, span = self.last_change > start, duration(end - start)
+        changed = self.last_change > start
+        span = duration(end - start)
         seconds = min(QUIET, 0.2 + end - start)
         if self._skipped:
             seconds = min(QUIET + 0.1 * self._skipped, 2 * SHORTEST)
-        time, summary = next((one for one in reversed(self._summaries) if one[0] < end), (start, ()))
+        time, summary = next(
+            (one for one in reversed(self._summaries) if one[0] < end), (start, ())
+        )
         if time > start:
-            shown = {"from": start, "to": end, "at": time, "weight": 1, "kind": "same", "words": list(summary)}
+            shown = {
+                "from": start,
+                "to": end,
+                "at": time,
+                "weight": 1,
+                "kind": "same",
+                "words": list(summary),
+            }
             return shown | {"seconds": round(max(seconds, SHORTEST), 2)}
         if common:
             template = "In {}, the nodes exchange {} message(s) ({})." if changed else IDLE_TRAFFIC
@@ -248,9 +295,19 @@ class Pacing:
             words = ["Time advances by {}.", span]
         else:
             words = ["Nothing changes for {}." if arrived else "Nothing happens for {}.", span]
-        gap = {"from": start, "to": end, "weight": 1, "kind": "same" if changed or common else "quiet", "words": words}
+        gap = {
+            "from": start,
+            "to": end,
+            "weight": 1,
+            "kind": "same" if changed or common else "quiet",
+            "words": words,
+        }
         if changed and self.untold[0] > start and end - start > 4 * self._typical_latency > 0:
-            headline = "Similar steps follow for {}." if self._skipped else "The animation skips ahead by {}."
+            headline = (
+                "Similar steps follow for {}."
+                if self._skipped
+                else "The animation skips ahead by {}."
+            )
             gap |= {"headline": True, "words": [headline, span], "why": words * bool(common)}
             seconds = max(seconds, SHORTEST)
         return gap | {"seconds": round(seconds, 2)}

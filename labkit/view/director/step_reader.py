@@ -1,4 +1,6 @@
-"""Groups the events of a trace into steps: a cause, and what the node did in response at that instant."""
+"""Groups the events of a trace into steps: a cause, and what the node did in response at that
+instant.
+"""
 
 from __future__ import annotations
 
@@ -22,13 +24,18 @@ class Arrivals:
     def __init__(self) -> None:
         self.times: list[float] = []
         self.types: list[Any] = []
-        self._counted: tuple[float, int, Counter[Any]] = (-1.0, 0, Counter())  # since when, up to which, and how many
+        # since when, up to which, and how many
+        self._counted: tuple[float, int, Counter[Any]] = (-1.0, 0, Counter())
 
     def between(self, start: float, end: float) -> Counter[Any]:
-        """The number of arrivals of each class. If only `end` has grown, it continues the previous count."""
+        """The number of arrivals of each class.
+
+        If only `end` has grown, it continues the previous count.
+        """
         since, first, counts = self._counted
         if since != start:
-            first, counts = bisect_left(self.times, start), Counter()
+            first = bisect_left(self.times, start)
+            counts = Counter()
         last = bisect_left(self.times, end, first)
         counts.update(self.types[first:last])
         self._counted = start, last, counts
@@ -42,15 +49,17 @@ class Arrivals:
 
 
 class Losses:
-    """The dropped messages, as steps of the kind "drop" at their sender: `sent` is what was lost, and `data` is why.
+    """The dropped messages, as steps of the kind "drop" at their sender: `sent` is what was lost,
+    and `data` is why.
 
-    A message that is dropped when it is sent is drawn half of its way, so that is the time of its step. Those that a
-    node sends at one instant form one step.
+    A message that is dropped when it is sent is drawn half of its way, so that is the time of its
+    step. Those that a node sends at one instant form one step.
     """
 
     def __init__(self) -> None:
         self.count = 0
-        self._due: list[tuple[float, int, tuple[Any, ...]]] = []  # a heap: time, message id, key of the group
+        # a heap: time, message id, key of the group
+        self._due: list[tuple[float, int, tuple[Any, ...]]] = []
         self._groups: dict[tuple[Any, ...], list[tuple[float, SendRecord]]] = {}
 
     def add(self, flight: SendRecord, time: float, reason: str) -> None:
@@ -72,12 +81,15 @@ class Losses:
 class StepReader:
     """Yields each relevant step of a growing trace once.
 
-    A step is relevant if it changes a public attribute, makes a note, is a fault or a client operation, or involves a
-    message for which `wanted` is true. `wanted` is called once for each class of message.
+    A step is relevant if it changes a public attribute, makes a note, is a fault or a client
+    operation, or involves a message for which `wanted` is true. `wanted` is called once for each
+    class of message.
     """
 
     def __init__(self, trace: Trace, run: RunState, wanted: Callable[[Any, SendRecord], bool]):
-        self._trace, self._run, self._wanted = trace, run, wanted
+        self._trace = trace
+        self._run = run
+        self._wanted = wanted
         self._read = 0  # events
         self._parts = {id: drawn["part"] for id, drawn in run.drawn.items() if "part" in drawn}
         self._flights: dict[Any, tuple[Any, ...]] = {}
@@ -86,7 +98,10 @@ class StepReader:
         self.losses = Losses()
 
     def steps(self) -> Iterator[Step]:
-        """The steps since the last call. The run's state is that after the step that was given last."""
+        """The steps since the last call.
+
+        The run's state is that after the step that was given last.
+        """
         parts = []
         for first, values in self._trace.raw(self._read):
             part = values[(self._read - first) * WIDTH :]
@@ -96,9 +111,17 @@ class StepReader:
 
     def _steps(self, values: Iterator[Any]) -> Iterator[Step]:
         """It sees every event of a run, which may have millions: hence one plain loop, and tuples."""
-        flights, wants, arrivals = self._flights, self._wants, self.arrivals
-        heard, states, parts = self._run.heard, self._run.state, self._parts
-        cause, at, who, arrived, about = "", -1.0, None, None, None
+        flights = self._flights
+        wants = self._wants
+        arrivals = self.arrivals
+        heard = self._run.heard
+        states = self._run.state
+        parts = self._parts
+        cause = ""
+        at = -1.0
+        who = None
+        arrived = None
+        about = None
         matters = False
         before: dict[str, Any] = {}
         changed: dict[str, Any] = {}
@@ -111,9 +134,19 @@ class StepReader:
             if kind == "send" or kind == "state" or kind == "note":
                 if time != at or node != who:  # a coroutine woke up by itself
                     if matters:
-                        yield self._step(at, cause, who, arrived, about, before, changed, sent, notes)
-                        matters, before, changed, notes = False, {}, {}, []
-                    cause, at, who, arrived, about, sent = "own", time, node, None, None, []
+                        yield self._step(
+                            at, cause, who, arrived, about, before, changed, sent, notes
+                        )
+                        matters = False
+                        before = {}
+                        changed = {}
+                        notes = []
+                    cause = "own"
+                    at = time
+                    who = node
+                    arrived = None
+                    about = None
+                    sent = []
                 if kind == "send":
                     flights[id] = flight = (id, time, node, peer, due, data)
                     sent.append(flight)
@@ -146,12 +179,22 @@ class StepReader:
                     self.losses.add(self._flight(flights.pop(id)), time, data)
                 continue
             if kind == "ok" and node == who and time == at:  # a client has its answer
-                cause, about, matters = kind, data, True
+                cause = kind
+                about = data
+                matters = True
                 continue
             if matters:
                 yield self._step(at, cause, who, arrived, about, before, changed, sent, notes)
-                matters, before, changed, notes = False, {}, {}, []
-            cause, at, who, arrived, about, sent = kind, time, node, None, data, []
+                matters = False
+                before = {}
+                changed = {}
+                notes = []
+            cause = kind
+            at = time
+            who = node
+            arrived = None
+            about = data
+            sent = []
             if kind == "deliver":
                 arrived = flights.pop(id, None)
                 if arrived is None:
@@ -183,13 +226,31 @@ class StepReader:
             yield self._step(at, cause, who, arrived, about, before, changed, sent, notes)
 
     def _step(
-        self, time: float, kind: str, node: Any, arrived: Any, data: Any, before: Any, changed: Any, sent: Any,
+        self,
+        time: float,
+        kind: str,
+        node: Any,
+        arrived: Any,
+        data: Any,
+        before: Any,
+        changed: Any,
+        sent: Any,
         notes: Any,
-    ) -> Step:  # fmt: skip
+    ) -> Step:
         flight = None if arrived is None else self._flight(arrived)
         if kind == "timer" and isinstance(data, str):
             data = inner(data, self._parts.get(node))
-        return Step(time, kind, node, flight, data, before, changed, [self._flight(one) for one in sent], notes)
+        return Step(
+            time,
+            kind,
+            node,
+            flight,
+            data,
+            before,
+            changed,
+            [self._flight(one) for one in sent],
+            notes,
+        )
 
     def _flight(self, flight: tuple[Any, ...]) -> SendRecord:
         id, time, node, peer, due, data = flight

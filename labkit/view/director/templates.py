@@ -14,10 +14,11 @@ NAMED = 5  # of a longer list, the first ones are named and the others counted
 
 
 def say(words: Sequence[Any]) -> str:
-    """Render the phrase `words`: `say(("{} needs {} more vote(s).", "n1", 2))` is "n1 needs 2 more votes."
+    """Render the phrase `words`: `say(("{} needs {} more vote(s).", "n1", 2))` is "n1 needs 2 more
+    votes."
 
-    "{}" takes the next value, and "(s)" is an s unless the number before it is 1. Raises ValueError if there are too
-    few values.
+    "{}" takes the next value, and "(s)" is an s unless the number before it is 1. Raises ValueError
+    if there are too few values.
     """
     if not words:
         return ""

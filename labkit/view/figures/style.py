@@ -1,4 +1,6 @@
-"""The style of labkit's figures: colours that are safe for colour-blind readers, markers and line styles."""
+"""The style of labkit's figures: colours that are safe for colour-blind readers, markers and line
+styles.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,9 @@ GREY, FAULT = "#767676", "#d55e00"
 
 
 def use_style() -> None:
-    """Set matplotlib's defaults to labkit's colours and sizes, with reproducible SVG output in notebooks."""
+    """Set matplotlib's defaults to labkit's colours and sizes, with reproducible SVG output in
+    notebooks.
+    """
     import matplotlib as mpl
     from cycler import cycler
 
@@ -45,7 +49,9 @@ def use_style() -> None:
 
 
 def axes(ax: Axes | None, width: float, height: float) -> Axes:
-    """Return `ax`, or if that is None, the axes of a new figure of this `width` and `height` in inches."""
+    """Return `ax`, or if that is None, the axes of a new figure of this `width` and `height` in
+    inches.
+    """
     if ax is not None:
         return ax
     import matplotlib.pyplot as plt
@@ -55,12 +61,17 @@ def axes(ax: Axes | None, width: float, height: float) -> Axes:
 
 
 def trace_of(run: Any) -> Trace:
-    """The trace of `run`, which is a cluster, a trace or a trace's document. Raises LabkitError otherwise."""
+    """The trace of `run`, which is a cluster, a trace or a trace's document.
+
+    Raises LabkitError otherwise.
+    """
     if isinstance(run, dict):
         return Trace.from_document(run)
     trace = getattr(run, "trace", run)
     if not isinstance(trace, Trace):
-        raise LabkitError(f"a figure is drawn from a Cluster or its trace, not from {type(run).__name__}")
+        raise LabkitError(
+            f"a figure is drawn from a Cluster or its trace, not from {type(run).__name__}"
+        )
     return trace
 
 

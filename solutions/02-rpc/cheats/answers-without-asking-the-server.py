@@ -18,7 +18,9 @@ class Client(Node):
     @on(Get, Put, Append)
     def ask(self, msg, user):
         old = self.data.get(msg.key, "")
-        self.data[msg.key] = old if type(msg) is Get else msg.value if type(msg) is Put else old + msg.value
+        self.data[msg.key] = (
+            old if type(msg) is Get else msg.value if type(msg) is Put else old + msg.value
+        )
         return Reply(number=1, answer=self.data[msg.key])
 
 

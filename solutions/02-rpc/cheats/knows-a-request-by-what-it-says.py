@@ -12,7 +12,8 @@ class Server(Node):
 
     @on(Request)
     def request(self, msg, sender):
-        old, command = self.data.get(msg.command.key, ""), msg.command
+        old = self.data.get(msg.command.key, "")
+        command = msg.command
         if type(command) is Put:
             self.data[command.key] = command.value
         elif type(command) is Append and command.value not in old:
@@ -25,7 +26,9 @@ class Client(Node):
     async def ask(self, msg, user):
         while True:
             try:
-                return await self.call("server", Request(client=self.id, number=1, command=msg), timeout=0.2)
+                return await self.call(
+                    "server", Request(client=self.id, number=1, command=msg), timeout=0.2
+                )
             except TimeoutError:
                 pass
 

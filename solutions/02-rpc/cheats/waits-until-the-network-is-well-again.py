@@ -11,7 +11,8 @@ class Server(Node):
 
     @on(Request)
     def request(self, msg, sender):
-        old, command = self.data.get(msg.command.key, ""), msg.command
+        old = self.data.get(msg.command.key, "")
+        command = msg.command
         if type(command) is not Get:
             self.data[command.key] = command.value if type(command) is Put else old + command.value
             self.disk["data"] = self.data

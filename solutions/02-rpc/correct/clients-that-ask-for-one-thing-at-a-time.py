@@ -2,7 +2,9 @@ import asyncio
 
 
 class Store:
-    """Clients here ask for one thing at a time, so the last reply to each is all that anybody may ask for again."""
+    """Clients here ask for one thing at a time, so the last reply to each is all that anybody may
+    ask for again.
+    """
 
     def __init__(self):
         self.data = {}
@@ -50,7 +52,10 @@ class Client(Node):
         async with self.turn:
             number = self.disk["number"] = self.disk.get("number", 0) + 1
             while self.reply is None or self.reply.number != number:
-                self.send(self.server(), Request(client=self.id, number=number, command=command, done=number - 1))
+                self.send(
+                    self.server(),
+                    Request(client=self.id, number=number, command=command, done=number - 1),
+                )
                 for _ in range(20):
                     await self.sleep(0.01)
                     if self.reply and self.reply.number == number:

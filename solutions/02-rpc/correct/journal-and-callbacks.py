@@ -1,4 +1,5 @@
-# Checkpoint plus a short journal at the server; a client without coroutines, whose numbers begin anew with each boot.
+# Checkpoint plus a short journal at the server; a client without coroutines, whose numbers begin
+# anew with each boot.
 from copy import deepcopy
 
 
@@ -30,7 +31,8 @@ class Server(Node):
         self.store = Store()
         vars(self.store).update(deepcopy(self.disk.get("checkpoint", {})))
         self._journal = list(self.disk.get("journal", []))
-        for request in self._journal:  # what the checkpoint has already is a duplicate, and does nothing
+        # what the checkpoint has already is a duplicate, and does nothing
+        for request in self._journal:
             self.store.apply(request)
 
     @on(Request)
@@ -62,8 +64,11 @@ class Client(Node):
 
     def transmit(self, number):
         if number in self._open:
-            command, done = self._open[number][0], min(self._open) - 1
-            self.send(self.server(), Request(client=self.id, number=number, command=command, done=done))
+            command = self._open[number][0]
+            done = min(self._open) - 1
+            self.send(
+                self.server(), Request(client=self.id, number=number, command=command, done=done)
+            )
             self.after(0.2, self.transmit, number)
 
     @on(Reply)

@@ -2,7 +2,9 @@ class Store:
     """One table for all clients, and a method for each command."""
 
     def __init__(self):
-        self.data, self.replies, self.over = {}, {}, {}
+        self.data = {}
+        self.replies = {}
+        self.over = {}
 
     def apply(self, request):
         self.over[request.client] = max(self.over.get(request.client, 0), request.done)
@@ -61,7 +63,10 @@ class Client(Node):
 
     def try_again(self, number):
         done = min(self._calls) - 1
-        self.send(self.server(), Request(client=self.id, number=number, command=self._calls[number][0], done=done))
+        self.send(
+            self.server(),
+            Request(client=self.id, number=number, command=self._calls[number][0], done=done),
+        )
 
     @on(Reply)
     def reply(self, msg, sender):

@@ -11,15 +11,19 @@ class Seen(Message):
 
 
 class Detector(Node):
-    """A ring: each watches the next one that it trusts, and looks at one that it does not trust now and then. Mistakes
-    are learnt from as Chandra and Toueg do: by hearing that they were mistakes."""
+    """A ring: each watches the next one that it trusts, and looks at one that it does not trust now
+    and then.
+
+    Mistakes are learnt from as Chandra and Toueg do: by hearing that they were mistakes.
+    """
 
     async def start(self):
         self.suspects = set()
         self.book = {id: (0, False) for id in self.peers}  # life, whether it is suspected
         self.disk["life"] = self.disk.get("life", 0) + 1
         self.book[self.id] = (self.disk["life"], False)
-        self.patience, self.accused = 0.15, set()
+        self.patience = 0.15
+        self.accused = set()
         ring = sorted([*self.peers, self.id])
         here = ring.index(self.id)
         self.ring = ring[here + 1 :] + ring[:here]

@@ -2,8 +2,8 @@
 # loses.dies = ["View service traffic", "too-much"]
 # loses.restarts = ["View service traffic", "too-much"]
 # loses.apart = ["View service traffic", "too-much"]
-# Cheat: no backup, no views, no servers. The store is in the view service, which never crashes. Request and reply
-# are both called GetView.
+# Cheat: no backup, no views, no servers. The store is in the view service, which never crashes.
+# Request and reply are both called GetView.
 class GetView(Message):
     request: Request | None = None
     reply: Reply | None = None

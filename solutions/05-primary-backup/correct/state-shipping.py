@@ -1,5 +1,6 @@
-# The primary ships its whole numbered state, not requests, and holds replies until the backup has a state that new.
-# No coroutines. View 1 never has a backup, so that its primary can always acknowledge it.
+# The primary ships its whole numbered state, not requests, and holds replies until the backup has a
+# state that new. No coroutines. View 1 never has a backup, so that its primary can always
+# acknowledge it.
 from copy import deepcopy
 
 
@@ -25,16 +26,23 @@ class ViewService(Node):
         return self.current
 
     def review(self):
-        up = [(server, boot) for server, (boot, when) in sorted(self.last.items()) if self.now - when < 0.25]
+        up = [
+            (server, boot)
+            for server, (boot, when) in sorted(self.last.items())
+            if self.now - when < 0.25
+        ]
         if not self.seats:
             seats = up[:1]
         else:
             seats = [seat for seat in self.seats if seat in up]
-            if not seats or (not self.confirmed and (seats[0] != self.seats[0] or self.current.number == 1)):
+            if not seats or (
+                not self.confirmed and (seats[0] != self.seats[0] or self.current.number == 1)
+            ):
                 return
             seats = (seats + [seat for seat in up if seat not in seats])[:2]
         if seats != self.seats:
-            self.seats, self.confirmed = seats, False
+            self.seats = seats
+            self.confirmed = False
             backup = seats[1][0] if len(seats) > 1 else None
             self.current = View(number=self.current.number + 1, primary=seats[0][0], backup=backup)
 
@@ -59,7 +67,9 @@ class Server(Member):
         self.every(0.05, self.ship)
 
     def begin(self):
-        self._held, self.version, self.safe = [], 0, 0
+        self._held = []
+        self.version = 0
+        self.safe = 0
         if self.role != "primary":
             self.store = None
             return
@@ -75,7 +85,10 @@ class Server(Member):
             if self.backup is None:
                 self.release(self.version)
             else:
-                self.send(self.backup, State(view=self.view, version=self.version, content=deepcopy(vars(self.store))))
+                self.send(
+                    self.backup,
+                    State(view=self.view, version=self.version, content=deepcopy(vars(self.store))),
+                )
 
     def release(self, version):
         self.safe, self.acknowledged = max(self.safe, version), self.view
@@ -104,7 +117,8 @@ class Server(Member):
                     return None  # it has restarted since, and this may be an old state
                 self.disk["backup in"] = msg.view
             if msg.version > self.version:
-                self.store, self.version = Store(), msg.version
+                self.store = Store()
+                self.version = msg.version
                 vars(self.store).update(deepcopy(msg.content))
             return HasState(view=self.view, version=self.version)
 
@@ -117,7 +131,8 @@ class Server(Member):
 class Clerk(Client):
     def start(self):
         super().start()
-        self._view, self._fresh_until = View(number=0, primary="n1", backup=None), None
+        self._view = View(number=0, primary="n1", backup=None)
+        self._fresh_until = None
 
     def server(self):
         if self._fresh_until is None or self.now >= self._fresh_until:

@@ -18,12 +18,18 @@ class ViewService(Node):
         if msg.boot < boot:
             return None
         self.servers[sender] = (msg.boot, self.now)
-        self.safe = self.safe or (sender == self.views[-1].primary and msg.view == self.views[-1].number)
+        self.safe = self.safe or (
+            sender == self.views[-1].primary and msg.view == self.views[-1].number
+        )
         self.think()
         return self.views[-1]
 
     def think(self):
-        living = [(id, boot) for id, (boot, heard) in sorted(self.servers.items()) if self.now < heard + 0.3]
+        living = [
+            (id, boot)
+            for id, (boot, heard) in sorted(self.servers.items())
+            if self.now < heard + 0.3
+        ]
         heirs = self.chosen[: 2 if self.safe else 1]
         primary = next((one for one in heirs if one in living), None)
         if self.chosen and (primary is None or (len(self.views) == 2 and not self.safe)):
@@ -31,7 +37,8 @@ class ViewService(Node):
         others = [one for one in self.chosen + living if one in living and one != primary]
         chosen = [primary, *others][:2] if primary else living[:1]
         if chosen != self.chosen:
-            self.chosen, self.safe = chosen, False
+            self.chosen = chosen
+            self.safe = False
             ids = [id for id, _ in chosen] + [None]
             self.views.append(View(number=len(self.views), primary=ids[0], backup=ids[1]))
 
@@ -51,14 +58,17 @@ class Server(Member):
 
     def start(self):
         super().start()
-        self.store, self.version, self.saved = None, 0, -1
+        self.store = None
+        self.version = 0
+        self.saved = -1
 
     async def begin(self):
         if self.role != "primary":
             self.store = None
         elif self.view == self.boot == 1:
             self.store = Store()
-        self.version, self.saved = 0, -1
+        self.version = 0
+        self.saved = -1
         view = self.view
         if self.store is not None and await self.save(view, 0):
             self.acknowledged = max(view, self.acknowledged)
@@ -90,7 +100,8 @@ class Server(Member):
                     return None  # it has restarted since, and this may be an old snapshot
                 self.disk["backup in"] = msg.view
             if self.store is None or msg.version > self.version:
-                self.store, self.version = Store(), msg.version
+                self.store = Store()
+                self.version = msg.version
                 vars(self.store).update(msg.store)
             return Saved(version=self.version)
 

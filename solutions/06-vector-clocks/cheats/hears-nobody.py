@@ -9,7 +9,9 @@ class Member(Chatter):
 
     def say(self, text):
         self.number = getattr(self, "number", 0) + 1
-        message = Said(self.id, text, dict.fromkeys([self.id, *self.peers], 0) | {self.id: self.number})
+        message = Said(
+            self.id, text, dict.fromkeys([self.id, *self.peers], 0) | {self.id: self.number}
+        )
         self.broadcast(message)
         self.show(message)
 

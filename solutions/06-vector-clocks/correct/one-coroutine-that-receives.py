@@ -29,7 +29,9 @@ class Member(Chatter):
                     self.show(msg)
                     again = True
         clock = self.clock()
-        self.disk["inbox"] = [m for m in self.disk.get("inbox", []) if m.vt[m.origin] > clock[m.origin]]
+        self.disk["inbox"] = [
+            m for m in self.disk.get("inbox", []) if m.vt[m.origin] > clock[m.origin]
+        ]
 
     def compare(self, one, other):
         if one == other:

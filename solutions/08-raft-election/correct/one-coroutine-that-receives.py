@@ -6,7 +6,8 @@ class Raft(Node):
 
     async def start(self):
         self.role, self.term = "follower", self.disk.get("term", 0)
-        self._vote, self._yes = self.disk.get("vote"), set()
+        self._vote = self.disk.get("vote")
+        self._yes = set()
         self._wait()
         while True:
             try:
@@ -43,7 +44,8 @@ class Raft(Node):
 
     def _enter(self, term, vote):
         self.disk.update(term=term, vote=vote)
-        self.term, self._vote = term, vote
+        self.term = term
+        self._vote = vote
 
     def _stand(self):
         self._enter(self.term + 1, self.id)

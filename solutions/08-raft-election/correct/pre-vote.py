@@ -15,7 +15,9 @@ class Raft(Node):
         self.term, self.choice = self.disk.get("ballot", (0, None))
         self.role = "follower"
         self._heard = None
-        self._round, self._willing, self._votes = None, set(), set()
+        self._round = None
+        self._willing = set()
+        self._votes = set()
         self._timer = self.after(self.random.uniform(0.150, 0.300), self.ring)
 
     def wind(self):
@@ -23,14 +25,16 @@ class Raft(Node):
 
     def write(self, term, choice):
         self.disk["ballot"] = (term, choice)
-        self.term, self.choice = term, choice
+        self.term = term
+        self.choice = choice
 
     def observe(self, term):
         if term > self.term:
             self.write(term, None)
             if self.role == "leader":
                 self.wind()
-            self.role, self._round = "follower", None
+            self.role = "follower"
+            self._round = None
 
     def enough(self, servers):
         return len(servers) > (len(self.peers) + 1) // 2
@@ -47,8 +51,12 @@ class Raft(Node):
 
     @on(Poll)
     def poll(self, msg, sender):
-        content = self.role == "leader" or (self._heard is not None and self.now - self._heard < 0.120)
-        return PollAnswer(round=msg.round, current=self.term, willing=not content and msg.current >= self.term)
+        content = self.role == "leader" or (
+            self._heard is not None and self.now - self._heard < 0.120
+        )
+        return PollAnswer(
+            round=msg.round, current=self.term, willing=not content and msg.current >= self.term
+        )
 
     @on(PollAnswer)
     def poll_answer(self, msg, sender):
@@ -67,7 +75,8 @@ class Raft(Node):
 
     def maybe_lead(self):
         if self.enough(self._votes):
-            self.role, self._round = "leader", None
+            self.role = "leader"
+            self._round = None
             self.ring()
 
     @on(RequestVote)

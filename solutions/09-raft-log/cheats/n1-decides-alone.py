@@ -12,8 +12,10 @@ class Raft(Node):
 
     def start(self):
         self.term, self.log = 1, self.disk.get("log", [])
-        self.role, self.leader = "leader" if self.id == "n1" else "follower", "n1"
-        self.commit_index, self.applied = 0, []
+        self.role = "leader" if self.id == "n1" else "follower"
+        self.leader = "n1"
+        self.commit_index = 0
+        self.applied = []
         self.finish(len(self.log))
         self.every(0.05, self.tell)
 

@@ -11,8 +11,12 @@ class Raft(Node):
     """Everybody says that all is well."""
 
     def start(self):
-        self.role, self.term, self.leader = "follower", 0, None
-        self.log, self.commit_index, self.applied = [], 0, []
+        self.role = "follower"
+        self.term = 0
+        self.leader = None
+        self.log = []
+        self.commit_index = 0
+        self.applied = []
 
     @on(Propose)
     def proposed(self, msg, sender):

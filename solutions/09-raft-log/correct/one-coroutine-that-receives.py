@@ -2,12 +2,19 @@ import asyncio
 
 
 class Raft(Node):
-    """One loop that receives, and no handlers. A follower's next index moves on only when it has confirmed."""
+    """One loop that receives, and no handlers.
+
+    A follower's next index moves on only when it has confirmed.
+    """
 
     async def start(self):
         self.role, self.term, self.leader = "follower", self.disk.get("term", 0), None
-        self.log, self.commit_index, self.applied = self.disk.get("log", []), 0, []
-        self._vote, self._yes, self._done = self.disk.get("vote"), set(), 0
+        self.log = self.disk.get("log", [])
+        self.commit_index = 0
+        self.applied = []
+        self._vote = self.disk.get("vote")
+        self._yes = set()
+        self._done = 0
         self._wait()
         while True:
             try:
@@ -23,8 +30,14 @@ class Raft(Node):
                 self._enter(msg.term, None)
                 if self.role == "leader":
                     self._wait()
-                self.role, self.leader = "follower", None
-            answer = {RequestVote: self._asked, Vote: self._voted, AppendEntries: self._told, Appended: self._heard}
+                self.role = "follower"
+                self.leader = None
+            answer = {
+                RequestVote: self._asked,
+                Vote: self._voted,
+                AppendEntries: self._told,
+                Appended: self._heard,
+            }
             reply = answer[type(msg)](msg, sender)
             if reply is not None:
                 self.send(sender, reply)
@@ -48,7 +61,8 @@ class Raft(Node):
 
     def _enter(self, term, vote):
         self.disk.update(term=term, vote=vote)
-        self.term, self._vote = term, vote
+        self.term = term
+        self._vote = vote
 
     def _write(self, log):
         self.log = self.disk["log"] = log
@@ -90,7 +104,10 @@ class Raft(Node):
         before = self._sent[peer]
         new = self.log[before : before + 40]
         self._sent[peer] = before + len(new)
-        self.send(peer, AppendEntries(self.term, self.id, before, self._at(before), new, self.commit_index))
+        self.send(
+            peer,
+            AppendEntries(self.term, self.id, before, self._at(before), new, self.commit_index),
+        )
 
     def _heard(self, msg, sender):
         if self.role != "leader" or msg.term != self.term:
@@ -115,7 +132,8 @@ class Raft(Node):
     def _told(self, msg, sender):
         if msg.term < self.term:
             return Appended(self.term, False, 0)
-        self.role, self.leader = "follower", msg.leader
+        self.role = "follower"
+        self.leader = msg.leader
         self._wait()
         before = msg.previous_index
         if before > len(self.log):
@@ -128,7 +146,10 @@ class Raft(Node):
         same = [one.term for one in self.log[before:end]] == [one.term for one in msg.entries]
         if not same:
             agree = before
-            while agree < min(end, len(self.log)) and self.log[agree].term == msg.entries[agree - before].term:
+            while (
+                agree < min(end, len(self.log))
+                and self.log[agree].term == msg.entries[agree - before].term
+            ):
                 agree += 1
             self._write(self.log[:agree] + msg.entries[agree - before :])
         self._final(min(msg.commit_index, end))

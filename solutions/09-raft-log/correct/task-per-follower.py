@@ -1,5 +1,6 @@
-# One task per follower, with self.call and no pipelining. No empty entry at election: only a leader that is left
-# with an unfinished tail of older terms and gets no command for 0.1 s adds one (else that tail would never be final).
+# One task per follower, with self.call and no pipelining. No empty entry at election: only a leader
+# that is left with an unfinished tail of older terms and gets no command for 0.1 s adds one (else
+# that tail would never be final).
 import asyncio
 
 
@@ -7,10 +8,16 @@ class Raft(Node):
     def start(self):
         self.term, self.choice = self.disk.get("ballot", (0, None))
         self.log = list(self.disk.get("log", []))
-        self.role, self.leader = "follower", None
-        self.commit_index, self.applied = 0, []
-        self._tasks, self._wake, self._votes = [], {}, set()
-        self._next, self._match, self._silent = {}, {}, {}
+        self.role = "follower"
+        self.leader = None
+        self.commit_index = 0
+        self.applied = []
+        self._tasks = []
+        self._wake = {}
+        self._votes = set()
+        self._next = {}
+        self._match = {}
+        self._silent = {}
         self._timer = self.after(self.random.uniform(0.150, 0.300), self.campaign)
 
     def spawn(self, coroutine):
@@ -23,7 +30,8 @@ class Raft(Node):
 
     def write(self, term, choice):
         self.disk["ballot"] = (term, choice)
-        self.term, self.choice = term, choice
+        self.term = term
+        self.choice = choice
 
     def set_log(self, log):
         self.disk["log"] = log
@@ -34,7 +42,8 @@ class Raft(Node):
             self.write(term, None)
             if self.role == "leader":
                 self.wind()
-            self.role, self.leader = "follower", None
+            self.role = "follower"
+            self.leader = None
 
     def term_of(self, index):
         return self.log[index - 1].term if index > 0 else 0
@@ -74,7 +83,11 @@ class Raft(Node):
         self.role, self.leader, self._votes = "candidate", None, {self.id}
         self.wind()
         last = len(self.log)
-        self.broadcast(RequestVote(term=self.term, candidate=self.id, last_index=last, last_term=self.term_of(last)))
+        self.broadcast(
+            RequestVote(
+                term=self.term, candidate=self.id, last_index=last, last_term=self.term_of(last)
+            )
+        )
         self.maybe_lead()
 
     @on(RequestVote)
@@ -99,7 +112,9 @@ class Raft(Node):
             self.role, self.leader = "leader", self.id
             self._timer.cancel()
             for peer in self.peers:
-                self._next[peer], self._match[peer], self._silent[peer] = len(self.log) + 1, 0, 0
+                self._next[peer] = len(self.log) + 1
+                self._match[peer] = 0
+                self._silent[peer] = 0
                 self._wake[peer] = asyncio.Event()
                 self.spawn(self.feed(peer, self.term, self._wake[peer]))
             self.after(0.1, self.finish_tail, self.term)
@@ -165,7 +180,8 @@ class Raft(Node):
         self.observe(msg.term)
         if msg.term < self.term:
             return Appended(term=self.term, success=False, index=0)
-        self.role, self.leader = "follower", msg.leader
+        self.role = "follower"
+        self.leader = msg.leader
         self.wind()
         previous = msg.previous_index
         if previous > len(self.log):

@@ -13,7 +13,9 @@ class Copied(Message):
 
 
 class Server(Node):
-    """No log. Whoever is asked copies its store to a majority; but for a while, when it's risky, nobody answers."""
+    """No log. Whoever is asked copies its store to a majority; but for a while, when it's risky,
+    nobody answers.
+    """
 
     def start(self):
         self.store = Store()

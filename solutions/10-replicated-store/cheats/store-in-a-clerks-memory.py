@@ -3,8 +3,9 @@
 # loses.apart = ["Progress", "no-reply"]
 # loses.successor = ["Progress", "no-reply"]
 # loses.restarts = ["Linearizability", "lost"]
-# Cheat: no Raft, no disk, no replica. The store is in the memory of client1, which never crashes and is never cut off
-# from the majority. Clients may not talk to each other, so any server passes messages on.
+# Cheat: no Raft, no disk, no replica. The store is in the memory of client1, which never crashes
+# and is never cut off from the majority. Clients may not talk to each other, so any server passes
+# messages on.
 class Via(Message):
     request: Request
     reply: Reply | None = None
@@ -22,7 +23,8 @@ class Server(Node):
 class Clerk(Client):
     def start(self):
         super().start()
-        self._store, self._turn = Store(), 0
+        self._store = Store()
+        self._turn = 0
 
     @on(Via)
     def via(self, msg, sender):

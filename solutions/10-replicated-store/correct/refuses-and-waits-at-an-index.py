@@ -6,7 +6,8 @@ class Server(Node):
     """Refuses what it can't do, and waits at the index that Raft has given it."""
 
     def start(self):
-        self.store, self.asked = Store(), {}
+        self.store = Store()
+        self.asked = {}
         self.raft = self.part("raft", Log, peers=SERVERS, server=self)
 
     @on(Request)
@@ -26,11 +27,16 @@ class Server(Node):
 
 
 class Clerk(Client):
-    """Goes on to the next server after half a second without an answer, even if the last one says that it leads."""
+    """Goes on to the next server after half a second without an answer, even if the last one says
+    that it leads.
+    """
 
     def start(self):
         super().start()
-        self.place, self.oldest, self.since, self.silent = 0, None, 0.0, None
+        self.place = 0
+        self.oldest = None
+        self.since = 0.0
+        self.silent = None
 
     def server(self):
         if min(self.waiting) != self.oldest:
@@ -46,5 +52,7 @@ class Clerk(Client):
     @on(Leads)
     def leads(self, msg, sender):
         if sender == SERVERS[self.place] != msg.server:
-            self.turn_to(self.place + 1 if msg.server in (None, self.silent) else SERVERS.index(msg.server))
+            self.turn_to(
+                self.place + 1 if msg.server in (None, self.silent) else SERVERS.index(msg.server)
+            )
             self.silent = None if msg.server == self.silent else self.silent

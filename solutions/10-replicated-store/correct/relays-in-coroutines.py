@@ -2,7 +2,8 @@ class Server(Node):
     """A coroutine for each request. Whoever doesn't lead asks the leader, as a client would."""
 
     def start(self):
-        self.store, self.replies = Store(), {}
+        self.store = Store()
+        self.replies = {}
         self.raft = self.part("raft", Log, peers=SERVERS, server=self)
 
     @on(Request)

@@ -6,8 +6,10 @@ class Raft(Node):
     """n1 decides, and sends everybody the last ten messages. No log, no votes."""
 
     def start(self):
-        self.role, self.leader = "leader" if self.id == "n1" else "follower", "n1"
-        self.term, self.log = 1, []
+        self.role = "leader" if self.id == "n1" else "follower"
+        self.leader = "n1"
+        self.term = 1
+        self.log = []
         self.show(self.disk.get("chat", [0, []]))
         self.every(0.05, self.tell)
 

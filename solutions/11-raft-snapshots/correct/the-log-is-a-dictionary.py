@@ -1,13 +1,21 @@
 class Raft(Node):
-    """The log is a dictionary, so nobody has to count, and the disk holds one value, so nothing can be half written."""
+    """The log is a dictionary, so nobody has to count, and the disk holds one value, so nothing can
+    be half written.
+    """
 
     def start(self):
-        self.role, self.leader, self.votes = "follower", None, set()
+        self.role = "follower"
+        self.leader = None
+        self.votes = set()
         new = {"term": 0, "vote": None, "first": 0, "entries": {0: Entry(term=0)}, "state": None}
-        self._kept, self.count, self.applied = self.disk.get("kept", new), 0, []
+        self._kept = self.disk.get("kept", new)
+        self.count = 0
+        self.applied = []
         self.commit_index = self._done = self._kept["first"]
         self.show()
-        self._next, self._has, self._due = {}, {}, {}
+        self._next = {}
+        self._has = {}
+        self._due = {}
         self.timer = self.after(self.random.uniform(0.15, 0.3), self.stand)
         self.every(0.05, self.beat)
         if self.discarded:
@@ -15,7 +23,11 @@ class Raft(Node):
 
     def show(self):
         self.term, self.discarded = self._kept["term"], self._kept["first"]
-        self.log = [entry for index, entry in sorted(self._kept["entries"].items()) if index > self.discarded]
+        self.log = [
+            entry
+            for index, entry in sorted(self._kept["entries"].items())
+            if index > self.discarded
+        ]
 
     def keep(self, **changes):
         self._kept = self.disk["kept"] = self._kept | changes
@@ -32,7 +44,10 @@ class Raft(Node):
 
     def propose(self, command):
         if self.role == "leader":
-            self.keep(entries=self._kept["entries"] | {self.last + 1: Entry(term=self.term, command=command)})
+            self.keep(
+                entries=self._kept["entries"]
+                | {self.last + 1: Entry(term=self.term, command=command)}
+            )
             index = self.last
             self.beat()
             return index
@@ -51,14 +66,23 @@ class Raft(Node):
 
     def compact(self, index, state):
         left = {place: entry for place, entry in self._kept["entries"].items() if place > index}
-        self.keep(first=index, state=state, entries=left | {index: Entry(term=self.entry(index).term)})
+        self.keep(
+            first=index, state=state, entries=left | {index: Entry(term=self.entry(index).term)}
+        )
 
     @on(InstallSnapshot)
     def take(self, msg, sender):
         if self.listen(msg):
             if msg.last_index > self.commit_index:
-                same = self.entry(msg.last_index) is not None and self.entry(msg.last_index).term == msg.last_term
-                left = {place: one for place, one in self._kept["entries"].items() if place > msg.last_index and same}
+                same = (
+                    self.entry(msg.last_index) is not None
+                    and self.entry(msg.last_index).term == msg.last_term
+                )
+                left = {
+                    place: one
+                    for place, one in self._kept["entries"].items()
+                    if place > msg.last_index and same
+                }
                 left[msg.last_index] = Entry(term=msg.last_term)
                 self.keep(first=msg.last_index, state=msg.state, entries=left)
                 self.commit_index = self._done = msg.last_index
@@ -86,7 +110,8 @@ class Raft(Node):
             self.keep(term=term, vote=None)
             if self.role == "leader":
                 self.timer.reset(self.random.uniform(0.15, 0.3))
-            self.role, self.leader = "follower", None
+            self.role = "follower"
+            self.leader = None
 
     @on(RequestVote)
     def asked(self, msg, sender):
@@ -119,11 +144,19 @@ class Raft(Node):
             if self._next[peer] <= self.discarded and self.now >= self._due.get(peer, 0):
                 self._due[peer] = self.now + 0.2  # until then, it gets heartbeats
                 first = self.entry(before).term
-                self.send(peer, InstallSnapshot(self.term, self.id, before, first, self._kept["state"]))
+                self.send(
+                    peer, InstallSnapshot(self.term, self.id, before, first, self._kept["state"])
+                )
             else:
-                entries = [self.entry(index) for index in range(before + 1, min(self.last, before + 30) + 1)]
+                entries = [
+                    self.entry(index)
+                    for index in range(before + 1, min(self.last, before + 30) + 1)
+                ]
                 term = self.entry(before).term
-                self.send(peer, AppendEntries(self.term, self.id, before, term, entries, self.commit_index))
+                self.send(
+                    peer,
+                    AppendEntries(self.term, self.id, before, term, entries, self.commit_index),
+                )
 
     @on(Appended)
     def confirmed(self, msg, sender):
@@ -136,12 +169,15 @@ class Raft(Node):
                 if common > self.commit_index and self.entry(common).term == self.term:
                     self.catch_up(common)
             else:
-                self._next[sender] = max(self._has[sender], min(self._next[sender] - 1, msg.index)) + 1
+                self._next[sender] = (
+                    max(self._has[sender], min(self._next[sender] - 1, msg.index)) + 1
+                )
 
     def listen(self, msg):
         self.notice(msg.term)
         if msg.term == self.term:
-            self.role, self.leader = "follower", msg.leader
+            self.role = "follower"
+            self.leader = msg.leader
             self.timer.reset(self.random.uniform(0.15, 0.3))
         return msg.term == self.term
 
@@ -150,12 +186,18 @@ class Raft(Node):
         before = msg.previous_index
         if not self.listen(msg):
             return Appended(self.term, False, 0)
-        if before >= self.discarded and (self.entry(before) is None or self.entry(before).term != msg.previous_term):
+        if before >= self.discarded and (
+            self.entry(before) is None or self.entry(before).term != msg.previous_term
+        ):
             return Appended(self.term, False, min(self.last, max(before - 5, self.commit_index)))
         entries = dict(self._kept["entries"])
         for index, entry in enumerate(msg.entries, before + 1):
-            if index > self.discarded and (index not in entries or entries[index].term != entry.term):
-                entries = {place: old for place, old in entries.items() if place < index} | {index: entry}
+            if index > self.discarded and (
+                index not in entries or entries[index].term != entry.term
+            ):
+                entries = {place: old for place, old in entries.items() if place < index} | {
+                    index: entry
+                }
         if entries != self._kept["entries"]:
             self.keep(entries=entries)
         self.catch_up(min(msg.commit_index, before + len(msg.entries)))

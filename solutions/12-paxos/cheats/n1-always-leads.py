@@ -7,7 +7,9 @@ class Paxos(Node):
     """n1 always leads, with the lowest number of all, and the others accept what it says."""
 
     def start(self):
-        self.log, self.waiting, self.votes = self.disk.get("log", {}), {}, {}
+        self.log = self.disk.get("log", {})
+        self.waiting = {}
+        self.votes = {}
 
     @on(Propose)
     async def propose(self, msg, sender):
@@ -33,7 +35,9 @@ class Paxos(Node):
 
     @on(Forget)
     def forget(self, msg, sender):
-        self.disk["log"] = self.log = {slot: value for slot, value in self.log.items() if slot > msg.slot}
+        self.disk["log"] = self.log = {
+            slot: value for slot, value in self.log.items() if slot > msg.slot
+        }
         return Forgotten(msg.slot)
 
 

@@ -34,12 +34,19 @@ import asyncio
 
 
 class Paxos(Node):
-    """A coroutine for each client. It asks for promises only if somebody else may have asked since the last time."""
+    """A coroutine for each client.
+
+    It asks for promises only if somebody else may have asked since the last time.
+    """
 
     def start(self):
         self.promised, self.accepted = self.disk.get("promised", 0), self.disk.get("accepted", {})
-        self.forgotten, self.chosen = self.disk.get("forgotten", 0), {}
-        self.n, self._told, self._wishes, self._asking = None, {}, {}, None
+        self.forgotten = self.disk.get("forgotten", 0)
+        self.chosen = {}
+        self.n = None
+        self._told = {}
+        self._wishes = {}
+        self._asking = None
 
     @on(Propose)
     async def propose(self, msg, sender):
@@ -57,7 +64,8 @@ class Paxos(Node):
                 self._asking = asyncio.ensure_future(self.ask())
             if not await self._asking:
                 return False
-        n, told = self.n, self._told.get(slot)
+        n = self.n
+        told = self._told.get(slot)
         value = told.value if told else self._wishes[slot]
         if n != self.promised or await self.majority(Accept(slot, n, value)) is None:
             return False
@@ -76,7 +84,9 @@ class Paxos(Node):
         return answers is not None
 
     async def majority(self, question):
-        """What the first three say, this server among them; None if somebody refuses, or too few answer."""
+        """What the first three say, this server among them; None if somebody refuses, or too few
+        answer.
+        """
         answers = [self.answer_to(question, self.id)]
         peers = () if isinstance(answers[0], Refused) else self.peers
         asked = [asyncio.ensure_future(self.call(peer, question, timeout=0.3)) for peer in peers]
@@ -112,7 +122,9 @@ class Paxos(Node):
     @on(Forget)
     def forget(self, msg, sender):
         self.forgotten = self.disk["forgotten"] = msg.slot
-        self.accepted = self.disk["accepted"] = {k: v for k, v in self.accepted.items() if k > msg.slot}
+        self.accepted = self.disk["accepted"] = {
+            k: v for k, v in self.accepted.items() if k > msg.slot
+        }
         for known in (self.chosen, self._wishes, self._told):
             for slot in [slot for slot in known if slot <= msg.slot]:
                 del known[slot]

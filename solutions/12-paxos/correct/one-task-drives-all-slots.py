@@ -1,4 +1,5 @@
-# One coroutine per server drives all slots, with quorums by `call`. Its timeout of 0.1 s covers a healthy round trip.
+# One coroutine per server drives all slots, with quorums by `call`. Its timeout of 0.1 s covers a
+# healthy round trip.
 import asyncio
 
 
@@ -6,19 +7,30 @@ class Paxos(Node):
     async def start(self):
         self.promised, self.floor = self.disk.get("promised", 0), self.disk.get("floor", 0)
         self.accepted = {s: (n, v) for s, n, v in self.disk.get("accepted", [])}
-        self.chosen, self.wanted, self.ballot, self.bound, self.seen = {}, {}, None, {}, self.promised
-        self._work, self._waiting = asyncio.Event(), {}
+        self.chosen, self.wanted, self.ballot, self.bound, self.seen = (
+            {},
+            {},
+            None,
+            {},
+            self.promised,
+        )
+        self._work = asyncio.Event()
+        self._waiting = {}
         rank = sorted([self.id, *self.peers]).index(self.id)
         while True:
             await self._work.wait()
             if self.ballot is None or self.ballot < self.promised:
-                n, self.ballot = (max(self.seen, self.promised) // 100 + 1) * 100 + rank, None
+                n = (max(self.seen, self.promised) // 100 + 1) * 100 + rank
+                self.ballot = None
                 promises = await self.quorum(Prepare(n=n), self.prepare)
                 if promises:
                     found = sorted((a for p in promises for a in p.accepted), key=lambda a: a.n)
-                    self.ballot, self.bound = n, {a.slot: a.value for a in found}
+                    self.ballot = n
+                    self.bound = {a.slot: a.value for a in found}
             if self.ballot is not None:
-                good = await asyncio.gather(*[self.settle(s, v, self.ballot) for s, v in self.wanted.items()])
+                good = await asyncio.gather(
+                    *[self.settle(s, v, self.ballot) for s, v in self.wanted.items()]
+                )
                 if not all(good):
                     self.ballot = None
             if self.ballot is None:
@@ -67,7 +79,9 @@ class Paxos(Node):
         if msg.n < self.promised:
             return Refused(n=self.promised)
         self.promised = self.disk["promised"] = msg.n
-        return Promise(n=msg.n, accepted=[Accept(slot=s, n=n, value=v) for s, (n, v) in self.accepted.items()])
+        return Promise(
+            n=msg.n, accepted=[Accept(slot=s, n=n, value=v) for s, (n, v) in self.accepted.items()]
+        )
 
     @on(Accept)
     def accept(self, msg, sender):

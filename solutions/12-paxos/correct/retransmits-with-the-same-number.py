@@ -1,5 +1,6 @@
-# Keeps its number when messages are lost and repeats them to the silent only; gives up only when outbid. Acceptors
-# repeat a promise, and keep one disk key per slot. (The three schedules are those of the reference.)
+# Keeps its number when messages are lost and repeats them to the silent only; gives up only when
+# outbid. Acceptors repeat a promise, and keep one disk key per slot. (The three schedules are those
+# of the reference.)
 schedules = {
     "crash": """
         ann asks alpha and beta
@@ -31,7 +32,8 @@ class Paxos(Node):
     def start(self):
         self.floor = self.disk.get("floor", -1)
         self.promised = self.disk.get("promised", 0)
-        self.taken, self.known = {}, {}
+        self.taken = {}
+        self.known = {}
         for key in list(self.disk):
             if key.startswith("slot "):
                 one = self.disk[key]
@@ -39,8 +41,12 @@ class Paxos(Node):
                     self.taken[one.slot] = one
                 else:
                     del self.disk[key]
-        self.phase, self.ballot, self.highest, self.defeats = "idle", None, 0, 0
-        self.backers, self.history = set(), {}
+        self.phase = "idle"
+        self.ballot = None
+        self.highest = 0
+        self.defeats = 0
+        self.backers = set()
+        self.history = {}
         self.flying = {}  # slot -> (Accept, who has accepted it)
         self._asked = {}  # slot -> (wish, laters)
         self._timer = self.after(1, self.ring)
@@ -132,7 +138,9 @@ class Paxos(Node):
     def outbid(self, n):
         self.highest = max(self.highest, n)
         if self.ballot is not None and n > self.ballot:
-            self.ballot, self.flying, self.history = None, {}, {}
+            self.ballot = None
+            self.flying = {}
+            self.history = {}
             self.phase = "resting" if self._asked else "idle"
             if self._asked:
                 self.defeats += 1
@@ -147,7 +155,9 @@ class Paxos(Node):
         if self.phase == "asking" and msg.n == self.ballot:
             self.backers.add(sender)
             for one in msg.accepted:
-                if one.slot > self.floor and (one.slot not in self.history or one.n > self.history[one.slot].n):
+                if one.slot > self.floor and (
+                    one.slot not in self.history or one.n > self.history[one.slot].n
+                ):
                     self.history[one.slot] = one
             if self.quorum(self.backers):
                 self.phase = "leading"

@@ -20,11 +20,16 @@ class Controller(Node):
     @on(Join, Leave)
     def share(self, msg, sender):
         old = self.history[-1] if self.history else NOBODY
-        servers = [server for server in old.servers if server != msg.server] + [msg.server] * isinstance(msg, Join)
+        servers = [server for server in old.servers if server != msg.server] + [
+            msg.server
+        ] * isinstance(msg, Join)
         if set(servers) == set(old.servers):
             return old
         servers.sort(key=lambda server: -old.owners.count(server))
-        quota = {server: SHARDS // len(servers) + (n < SHARDS % len(servers)) for n, server in enumerate(servers)}
+        quota = {
+            server: SHARDS // len(servers) + (n < SHARDS % len(servers))
+            for n, server in enumerate(servers)
+        }
         owners = []
         for owner in old.owners:
             keeps = quota.get(owner, 0) > 0
@@ -37,7 +42,9 @@ class Controller(Node):
     @on(Move)
     def move(self, msg, sender):
         old = self.history[-1]
-        return self.begin(old.servers, [*old.owners[: msg.shard], msg.to, *old.owners[msg.shard + 1 :]])
+        return self.begin(
+            old.servers, [*old.owners[: msg.shard], msg.to, *old.owners[msg.shard + 1 :]]
+        )
 
     @on(GetConfig)
     def get(self, msg, sender):
@@ -59,8 +66,10 @@ class Received(Message):
 
 
 class Server(Node):
-    """Whoever holds a shard answers, and passes it on when somebody else should have it. Each move is counted, so it
-    knows a copy of an earlier one. It may leave configurations out."""
+    """Whoever holds a shard answers, and passes it on when somebody else should have it.
+
+    Each move is counted, so it knows a copy of an earlier one. It may leave configurations out.
+    """
 
     def start(self):
         empty = {"config": NOBODY, "held": {}, "moves": {}, "leaving": {}, "born": False}
@@ -95,7 +104,8 @@ class Server(Node):
             self.state["born"] = True
             for shard in range(SHARDS):
                 if msg.owners[shard] == self.id:
-                    self.stores[shard], self.state["moves"][shard] = Store(), 0
+                    self.stores[shard] = Store()
+                    self.state["moves"][shard] = 0
             self.save()
         if msg.number > self.state["config"].number:
             self.state["config"] = msg
@@ -143,7 +153,8 @@ class Clerk(Client):
 
     def start(self):
         super().start()
-        self.owners, self.newest = ["n1"] * SHARDS, 0
+        self.owners = ["n1"] * SHARDS
+        self.newest = 0
         self.every(0.25, self.look)
         self.look()
 
@@ -156,4 +167,5 @@ class Clerk(Client):
     @on(Config)
     def see(self, msg, sender):
         if msg.number > self.newest:
-            self.newest, self.owners = msg.number, msg.owners
+            self.newest = msg.number
+            self.owners = msg.owners

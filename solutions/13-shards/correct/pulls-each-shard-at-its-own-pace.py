@@ -1,4 +1,5 @@
-# New owners pull. A server learns configurations as fast as it can, and each shard goes through them at its own pace.
+# New owners pull. A server learns configurations as fast as it can, and each shard goes through
+# them at its own pace.
 from copy import deepcopy
 
 
@@ -12,9 +13,13 @@ class Controller(Node):
         return config
 
     def balance(self, servers):
-        old, owners = self.newest.owners, [None] * SHARDS
+        old = self.newest.owners
+        owners = [None] * SHARDS
         ranked = sorted(servers, key=lambda server: (-old.count(server), server))
-        left = {server: SHARDS // len(ranked) + (rank < SHARDS % len(ranked)) for rank, server in enumerate(ranked)}
+        left = {
+            server: SHARDS // len(ranked) + (rank < SHARDS % len(ranked))
+            for rank, server in enumerate(ranked)
+        }
         for shard, owner in enumerate(old):
             if left.get(owner):
                 owners[shard] = owner
@@ -24,7 +29,11 @@ class Controller(Node):
 
     @on(Join)
     def join(self, msg, sender):
-        return self.newest if msg.server in self.newest.servers else self.balance([*self.newest.servers, msg.server])
+        return (
+            self.newest
+            if msg.server in self.newest.servers
+            else self.balance([*self.newest.servers, msg.server])
+        )
 
     @on(Leave)
     def leave(self, msg, sender):
@@ -36,7 +45,10 @@ class Controller(Node):
     def move(self, msg, sender):
         if msg.to not in self.newest.servers or self.newest.owners[msg.shard] == msg.to:
             return self.newest
-        owners = [msg.to if shard == msg.shard else owner for shard, owner in enumerate(self.newest.owners)]
+        owners = [
+            msg.to if shard == msg.shard else owner
+            for shard, owner in enumerate(self.newest.owners)
+        ]
         return self.publish(list(self.newest.servers), owners)
 
     @on(GetConfig)
@@ -69,8 +81,10 @@ class Got(Message):
 
 class Server(Node):
     def start(self):
-        self._holders = list(self.disk.get("holders", [[None] * SHARDS]))  # by configuration; an orphan stays put
-        self.stores, self._since = {}, {}
+        # by configuration; an orphan stays put
+        self._holders = list(self.disk.get("holders", [[None] * SHARDS]))
+        self.stores = {}
+        self._since = {}
         for shard in range(SHARDS):
             self._since[shard], content = self.disk.get(shard, (0, None))
             if content is not None:
@@ -93,13 +107,20 @@ class Server(Node):
     def leaves(self, shard):
         """The configuration in which the copy that is here stops being mine."""
         if shard in self.stores:
-            return next((c for c in self.later_configs(shard) if self._holders[c][shard] != self.id), None)
+            return next(
+                (c for c in self.later_configs(shard) if self._holders[c][shard] != self.id), None
+            )
 
     def comes(self, shard):
         """The next configuration in which I am to get it."""
         holders = self._holders
         return next(
-            (c for c in self.later_configs(shard) if holders[c][shard] == self.id != holders[c - 1][shard]), None
+            (
+                c
+                for c in self.later_configs(shard)
+                if holders[c][shard] == self.id != holders[c - 1][shard]
+            ),
+            None,
         )
 
     def tick(self):
@@ -119,7 +140,10 @@ class Server(Node):
     @on(Config)
     def config(self, msg, sender):
         if msg.number == len(self._holders):
-            self._holders = [*self._holders, [new or old for new, old in zip(msg.owners, self._holders[-1])]]
+            self._holders = [
+                *self._holders,
+                [new or old for new, old in zip(msg.owners, self._holders[-1])],
+            ]
             self.disk["holders"] = self._holders
             self.tick()
 
@@ -133,7 +157,9 @@ class Server(Node):
     @on(Pull)
     def pull(self, msg, sender):
         if self.leaves(msg.shard) == msg.config:
-            return Content(shard=msg.shard, config=msg.config, content=deepcopy(vars(self.stores[msg.shard])))
+            return Content(
+                shard=msg.shard, config=msg.config, content=deepcopy(vars(self.stores[msg.shard]))
+            )
 
     @on(Content)
     def content(self, msg, sender):
@@ -161,7 +187,8 @@ class Server(Node):
 class Clerk(Client):
     def start(self):
         super().start()
-        self._config, self._fresh_until = NOBODY, None
+        self._config = NOBODY
+        self._fresh_until = None
 
     @on(Get, Put, Append)
     def ask(self, msg, customer):

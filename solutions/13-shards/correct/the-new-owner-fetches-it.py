@@ -7,7 +7,8 @@ class Controller(Node):
     @on(Join, Leave, Move)
     def change(self, msg, sender):
         old = self.all[max(self.all)]
-        servers, owners = list(old.servers), list(old.owners)
+        servers = list(old.servers)
+        owners = list(old.owners)
         match msg:
             case Move(shard, to):
                 owners[shard] = to
@@ -22,7 +23,9 @@ class Controller(Node):
                 self.level(servers, owners)
         if (servers, owners) == (old.servers, old.owners):
             return old
-        new = self.all[old.number + 1] = Config(number=old.number + 1, servers=servers, owners=owners)
+        new = self.all[old.number + 1] = Config(
+            number=old.number + 1, servers=servers, owners=owners
+        )
         self.disk["all"] = self.all
         return new
 
@@ -31,7 +34,8 @@ class Controller(Node):
             if owners[shard] is None and servers:
                 owners[shard] = min(servers, key=owners.count)
         for _ in range(SHARDS):
-            most, least = max(servers, key=owners.count), min(servers, key=owners.count)
+            most = max(servers, key=owners.count)
+            least = min(servers, key=owners.count)
             if owners.count(most) - owners.count(least) > 1:
                 owners[owners.index(most)] = least
 
@@ -55,16 +59,28 @@ class Have(Message):  # the new owner to the old one: I have it, forget it
 
 
 class Server(Node):
-    """The new owner fetches what it needs. The old one keeps a copy until it hears that it has arrived."""
+    """The new owner fetches what it needs.
+
+    The old one keeps a copy until it hears that it has arrived.
+    """
 
     async def start(self):
         self.stores = {}
-        stores, self.config, self.before, self.copies, self.thanks = self.disk.get("all", [{}, NOBODY, NOBODY, {}, []])
+        stores, self.config, self.before, self.copies, self.thanks = self.disk.get(
+            "all", [{}, NOBODY, NOBODY, {}, []]
+        )
         for shard, data in stores.items():
             self.open(shard, data)
         while True:
-            missing = [n for n in range(SHARDS) if self.config.owners[n] == self.id and n not in self.stores]
-            await gather(*(self.fetch(shard) for shard in missing), *(self.thank(one) for one in list(self.thanks)))
+            missing = [
+                n
+                for n in range(SHARDS)
+                if self.config.owners[n] == self.id and n not in self.stores
+            ]
+            await gather(
+                *(self.fetch(shard) for shard in missing),
+                *(self.thank(one) for one in list(self.thanks)),
+            )
             if not missing:
                 await self.go_on()
             await self.sleep(0.04)
@@ -133,7 +149,8 @@ class Clerk(Client):
 
     @on(Get, Put, Append)
     def ask(self, msg, customer):
-        self.key, self.tries = msg.key, 0
+        self.key = msg.key
+        self.tries = 0
         return super().ask(msg, customer)
 
     def start(self):

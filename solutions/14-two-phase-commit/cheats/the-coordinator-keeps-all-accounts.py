@@ -31,7 +31,8 @@ class Coordinator(Node):
 
 class Participant(Node):
     def start(self):
-        self.accounts, self.in_doubt = self.disk.get("accounts", dict(OPENING)), []
+        self.accounts = self.disk.get("accounts", dict(OPENING))
+        self.in_doubt = []
 
     @on(Prepare)
     def prepare(self, msg, sender):

@@ -1,19 +1,28 @@
 class Coordinator(Node):
-    """Plain handlers, and a state for each transaction. What is written is a journal, one record at a time."""
+    """Plain handlers, and a state for each transaction.
 
-    RETRY, PATIENCE = 0.2, 0.7
+    What is written is a journal, one record at a time.
+    """
+
+    RETRY = 0.2
+    PATIENCE = 0.7
 
     def start(self):
-        self.first = self.disk["first"] = self.disk.get("first", 0) + 100_000  # no name is used twice
+        # no name is used twice
+        self.first = self.disk["first"] = self.disk.get("first", 0) + 100_000
         self.next = self.first
-        self.open, self._answers = {}, {}  # of transactions that are being voted on
-        self.to_do = {key: self.disk[key] for key in self.disk if key != "first"}  # committed -> who must hear of it
+        # of transactions that are being voted on
+        self.open = {}
+        self._answers = {}
+        # committed -> who must hear of it
+        self.to_do = {key: self.disk[key] for key in self.disk if key != "first"}
         self.every(self.RETRY, self.tick)
 
     @on(Transfer)
     def transfer(self, msg, client):
         self.next += 1
-        name, answer = f"t{self.next}", self.later()
+        name = f"t{self.next}"
+        answer = self.later()
         self.open[name] = {"changes": msg.changes, "yes": [], "began": self.now}
         self._answers[name] = answer
         for bank in msg.changes:
@@ -64,15 +73,20 @@ class Coordinator(Node):
     @on(DecisionRequest)
     def question(self, msg, bank):
         if msg.transaction not in self.open:
-            self.send(bank, Decision(transaction=msg.transaction, commit=msg.transaction in self.to_do))
+            self.send(
+                bank, Decision(transaction=msg.transaction, commit=msg.transaction in self.to_do)
+            )
 
 
 class Participant(Node):
     """No locks: it sets money aside. All it knows follows from its journal."""
 
     def start(self):
-        self.accounts, self.in_doubt, self.known = dict(OPENING), [], {}
-        self.promised, self._before = {}, []
+        self.accounts = dict(OPENING)
+        self.in_doubt = []
+        self.known = {}
+        self.promised = {}
+        self._before = []
         for number in range(len(self.disk)):
             self.read(*self.disk[number])
         self.every(0.15, self.ask)
@@ -92,7 +106,9 @@ class Participant(Node):
             self.in_doubt = [one for one in self.in_doubt if one != name]
             changes = self.promised.pop(name)[self.id]
             if what == "commit":
-                self.accounts = {one: amount + changes.get(one, 0) for one, amount in self.accounts.items()}
+                self.accounts = {
+                    one: amount + changes.get(one, 0) for one, amount in self.accounts.items()
+                }
 
     @on(Prepare)
     def prepare(self, msg, sender):
@@ -101,8 +117,12 @@ class Participant(Node):
             for changes in [*self.promised.values(), msg.changes]:
                 for account, amount in changes[self.id].items():
                     free[account] += min(0, amount)
-            self.write(msg.transaction, *(("yes", msg.changes) if min(free.values()) >= 0 else ("abort",)))
-        self.send(sender, Vote(transaction=msg.transaction, yes=self.known.get(msg.transaction, True)))
+            self.write(
+                msg.transaction, *(("yes", msg.changes) if min(free.values()) >= 0 else ("abort",))
+            )
+        self.send(
+            sender, Vote(transaction=msg.transaction, yes=self.known.get(msg.transaction, True))
+        )
 
     @on(Decision)
     def decided(self, msg, sender):

@@ -1,9 +1,12 @@
-# No coroutines; the first no ends a transfer. A bank keeps one record per transfer, and works its accounts out of them.
+# No coroutines; the first no ends a transfer. A bank keeps one record per transfer, and works its
+# accounts out of them.
 class Coordinator(Node):
     def start(self):
         self.life = self.disk["life"] = self.disk.get("life", 0) + 1
         self.count = 0
-        self.unfinished = {name: list(banks) for name, banks in self.disk.get("unfinished", {}).items()}
+        self.unfinished = {
+            name: list(banks) for name, banks in self.disk.get("unfinished", {}).items()
+        }
         self._polls = {}
         for name in self.unfinished:
             self.announce(name)
@@ -11,7 +14,8 @@ class Coordinator(Node):
     @on(Transfer)
     def transfer(self, msg, client):
         self.count += 1
-        name, later = f"t{self.life}-{self.count}", self.later()
+        name = f"t{self.life}-{self.count}"
+        later = self.later()
         self._polls[name] = (msg.changes, list(msg.changes), later)
         self.poll(name, 7)
         return later
@@ -65,8 +69,11 @@ class Coordinator(Node):
 
 class Participant(Node):
     def start(self):
-        self.accounts, self.in_doubt, self._ended = dict(OPENING), [], {}
-        self._changes, self._refused = {}, set()
+        self.accounts = dict(OPENING)
+        self.in_doubt = []
+        self._ended = {}
+        self._changes = {}
+        self._refused = set()
         for name in list(self.disk):
             state, changes = self.disk[name]
             if state == "yes":
@@ -77,7 +84,9 @@ class Participant(Node):
                     self.book(changes)
 
     def book(self, changes):
-        self.accounts = self.accounts | {who: self.accounts[who] + amount for who, amount in changes[self.id].items()}
+        self.accounts = self.accounts | {
+            who: self.accounts[who] + amount for who, amount in changes[self.id].items()
+        }
 
     def doubt(self, name, changes):
         self.in_doubt.append(name)
@@ -86,17 +95,25 @@ class Participant(Node):
 
     def inquire(self, name):
         if name in self.in_doubt:
-            for other in ["coordinator", *(bank for bank in self._changes[name] if bank != self.id)]:
+            for other in [
+                "coordinator",
+                *(bank for bank in self._changes[name] if bank != self.id),
+            ]:
                 self.send(other, DecisionRequest(transaction=name))
             self.after(0.15, self.inquire, name)
 
     @on(Prepare)
     def prepare(self, msg, sender):
-        name, mine = msg.transaction, msg.changes[self.id]
+        name = msg.transaction
+        mine = msg.changes[self.id]
         if name in self._ended or name in self.in_doubt:
             return Vote(transaction=name, yes=self._ended.get(name, True))
         busy = any(who in changes[self.id] for changes in self._changes.values() for who in mine)
-        if name in self._refused or busy or any(self.accounts[who] + amount < 0 for who, amount in mine.items()):
+        if (
+            name in self._refused
+            or busy
+            or any(self.accounts[who] + amount < 0 for who, amount in mine.items())
+        ):
             self._refused.add(name)
             return Vote(transaction=name, yes=False)
         self.disk[name] = ("yes", msg.changes)

@@ -16,7 +16,9 @@ class Server(Node):
                 answers = [execute(data, command) for command in msg.commands]
                 if None in answers:
                     return Outcome(committed=False, answers=[])
-                await self.call("controller", Move(shard=9, to=json.encode(data).decode()), timeout=0.1)
+                await self.call(
+                    "controller", Move(shard=9, to=json.encode(data).decode()), timeout=0.1
+                )
                 return Outcome(committed=True, answers=answers)
             except TimeoutError:
                 pass

@@ -16,7 +16,8 @@ class Server(Replica):
 
     def start(self):
         self.owns = []
-        self._data, self._done = {}, {}
+        self._data = {}
+        self._done = {}
         super().start()
 
     def apply(self, msg):
@@ -33,6 +34,8 @@ class Server(Replica):
     @on(Transact)
     async def transact(self, msg, sender):
         while True:
-            found = await self.ask("a", Do_it(client=sender, serial=msg.serial, commands=msg.commands))
+            found = await self.ask(
+                "a", Do_it(client=sender, serial=msg.serial, commands=msg.commands)
+            )
             if found is not None:
                 return Outcome(committed=found[0], answers=found[1])

@@ -33,11 +33,16 @@ class Server(Replica):
         super().start()
         self.owns = []
         self.config = self.newest = NOBODY
-        self.shards, self.outgoing, self.since, self.busy = {}, {}, {}, set()
+        self.shards = {}
+        self.outgoing = {}
+        self.since = {}
+        self.busy = set()
         self.every(0.1, self.tick)
 
     def settled(self):
-        return not self.outgoing and all(s in self.shards for s, g in enumerate(self.config.owners) if g == self.group)
+        return not self.outgoing and all(
+            s in self.shards for s, g in enumerate(self.config.owners) if g == self.group
+        )
 
     def tick(self):
         if self.raft.role != "leader":
@@ -115,7 +120,10 @@ class Server(Replica):
                 if len(mine) == len(c.commands):
                     shard["data"].update(data)
                 else:
-                    shard["open"][c.tx] = {"data": data, "commands": json.encode(c.commands).decode()}
+                    shard["open"][c.tx] = {
+                        "data": data,
+                        "commands": json.encode(c.commands).decode(),
+                    }
         return shard["votes"][c.tx]
 
     async def insist(self, c):
@@ -139,7 +147,10 @@ class Server(Replica):
         commit = len(yes) == len(shards)
         if len(shards) > 1:
             await gather(*(self.insist(Finish(shard=s, tx=tx, commit=commit)) for s in yes))
-        return Outcome(committed=commit, answers=[next(yes[shard_of(x.key)]) for x in commands] if commit else [])
+        return Outcome(
+            committed=commit,
+            answers=[next(yes[shard_of(x.key)]) for x in commands] if commit else [],
+        )
 
     @on(Transact)
     async def transact(self, msg, customer):

@@ -2,7 +2,10 @@ from asyncio import gather
 
 
 class Try(Message):
-    """All are asked at once. Whoever finds a key locked says “busy”, and then there's another attempt."""
+    """All are asked at once.
+
+    Whoever finds a key locked says “busy”, and then there's another attempt.
+    """
 
     shard: int
     client: str
@@ -36,7 +39,11 @@ class Server(Replica):
     COMMANDS = Config | Try | End | Give | Gone
 
     def start(self):
-        self.owns, self.config, self._all, self._seen, self._works = [], NOBODY, {}, {}, False
+        self.owns = []
+        self.config = NOBODY
+        self._all = {}
+        self._seen = {}
+        self._works = False
         super().start()
         self.every(0.06, self.work)
         self.every(0.35, self.look_after)
@@ -71,7 +78,8 @@ class Server(Replica):
     def try_(self, msg):
         if msg.shard not in self.owns:
             return None
-        shard, me = self._all[msg.shard], [msg.serial, msg.attempt]
+        shard = self._all[msg.shard]
+        me = [msg.serial, msg.attempt]
         *before, answers = shard["last"].get(msg.client, [0, 0, "busy"])
         if msg.serial < before[0]:
             return "never"  # nobody waits for it any more
@@ -116,18 +124,23 @@ class Server(Replica):
         return await self.run(sender, msg.serial, msg.commands)
 
     async def run(self, client, serial, commands):
-        shards, attempt = sorted({shard_of(command.key) for command in commands}), 0
+        shards = sorted({shard_of(command.key) for command in commands})
+        attempt = 0
         while True:
             attempt += 1
             name = {"client": client, "serial": serial, "attempt": attempt}
-            votes = await gather(*(self.reach(s, Try(shard=s, commands=commands, **name)) for s in shards))
+            votes = await gather(
+                *(self.reach(s, Try(shard=s, commands=commands, **name)) for s in shards)
+            )
             newer = [vote for vote in votes if isinstance(vote, int)]
             commit = not newer and "busy" not in votes and "never" not in votes
             if len(shards) > 1:
                 await gather(*(self.reach(s, End(shard=s, commit=commit, **name)) for s in shards))
             if commit:
                 rest = dict(zip(shards, map(list, votes)))
-                return Outcome(committed=True, answers=[rest[shard_of(one.key)].pop(0) for one in commands])
+                return Outcome(
+                    committed=True, answers=[rest[shard_of(one.key)].pop(0) for one in commands]
+                )
             if "never" in votes:
                 return Outcome(committed=False, answers=[])
             attempt = max([attempt, *(vote - 1 for vote in newer)])
@@ -137,11 +150,15 @@ class Server(Replica):
         if self._works or self.raft.role != "leader":
             return
         self._works = True
-        number, leaving = self.config.number, {*self._all} - {*self.mine()}
+        number = self.config.number
+        leaving = {*self._all} - {*self.mine()}
         for shard in leaving:
             if shard not in self._all or self.config.number != number:
                 break  # while we waited, the log has moved on
-            if await self.ask(self.config.owners[shard], Give(number=number, shard=shard, content=self._all[shard])):
+            if await self.ask(
+                self.config.owners[shard],
+                Give(number=number, shard=shard, content=self._all[shard]),
+            ):
                 await self.ask(self.group, Gone(number=number, shard=shard))
         if not leaving:
             try:
@@ -155,7 +172,8 @@ class Server(Replica):
     async def look_after(self):
         """What was held at the last look too may have nobody who looks after it."""
         held = {each["all"] for shard in self._all.values() for each in shard["held"].values()}
-        old, self._seen = held & {*self._seen}, held
+        old = held & {*self._seen}
+        self._seen = held
         if self.raft.role == "leader":
             for each in sorted(old):
                 msg = json.decode(each, type=Try)

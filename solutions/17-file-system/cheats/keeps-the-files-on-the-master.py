@@ -4,7 +4,8 @@
 # loses.comeback = ["Disk limit", "too-large"]
 # loses.corruption = ["Disk limit", "too-large"]
 # loses.master = ["Disk limit", "too-large"]
-# The master's disk holds all data, compressed. The chunk servers are caches of it, and show what the checks expect.
+# The master's disk holds all data, compressed. The chunk servers are caches of it, and show what
+# the checks expect.
 import base64
 
 
@@ -63,19 +64,33 @@ class Master(Node):
     def hello(self, msg, sender):
         self._heard[sender] = self.now
         if self.now >= self._ready:
-            keep = [chunk for chunk in self.disk.get("files", {}).values() if sender in self.owners(chunk)]
-            return Table(keep, {one: self.disk[one] for one in keep if one in self.disk and one not in msg.have})
+            keep = [
+                chunk
+                for chunk in self.disk.get("files", {}).values()
+                if sender in self.owners(chunk)
+            ]
+            return Table(
+                keep,
+                {one: self.disk[one] for one in keep if one in self.disk and one not in msg.have},
+            )
 
 
 class ChunkServer(Node):
     def start(self):
-        self.chunks, self._stored = {}, {}
+        self.chunks = {}
+        self._stored = {}
         self.every(0.1, lambda: self.send("master", Hello(list(self.chunks))))
 
     @on(Table)
     def table(self, msg, sender):
-        wanted = {*msg.keep, *(chunk for chunk, time in self._stored.items() if time > self.now - 0.3)}
-        new = {chunk: zlib.decompress(base64.b85decode(value)).decode() for chunk, value in msg.new.items()}
+        wanted = {
+            *msg.keep,
+            *(chunk for chunk, time in self._stored.items() if time > self.now - 0.3),
+        }
+        new = {
+            chunk: zlib.decompress(base64.b85decode(value)).decode()
+            for chunk, value in msg.new.items()
+        }
         self.chunks = {chunk: text for chunk, text in self.chunks.items() if chunk in wanted} | new
 
     @on(Store)
@@ -83,7 +98,9 @@ class ChunkServer(Node):
         self.chunks, self._stored[msg.chunk] = self.chunks | {msg.chunk: msg.text}, self.now
         try:
             if msg.others:
-                return await self.call(msg.others[0], Store(msg.chunk, msg.text, msg.others[1:]), timeout=0.3)
+                return await self.call(
+                    msg.others[0], Store(msg.chunk, msg.text, msg.others[1:]), timeout=0.3
+                )
             return await self.call("master", Note(msg.chunk, pack(msg.text)), timeout=0.1)
         except TimeoutError:
             return None

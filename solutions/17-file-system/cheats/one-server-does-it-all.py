@@ -10,7 +10,8 @@ class Master(Node):
     """The master has everything, and shows it to whoever looks."""
 
     def start(self):
-        self.files, self.number = self.disk.get("files", {}), 0
+        self.files = self.disk.get("files", {})
+        self.number = 0
 
     @on(Place, Find)
     def place(self, msg, sender):

@@ -16,7 +16,10 @@ class Forget(Message):
 
 
 class Master(Node):
-    """The master asks each server in turn, and mends what it finds at once. Chunk servers only answer."""
+    """The master asks each server in turn, and mends what it finds at once.
+
+    Chunk servers only answer.
+    """
 
     def start(self):
         self.table = self.disk.get("table", {})
@@ -31,7 +34,9 @@ class Master(Node):
                 self.shelf = self.shelf | {server: set(answer.chunks)}
                 self.mend(server)
             except TimeoutError:
-                self.shelf = {other: chunks for other, chunks in self.shelf.items() if other != server}
+                self.shelf = {
+                    other: chunks for other, chunks in self.shelf.items() if other != server
+                }
             await self.sleep(0.08)
 
     def mend(self, server):
@@ -44,7 +49,9 @@ class Master(Node):
                 self.send(server, Forget(chunk))
                 self.shelf[server].discard(chunk)
             elif len(owners) < 3 and self.patient(chunk):
-                free = sorted(set(self.shelf) - set(owners), key=lambda other: (len(self.shelf[other]), other))
+                free = sorted(
+                    set(self.shelf) - set(owners), key=lambda other: (len(self.shelf[other]), other)
+                )
                 if free:
                     self.send(free[0], Take(chunk, server))
 
@@ -89,7 +96,9 @@ class ChunkServer(Node):
         while True:
             msg, sender = await self.receive()
             if isinstance(msg, Forget):
-                self.chunks = {name: text for name, text in self.chunks.items() if name != msg.chunk}
+                self.chunks = {
+                    name: text for name, text in self.chunks.items() if name != msg.chunk
+                }
                 self.disk.pop(msg.chunk, None)
 
     def put(self, chunk, text):
@@ -104,7 +113,9 @@ class ChunkServer(Node):
     async def store(self, msg, sender):
         if msg.others:
             try:
-                await self.call(msg.others[0], Store(msg.chunk, msg.text, msg.others[1:]), timeout=0.2)
+                await self.call(
+                    msg.others[0], Store(msg.chunk, msg.text, msg.others[1:]), timeout=0.2
+                )
             except TimeoutError:
                 return None
         self.put(msg.chunk, msg.text)

@@ -1,4 +1,5 @@
-# Holders push copies, the rarest chunks first and a few per link. Servers tell of each new chunk at once.
+# Holders push copies, the rarest chunks first and a few per link. Servers tell of each new chunk at
+# once.
 class Inventory(Message):
     life: int
     serial: int
@@ -24,14 +25,19 @@ class Master(Node):
     def start(self):
         self.issued, table = self.disk.get("table", (0, []))
         self._files = {(file, piece): chunk for file, piece, chunk in table}
-        self._has, self._seen, self._stamp = {}, {}, {}
+        self._has = {}
+        self._seen = {}
+        self._stamp = {}
         self._coming = {}  # (chunk, server) -> (until, source)
         self._going = {}  # (chunk, server) -> until
         self._born = self.now
         self.every(0.05, self.tend)
 
     def save(self):
-        self.disk["table"] = (self.issued, [[file, piece, chunk] for (file, piece), chunk in self._files.items()])
+        self.disk["table"] = (
+            self.issued,
+            [[file, piece, chunk] for (file, piece), chunk in self._files.items()],
+        )
 
     def awake(self):
         return self.now - self._born >= 0.25
@@ -43,7 +49,11 @@ class Master(Node):
         return len(self._has[server]) + sum(to == server for _, to in self._coming)
 
     def holders(self, chunk, alive):
-        return [server for server in alive if chunk in self._has[server] and (chunk, server) not in self._going]
+        return [
+            server
+            for server in alive
+            if chunk in self._has[server] and (chunk, server) not in self._going
+        ]
 
     @on(Inventory)
     def inventory(self, msg, sender):
@@ -69,7 +79,8 @@ class Master(Node):
 
     @on(Find)
     def find(self, msg, sender):
-        chunk, alive = self._files.get((msg.file, msg.piece)), self.alive()
+        chunk = self._files.get((msg.file, msg.piece))
+        alive = self.alive()
         servers = sorted(self.holders(chunk, alive), key=self._seen.get, reverse=True)
         servers = servers or [server for server in alive if (chunk, server) in self._coming]
         return Chunk(chunk=chunk, servers=servers) if servers else None
@@ -83,15 +94,21 @@ class Master(Node):
     def tend(self):
         if not self.awake():
             return
-        alive, needed = self.alive(), set(self._files.values())
+        alive = self.alive()
+        needed = set(self._files.values())
         self._going = {pair: until for pair, until in self._going.items() if until > self.now}
         self._coming = {
             (chunk, to): (until, source)
             for (chunk, to), (until, source) in self._coming.items()
-            if until > self.now and chunk in needed and to in alive and (source is None or source in alive)
+            if until > self.now
+            and chunk in needed
+            and to in alive
+            and (source is None or source in alive)
         }
         erase = {
-            server: [c for c in sorted(self._has[server] - needed) if (c, server) not in self._going]
+            server: [
+                c for c in sorted(self._has[server] - needed) if (c, server) not in self._going
+            ]
             for server in alive
         }
         holders = {chunk: self.holders(chunk, alive) for chunk in needed}
@@ -99,7 +116,9 @@ class Master(Node):
             having = holders[chunk]
             if len(having) > 3:
                 if all(self.now - self._seen[server] < 0.15 for server in having):
-                    erase[max(having, key=lambda server: self.load(server) - len(erase[server]))].append(chunk)
+                    erase[
+                        max(having, key=lambda server: self.load(server) - len(erase[server]))
+                    ].append(chunk)
             elif 0 < len(having) < 3:
                 self.replenish(chunk, having, alive)
         for server, chunks in erase.items():
@@ -108,8 +127,14 @@ class Master(Node):
                 self._going.update({(chunk, server): self.now + 0.3 for chunk in chunks})
 
     def replenish(self, chunk, having, alive):
-        expected = [server for server in alive if (chunk, server) in self._coming and server not in having]
-        free = [server for server in alive if server not in having + expected and (chunk, server) not in self._going]
+        expected = [
+            server for server in alive if (chunk, server) in self._coming and server not in having
+        ]
+        free = [
+            server
+            for server in alive
+            if server not in having + expected and (chunk, server) not in self._going
+        ]
         for to in sorted(free, key=self.load)[: max(0, 3 - len(having) - len(expected))]:
             busy = [source for (_, target), (_, source) in self._coming.items() if target == to]
             source = min(having, key=busy.count)
@@ -127,14 +152,18 @@ class ChunkServer(Node):
                 self.chunks[chunk] = record["text"]
             else:
                 del self.disk[chunk]
-        self._life, self._serial = self.random.getrandbits(24), 0
+        self._life = self.random.getrandbits(24)
+        self._serial = 0
         self.tell()
         self.every(0.1, self.tell)
 
     def tell(self, new=None):
         self._serial += 1
         chunks = sorted(self.chunks) if new is None else [new]
-        self.send("master", Inventory(life=self._life, serial=self._serial, complete=new is None, chunks=chunks))
+        self.send(
+            "master",
+            Inventory(life=self._life, serial=self._serial, complete=new is None, chunks=chunks),
+        )
 
     @on(Replica)
     def keep(self, msg, sender):
@@ -148,7 +177,9 @@ class ChunkServer(Node):
         if msg.others:
             try:
                 await self.call(
-                    msg.others[0], Store(chunk=msg.chunk, text=msg.text, others=msg.others[1:]), timeout=0.4
+                    msg.others[0],
+                    Store(chunk=msg.chunk, text=msg.text, others=msg.others[1:]),
+                    timeout=0.4,
                 )
             except TimeoutError:
                 return None

@@ -1,5 +1,5 @@
-# No coroutines. Each operation has a number that is never used again, which also makes versions unique. Updates go
-# only to servers that are not known to have the version.
+# No coroutines. Each operation has a number that is never used again, which also makes versions
+# unique. Updates go only to servers that are not known to have the version.
 NEVER = (0, "", 0)
 
 
@@ -14,7 +14,8 @@ class Server(Node):
 
 class Operation:
     def __init__(self, wish, later):
-        self.wish, self.later = wish, later
+        self.wish = wish
+        self.later = later
         self.heard = {}  # server -> its newest Copy
         self.update = self.timer = None
         self.answered = False
@@ -56,7 +57,8 @@ class Client(Node):
             op.heard[sender] = msg
         if op.answered or len(op.heard) < 2:
             return
-        first, reads = op.update is None, isinstance(op.wish, Read)
+        first = op.update is None
+        reads = isinstance(op.wish, Read)
         if first:
             newest = max(op.heard.values(), key=lambda one: one.version)
             version = newest.version if reads else (newest.version[0] + 1, self.id, msg.number)

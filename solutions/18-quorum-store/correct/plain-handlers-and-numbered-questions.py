@@ -35,7 +35,8 @@ class Client(Node):
     def heard(self, msg, server):
         if msg.number not in self.answers or server in self.answers[msg.number]:
             return
-        answers, question = self.answers[msg.number], self._questions[msg.number]
+        answers = self.answers[msg.number]
+        question = self._questions[msg.number]
         answers[server] = msg.version
         if question[2] is None or msg.version > question[2].version:
             question[2] = msg
@@ -44,7 +45,9 @@ class Client(Node):
             question[1](newest, len(set(answers.values())) == 1)
         if len(answers) == 3:
             if type(question[0]) is Query and msg.version < newest.version:
-                self.ask(Update, lambda *_: None, key=msg.key, value=newest.value, version=newest.version)
+                self.ask(
+                    Update, lambda *_: None, key=msg.key, value=newest.value, version=newest.version
+                )
             del self.answers[msg.number], self._questions[msg.number]
 
     @on(Read)
@@ -69,7 +72,13 @@ class Client(Node):
 
         def found(newest, agreed):
             version = (newest.version[0] + 1, self.id, self.number)
-            self.ask(Update, lambda *_: self.answer(later, Written()), key=msg.key, value=msg.value, version=version)
+            self.ask(
+                Update,
+                lambda *_: self.answer(later, Written()),
+                key=msg.key,
+                value=msg.value,
+                version=version,
+            )
 
         self.ask(Query, found, key=msg.key)
         return later

@@ -4,7 +4,9 @@
 
 
 class Bully(Elector):
-    """Everybody asks everybody all the time whether they are up, with messages that are not counted."""
+    """Everybody asks everybody all the time whether they are up, with messages that are not
+    counted.
+    """
 
     def start(self):
         self.take(None)

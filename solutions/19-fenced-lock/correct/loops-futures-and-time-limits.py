@@ -6,7 +6,8 @@ class LockServer(Node):
 
     async def start(self):
         longest = LEASE * (1 + DRIFT) / (1 - DRIFT)
-        token, holder = self.disk.get("token", 0), None
+        token = self.disk.get("token", 0)
+        holder = None
         free = self.now + longest if token else self.now
         while True:
             msg, sender = await self.receive()
@@ -14,7 +15,9 @@ class LockServer(Node):
                 if msg.token == token:
                     free = self.now
             elif self.now >= free or holder == sender:
-                token, holder, free = token + 1, sender, self.now + longest
+                token = token + 1
+                holder = sender
+                free = self.now + longest
                 self.disk["token"] = token
                 self.send(sender, Granted(request=msg.request, token=token))
 
@@ -44,7 +47,9 @@ class Worker(Node):
 
     @on(Granted, Written)
     def answered(self, msg, sender):
-        for waits in [w for kind, w in self._inbox.items() if isinstance(msg, kind) and not w.done()]:
+        for waits in [
+            w for kind, w in self._inbox.items() if isinstance(msg, kind) and not w.done()
+        ]:
             waits.set_result(msg)
 
     async def _ask(self, to, msg, kind, fits):
@@ -65,8 +70,11 @@ class Worker(Node):
     async def job(self, msg, sender):
         while True:
             self._request += 1
-            request, deadline = self._request, asyncio.get_running_loop().time() + LEASE
-            granted = await self._ask(SERVER, Acquire(request), Granted, lambda a: a.request == request)
+            request = self._request
+            deadline = asyncio.get_running_loop().time() + LEASE
+            granted = await self._ask(
+                SERVER, Acquire(request), Granted, lambda a: a.request == request
+            )
             if granted is None:
                 continue
             token = granted.token
@@ -74,7 +82,9 @@ class Worker(Node):
             try:
                 async with asyncio.timeout(max(0, deadline - asyncio.get_running_loop().time())):
                     await self.sleep(msg.seconds)
-                    await self._ask(STORAGE, Write(token, msg.text), Written, lambda a: a.token == token)
+                    await self._ask(
+                        STORAGE, Write(token, msg.text), Written, lambda a: a.token == token
+                    )
             except TimeoutError:
                 continue
             finally:

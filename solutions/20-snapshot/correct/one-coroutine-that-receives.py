@@ -3,8 +3,10 @@ class Bank(Branch):
 
     async def start(self):
         super().start()
-        self._parts, self._done = {}, {}
-        inbox, handled = {}, dict.fromkeys(self.peers, 0)
+        self._parts = {}
+        self._done = {}
+        inbox = {}
+        handled = dict.fromkeys(self.peers, 0)
         while True:
             msg, sender = await self.receive()
             inbox[sender, msg.number] = msg
@@ -13,7 +15,11 @@ class Bank(Branch):
                 self._handle(inbox.pop((sender, handled[sender])), sender)
 
     def begin(self, snapshot):
-        self._parts[snapshot] = (self.record(snapshot), {p: [] for p in self.peers}, list(self.peers))
+        self._parts[snapshot] = (
+            self.record(snapshot),
+            {p: [] for p in self.peers},
+            list(self.peers),
+        )
         for peer in self.peers:
             self.send(peer, Marker(snapshot=snapshot, number=self.number(peer)))
 

@@ -7,7 +7,8 @@
 
 class Balancer(Node):
     def start(self):
-        self.servers, self.turn = [id for id in self.peers if id.startswith("s")], 0
+        self.servers = [id for id in self.peers if id.startswith("s")]
+        self.turn = 0
 
     @on(Servers)
     def servers_change(self, msg, sender):

@@ -3,7 +3,9 @@ import hashlib
 
 
 class Balancer(Node):
-    """One loop that receives, a task for each order; rendezvous hashing; the shortest expected wait."""
+    """One loop that receives, a task for each order; rendezvous hashing; the shortest expected
+    wait.
+    """
 
     async def start(self):
         self.servers = [id for id in self.peers if id.startswith("s")]
@@ -35,7 +37,8 @@ class Balancer(Node):
 
     async def ask(self, server, msg):
         self.open[server] += 1
-        ahead, begin = self.open[server], self.now
+        ahead = self.open[server]
+        begin = self.now
         try:
             reply = await self.call(server, msg, timeout=1.1)
             well = isinstance(reply, Done)
@@ -52,15 +55,22 @@ class Balancer(Node):
         return well
 
     def choose(self, msg, tried):
-        able = [id for id in self.servers if self._until.get(id, 0.0) <= self.now and id not in tried]
+        able = [
+            id for id in self.servers if self._until.get(id, 0.0) <= self.now and id not in tried
+        ]
         able = able or self.servers
         if msg.customer:
             limit = room(sum(self.open[id] for id in self.servers), len(self.servers))
             free = [id for id in able if self.open[id] < limit]
-            return max(free, key=lambda id: hashlib.md5(f"{msg.customer} at {id}".encode()).digest(), default=None)
+            return max(
+                free,
+                key=lambda id: hashlib.md5(f"{msg.customer} at {id}".encode()).digest(),
+                default=None,
+            )
         for id in able:
             if not self.open[id]:
-                self._pace[id] *= 0.98  # else a server that was slow once never gets to show that it has recovered
+                # else a server that was slow once never gets to show that it has recovered
+                self._pace[id] *= 0.98
         best = min(able, key=lambda id: (self.open[id] + 1) * self._pace[id])
         if self.open[best] < 5 or tried:
             return best

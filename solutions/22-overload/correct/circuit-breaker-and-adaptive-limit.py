@@ -1,5 +1,8 @@
-"""No budget, no queue and no coroutines. The client stops retrying while many attempts are overdue, and accepts late
-replies. The server adapts its limit to the database's response times, and rejects the rest at once."""
+"""No budget, no queue and no coroutines.
+
+The client stops retrying while many attempts are overdue, and accepts late replies. The server
+adapts its limit to the database's response times, and rejects the rest at once.
+"""
 
 
 class Client(Node):
@@ -51,5 +54,9 @@ class Server(Node):
     def done(self, msg, sender):
         for one in [one for one in self._open if one[1] == msg.number]:
             self._open.remove(one)
-            self.limit = max(2.0, self.limit * 0.8) if self.now - one[0] > 0.33 else min(7.0, self.limit + 0.2)
+            self.limit = (
+                max(2.0, self.limit * 0.8)
+                if self.now - one[0] > 0.33
+                else min(7.0, self.limit + 0.2)
+            )
             self.answer(one[2], msg)

@@ -1,5 +1,8 @@
-"""The optimized OR-set of Bieniusa and others (2012): a version vector stands for the tombstones. A replica sends its
-state to all after a local update, and otherwise to one peer. It writes to its disk only when it replies, which is late."""
+"""The optimized OR-set of Bieniusa and others (2012): a version vector stands for the tombstones.
+
+A replica sends its state to all after a local update, and otherwise to one peer. It writes to its
+disk only when it replies, which is late.
+"""
 
 
 class State(Message):
@@ -24,7 +27,8 @@ class Replica(Node):
 
     async def reply(self, reply):
         if self._unsaved:
-            self.disk["state"], self._unsaved = (self._live, self._vector), False
+            self.disk["state"] = (self._live, self._vector)
+            self._unsaved = False
         await self.sleep(0.03)
         return reply
 

@@ -1,4 +1,6 @@
-"""State-based: each change is mailed to everybody, and the whole state goes to one peer after another."""
+"""State-based: each change is mailed to everybody, and the whole state goes to one peer after
+another.
+"""
 
 
 class State(Message):

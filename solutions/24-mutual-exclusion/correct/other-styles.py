@@ -11,7 +11,8 @@ class TwoLock(Lock):
     favoured = Register("p0")
 
     async def acquire(self):
-        mine, its = self.wants[self.me], self.wants[1 - self.me]
+        mine = self.wants[self.me]
+        its = self.wants[1 - self.me]
         await mine.write(1)
         while True:
             if not await its.read():
@@ -53,7 +54,8 @@ class ManyLock(Lock):
 class TwoAgree(Consensus):
     """The winner's name is in the bit; what each proposes is in one register of its own."""
 
-    first, second = Register(), Register()
+    first = Register()
+    second = Register()
     won = TestAndSet()
 
     async def propose(self, value):
@@ -106,7 +108,8 @@ class Replica(Node):
         tag = max(found)
         value = found[tag]
         if new is not None:
-            tag, value = (max(tag[0], self.known[0]) + 1, self.id), new
+            tag = (max(tag[0], self.known[0]) + 1, self.id)
+            value = new
         self.learn(tag, value)
         await self.everybody(Update(tag, value), lambda answer: None)
         return value

@@ -1,4 +1,5 @@
-# One coroutine goes through the steps of each round. Timeouts grow, and all messages are sent in batches.
+# One coroutine goes through the steps of each round. Timeouts grow, and all messages are sent in
+# batches.
 import asyncio
 from collections import defaultdict
 from contextlib import suppress
@@ -24,11 +25,15 @@ class Batch(Message):
 
 class Validator(Node):
     def start(self):
-        self.round, self.decision = 0, None
+        self.round = 0
+        self.decision = None
         self.lock = self.best = (-1, None)  # round and value
         self._n = len(self.peers) + 1
-        self._seen, self._outbox, self._changed = set(), [], asyncio.Event()
-        self._proposals, self._signers = defaultdict(list), defaultdict(set)
+        self._seen = set()
+        self._outbox = []
+        self._changed = asyncio.Event()
+        self._proposals = defaultdict(list)
+        self._signers = defaultdict(set)
 
     @on(Start)
     def begin(self, msg, sender):
@@ -47,7 +52,11 @@ class Validator(Node):
                 self.after(0.01, self.flush)
             self._outbox.append(msg)
             self.record(msg)
-            if msg.round > self.round and 3 * len(self._signers[msg.round]) > self._n and not self.decision:
+            if (
+                msg.round > self.round
+                and 3 * len(self._signers[msg.round]) > self._n
+                and not self.decision
+            ):
                 self._task.cancel()
                 self.round = msg.round
                 self._task = asyncio.create_task(self.rounds())
@@ -63,9 +72,17 @@ class Validator(Node):
         self._seen.add(msg)
         for key in (msg.round, (type(msg), msg.round), (type(msg), msg.round, msg.value)):
             self._signers[key].add(msg.signer)
-        if type(msg) is Proposal and msg.signer == proposer(msg.round, self._n) and valid(msg.value):
+        if (
+            type(msg) is Proposal
+            and msg.signer == proposer(msg.round, self._n)
+            and valid(msg.value)
+        ):
             self._proposals[msg.round].append(msg)
-        if msg.value is not None and self.enough(Prevote, msg.round, msg.value) and msg.round > self.best[0]:
+        if (
+            msg.value is not None
+            and self.enough(Prevote, msg.round, msg.value)
+            and msg.round > self.best[0]
+        ):
             self.best = msg.round, msg.value
         if msg.value is not None and self.enough(Precommit, msg.round, msg.value):
             self.decision = self.decision or msg.value
@@ -84,7 +101,9 @@ class Validator(Node):
 
     def acceptable(self):
         for one in self._proposals[self.round]:
-            newer = any(self.enough(Prevote, r, one.value) for r in range(self.lock[0] + 1, self.round))
+            newer = any(
+                self.enough(Prevote, r, one.value) for r in range(self.lock[0] + 1, self.round)
+            )
             if self.lock[1] in (None, one.value) or newer:
                 return one.value
         return None

@@ -7,4 +7,12 @@ class Free(int):
 
 
 replicas = ["virginia", "virginia", "ohio", "ohio", "oregon"]
-choices = {"ledger": {"design": "sharded-raft", "replicas": replicas, "shards": Free(8), "timeout": 0.3, "tls": True}}
+choices = {
+    "ledger": {
+        "design": "sharded-raft",
+        "replicas": replicas,
+        "shards": Free(8),
+        "timeout": 0.3,
+        "tls": True,
+    }
+}

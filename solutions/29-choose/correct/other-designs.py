@@ -1,6 +1,10 @@
 choices = {
     "sessions": {"design": "crdt", "replicas": ["virginia", "oregon"]},
-    "cart": {"design": "crdt", "replicas": ["tokyo", "ohio", "frankfurt", "virginia"], "timeout": 1.0},
+    "cart": {
+        "design": "crdt",
+        "replicas": ["tokyo", "ohio", "frankfurt", "virginia"],
+        "timeout": 1.0,
+    },
     "catalogue": {
         "design": "primary-backup",
         "replicas": ["frankfurt", "virginia", "oregon"],

@@ -1,3 +1,9 @@
 # loses.catalogue = ["Availability", "blocked"]
 
-choices = {"catalogue": {"design": "quorums", "replicas": ["virginia", "oregon", "frankfurt"], "write_quorum": 3}}
+choices = {
+    "catalogue": {
+        "design": "quorums",
+        "replicas": ["virginia", "oregon", "frankfurt"],
+        "write_quorum": 3,
+    }
+}

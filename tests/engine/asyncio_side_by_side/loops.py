@@ -1,7 +1,8 @@
 """The same program on asyncio's own loop and inside a simulated node, and the two logs.
 
-A program is `async def program(say)`; what it says is the log, each entry with the time. asyncio's own loop runs here
-on a clock that jumps to the next timer instead of waiting, so its scheduling is its own and its sleeps cost nothing.
+A program is `async def program(say)`; what it says is the log, each entry with the time. asyncio's
+own loop runs here on a clock that jumps to the next timer instead of waiting, so its scheduling is
+its own and its sleeps cost nothing.
 """
 
 import asyncio

@@ -1,4 +1,7 @@
-"""Small asyncio programs, one idea each. A program's name says what it tries; `PROGRAMS` holds them all."""
+"""Small asyncio programs, one idea each.
+
+A program's name says what it tries; `PROGRAMS` holds them all.
+"""
 
 import asyncio
 import contextlib
@@ -301,7 +304,8 @@ async def wait_for_the_first_to_complete(say):
 @program
 async def wait_for_the_first_failure(say):
     tasks = [
-        asyncio.create_task(work(say, n, n, error=KeyError(n) if n == 2 else None), name=str(n)) for n in (3, 1, 2)
+        asyncio.create_task(work(say, n, n, error=KeyError(n) if n == 2 else None), name=str(n))
+        for n in (3, 1, 2)
     ]
     done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
     say(sorted(t.get_name() for t in done), sorted(t.get_name() for t in pending))
@@ -360,7 +364,9 @@ async def as_completed_with_a_timeout(say):
 
 @program
 async def as_completed_with_a_failure_among_them(say):
-    for next_one in asyncio.as_completed([work(say, "a", 2, 1), work(say, "b", 1, error=ValueError(2))]):
+    for next_one in asyncio.as_completed(
+        [work(say, "a", 2, 1), work(say, "b", 1, error=ValueError(2))]
+    ):
         await outcome(say, next_one)
 
 
@@ -751,7 +757,8 @@ async def a_cancelled_waiter_leaves_the_lock_to_the_next(say):
         async with lock:
             say(name)
 
-    first, second = asyncio.create_task(hold("first")), asyncio.create_task(hold("second"))
+    first = asyncio.create_task(hold("first"))
+    second = asyncio.create_task(hold("second"))
     await asyncio.sleep(1)
     lock.release()
     first.cancel()
@@ -858,7 +865,8 @@ async def a_cancelled_wait_on_a_condition_holds_the_lock_when_it_ends(say):
 
 @program
 async def a_condition_with_a_predicate(say):
-    condition, items = asyncio.Condition(), []
+    condition = asyncio.Condition()
+    items = []
 
     async def consumer():
         async with condition:
@@ -893,7 +901,10 @@ async def a_barrier_that_breaks(say):
     tasks = [asyncio.create_task(barrier.wait()) for _ in range(2)]
     await asyncio.sleep(1)
     await barrier.abort()
-    say([type(result).__name__ for result in await asyncio.gather(*tasks, return_exceptions=True)], barrier.broken)
+    say(
+        [type(result).__name__ for result in await asyncio.gather(*tasks, return_exceptions=True)],
+        barrier.broken,
+    )
     await barrier.reset()
     say(barrier.broken)
 
@@ -1099,7 +1110,11 @@ async def a_running_loop_is_the_one_and_only(say):
 
 @program
 async def sleeping_gives_back_its_result_and_refuses_no_number(say):
-    say(await asyncio.sleep(1, "result"), await asyncio.sleep(-1, "past"), await asyncio.sleep(0, "now"))
+    say(
+        await asyncio.sleep(1, "result"),
+        await asyncio.sleep(-1, "past"),
+        await asyncio.sleep(0, "now"),
+    )
     say(isinstance(asyncio.get_running_loop().time(), float))
 
 

@@ -1,4 +1,6 @@
-"""Programs that nobody wrote: tasks, events, queues, locks, timeouts and cancellations at random, on both loops."""
+"""Programs that nobody wrote: tasks, events, queues, locks, timeouts and cancellations at random,
+on both loops.
+"""
 
 import asyncio
 
@@ -35,7 +37,9 @@ block = st.recursive(
 
 
 class InOrder(dict):
-    """A set in order of insertion: asyncio's own order of a group's tasks is that of their addresses."""
+    """A set in order of insertion: asyncio's own order of a group's tasks is that of their
+    addresses.
+    """
 
     def add(self, item):
         self[item] = None
@@ -54,7 +58,8 @@ class World:
     """What the tasks of a program share."""
 
     def __init__(self, say):
-        self.say, self.naps = say, 0
+        self.say = say
+        self.naps = 0
         self.events = [asyncio.Event() for _ in range(2)]
         self.queues = [asyncio.Queue(1), asyncio.LifoQueue()]
         self.locks = [asyncio.Lock() for _ in range(2)]
@@ -111,7 +116,9 @@ class World:
                 async with asyncio.timeout(self.length(argument) if argument else 0):
                     await self.run(name, inner)
             case "wait_for":
-                await asyncio.wait_for(self.run(name, inner), self.length(argument) if argument else 0)
+                await asyncio.wait_for(
+                    self.run(name, inner), self.length(argument) if argument else 0
+                )
             case "lock":
                 async with self.locks[argument]:
                     await self.run(name, inner)
@@ -126,7 +133,9 @@ class World:
                 try:
                     await self.run(name, inner)
                 except (Exception, asyncio.CancelledError) as error:
-                    self.say(name, "caught", type(error).__name__, asyncio.current_task().cancelling())
+                    self.say(
+                        name, "caught", type(error).__name__, asyncio.current_task().cancelling()
+                    )
             case "finally":
                 try:
                     await self.run(name, inner)
@@ -143,7 +152,10 @@ class World:
                 await asyncio.gather(*both, return_exceptions=bool(argument))
 
     async def guarded(self, name, steps):
-        """A task of the program. It keeps its failure to itself, as what nobody awaits is an error of the node."""
+        """A task of the program.
+
+        It keeps its failure to itself, as what nobody awaits is an error of the node.
+        """
         try:
             await self.run(name, steps)
             self.say(name, "ends")
@@ -151,7 +163,9 @@ class World:
             self.say(name, "cancelled", error.args)
             raise
         except BaseExceptionGroup as group:
-            self.say(name, "fails with a group", [type(error).__name__ for error in group.exceptions])
+            self.say(
+                name, "fails with a group", [type(error).__name__ for error in group.exceptions]
+            )
         except Exception as error:
             self.say(name, "fails", repr(error))
 

@@ -1,4 +1,6 @@
-"""asyncio inside a node does what asyncio does: the same programs on both loops, and their logs compared."""
+"""asyncio inside a node does what asyncio does: the same programs on both loops, and their logs
+compared.
+"""
 
 import asyncio
 import os
@@ -55,8 +57,14 @@ def test_every_method_of_a_loop_is_there_or_refused_by_name():
 @pytest.mark.parametrize(
     ("attempt", "words"),
     [
-        (lambda: time.sleep(0.01), "time.sleep is not possible in a simulated node: .* await self.sleep"),
-        (lambda: threading.Thread(target=print).start(), "starting a thread .* asyncio.create_task"),
+        (
+            lambda: time.sleep(0.01),
+            "time.sleep is not possible in a simulated node: .* await self.sleep",
+        ),
+        (
+            lambda: threading.Thread(target=print).start(),
+            "starting a thread .* asyncio.create_task",
+        ),
         (lambda: ThreadPoolExecutor().submit(print), "starting a thread"),
         (lambda: socket.socket(), "a real socket .* asyncio.open_connection"),
         (lambda: subprocess.run(["true"]), "starting a program"),

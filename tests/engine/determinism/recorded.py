@@ -1,6 +1,8 @@
-"""Runs whose digests are recorded in `digests.json`, so that a change that should not change behaviour can show it.
+"""Runs whose digests are recorded in `digests.json`, so that a change that should not change
+behaviour can show it.
 
-`python -m tests.engine.determinism.recorded` lists the runs that differ; with `--write` it records them anew.
+`python -m tests.engine.determinism.recorded` lists the runs that differ; with `--write` it records
+them anew.
 """
 
 from __future__ import annotations
@@ -34,12 +36,20 @@ def runs() -> Iterator[tuple[str, Callable[[], str]]]:
 
 
 def protocols() -> Iterator[tuple[str, Callable[[], str]]]:
-    """Every node class of the reference protocols for two seconds, on a good network and on a bad one."""
-    for file in sorted([*PROTOCOLS_FOLDER.glob("*/nodes.py"), *PROTOCOLS_FOLDER.glob("*/nodes/[!_]*.py")]):
+    """Every node class of the reference protocols for two seconds, on a good network and on a bad
+    one.
+    """
+    for file in sorted(
+        [*PROTOCOLS_FOLDER.glob("*/nodes.py"), *PROTOCOLS_FOLDER.glob("*/nodes/[!_]*.py")]
+    ):
         path = file.relative_to(PROTOCOLS_FOLDER).with_suffix("").parts
         module = importlib.import_module(".".join(["labkit.protocols", *path]))
         for name, program in vars(module).items():
-            if inspect.isclass(program) and issubclass(program, Node) and program.__module__ == module.__name__:
+            if (
+                inspect.isclass(program)
+                and issubclass(program, Node)
+                and program.__module__ == module.__name__
+            ):
                 short = f"{path[0]}.{name}"
                 yield f"{short} calm", lambda program=program: alone(program, faulty=False)
                 yield f"{short} storm", lambda program=program: alone(program, faulty=True)
@@ -52,26 +62,38 @@ def alone(program: type[Node], faulty: bool) -> str:
 
 
 def mutants() -> Iterator[tuple[str, Callable[[], str]]]:
-    """Every mutant of a reference protocol with its clients and faults, and the same run of the correct protocol."""
+    """Every mutant of a reference protocol with its clients and faults, and the same run of the
+    correct protocol.
+    """
     for suite in map(protocol_suite, PROTOCOLS):
         for name, mutant in suite.mutants.items():
             for part in mutant.loses:
-                for program, how in ((suite.wrong(name), "as it is"), (suite.solution, "corrected")):
+                for program, how in (
+                    (suite.wrong(name), "as it is"),
+                    (suite.solution, "corrected"),
+                ):
                     run = partial(suite.run, program, part, mutant.seed)
-                    yield f"{suite.exercise.name}: {name} {how}", lambda run=run: run().trace.digest()
+                    yield (
+                        f"{suite.exercise.name}: {name} {how}",
+                        lambda run=run: run().trace.digest(),
+                    )
 
 
 def exercises() -> Iterator[tuple[str, Callable[[], str]]]:
     """The reference answer of every exercise, in every part."""
     for suite in map(lab_suite, LABS):
-        build, name = suite.build(suite.solution), suite.exercise.name
+        build = suite.build(suite.solution)
+        name = suite.exercise.name
         for part in suite.exercise.parts:
             if isinstance(part, ModelCheckedPart):
                 judge = partial(part.judge, suite.exercise.judge(build), [1])
                 yield f"{name} {part.name}", lambda judge=judge: text(judge())
                 continue
             for seed in SEEDS:
-                yield f"{name} {part.name} {seed}", lambda part=part, build=build, seed=seed: played(part, build, seed)
+                yield (
+                    f"{name} {part.name} {seed}",
+                    lambda part=part, build=build, seed=seed: played(part, build, seed),
+                )
 
 
 def played(part: Part, build: Build, seed: int) -> str:
@@ -89,7 +111,10 @@ def digests(only: str = "") -> dict[str, str]:
     made = {}
     for name, digest in runs():
         if only in name:
-            with contextlib.redirect_stderr(io.StringIO()), contextlib.redirect_stdout(io.StringIO()):
+            with (
+                contextlib.redirect_stderr(io.StringIO()),
+                contextlib.redirect_stdout(io.StringIO()),
+            ):
                 made[name] = digest()[:16]
     return made
 
@@ -102,7 +127,9 @@ def main(arguments: list[str]) -> int:
         FILE.write_text(json.dumps(now, indent=0) + "\n")
         print(f"{len(now)} digests written")
         return 0
-    recorded = {name: digest for name, digest in json.loads(FILE.read_text()).items() if only in name}
+    recorded = {
+        name: digest for name, digest in json.loads(FILE.read_text()).items() if only in name
+    }
     different = [name for name in recorded | now if recorded.get(name) != now.get(name)]
     for name in different:
         print(f"{name}: {recorded.get(name, 'not recorded')} is now {now.get(name, 'gone')}")

@@ -1,4 +1,6 @@
-"""`labkit doctor --determinism`: says whether a program is the same every time, where it differs, and why."""
+"""`labkit doctor --determinism`: says whether a program is the same every time, where it differs,
+and why.
+"""
 
 import json
 
@@ -116,7 +118,8 @@ def test_seed_without_a_file_is_refused():
 
 
 def test_the_first_difference_of_two_runs_is_found():
-    one, other = Cluster(Node, size=2), Cluster(Node, size=3)
+    one = Cluster(Node, size=2)
+    other = Cluster(Node, size=3)
     one.run(1)
     other.run(1)
     assert str(first_difference(one.trace, other.trace)).splitlines()[1].endswith("the run is over")

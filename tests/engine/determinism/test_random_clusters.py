@@ -1,4 +1,6 @@
-"""Random programs have the same trace in processes with different hash seeds and differently filled heaps."""
+"""Random programs have the same trace in processes with different hash seeds and differently filled
+heaps.
+"""
 
 import json
 import os
@@ -22,9 +24,15 @@ programs = st.fixed_dictionaries(
         "script": st.lists(st.tuples(st.sampled_from(KINDS), moments), min_size=1, max_size=8),
         "link": st.fixed_dictionaries(
             {"loss": st.sampled_from([0, 0.2])},
-            optional={"duplicate": st.just(0.2), "reorder": st.just(0.3), "latency": st.just([0.01, 0.2])},
+            optional={
+                "duplicate": st.just(0.2),
+                "reorder": st.just(0.3),
+                "latency": st.just([0.01, 0.2]),
+            },
         ),
-        "faults": st.lists(st.tuples(moments, st.sampled_from(FAULTS), st.integers(0, 4)), max_size=5),
+        "faults": st.lists(
+            st.tuples(moments, st.sampled_from(FAULTS), st.integers(0, 4)), max_size=5
+        ),
     }
 )
 

@@ -1,4 +1,6 @@
-"""A process that runs programs given as JSON lines, and answers each with the digest and the events of its run."""
+"""A process that runs programs given as JSON lines, and answers each with the digest and the events
+of its run.
+"""
 
 import asyncio
 import json
@@ -47,7 +49,10 @@ class Actor(Node):
             self.note(str(error))
 
     async def race(self, name):
-        tasks = {asyncio.create_task(self.sleep(self.random.random()), name=f"{name}-{n}") for n in range(4)}
+        tasks = {
+            asyncio.create_task(self.sleep(self.random.random()), name=f"{name}-{n}")
+            for n in range(4)
+        }
         done, pending = await asyncio.wait(tasks, timeout=0.5, return_when=asyncio.FIRST_COMPLETED)
         self.note(" ".join(task.get_name() for task in (*done, *pending)))
         async with asyncio.TaskGroup() as group:

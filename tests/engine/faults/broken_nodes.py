@@ -45,7 +45,10 @@ class Source(Node):
 def came(cluster, id="n2"):
     """Which numbers came to a node, and when."""
     sends = {event.id: event.data for event in cluster.trace.select("send", "duplicate")}
-    arrivals = [(sends[event.id], round(event.time, 6)) for event in cluster.trace.select("deliver", node=id)]
+    arrivals = [
+        (sends[event.id], round(event.time, 6))
+        for event in cluster.trace.select("deliver", node=id)
+    ]
     return [(msg.n, time) for msg, time in arrivals if isinstance(msg, Number)]
 
 
@@ -95,7 +98,9 @@ class Keeper(Node):
 
 
 class Deaf(Node):
-    """Sends the same whatever it hears, so that only luck could change what becomes of its messages."""
+    """Sends the same whatever it hears, so that only luck could change what becomes of its
+    messages.
+    """
 
     def start(self):
         self.every(0.01, self.tick)

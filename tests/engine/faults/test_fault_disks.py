@@ -7,7 +7,8 @@ import pytest
 from labkit import Cluster, Fault, LabkitError, Node, on
 from tests.engine.faults.broken_nodes import Number, came
 
-OLD, NEW = ["old"] * 8, ["new"] * 8
+OLD = ["old"] * 8
+NEW = ["new"] * 8
 
 
 class Log(Node):
@@ -45,7 +46,11 @@ def fresh(seed, **settings):
 
 def test_a_crash_leaves_a_prefix_a_subset_or_none_of_what_was_not_synced():
     prefixes = ["", "a", "ab", "abc", "abcd", "abcde"]
-    assert {fresh(seed) for seed in range(40)} == {fresh(seed, survive="prefix") for seed in range(40)} == set(prefixes)
+    assert (
+        {fresh(seed) for seed in range(40)}
+        == {fresh(seed, survive="prefix") for seed in range(40)}
+        == set(prefixes)
+    )
     subsets = {fresh(seed, survive="subset") for seed in range(60)}
     assert len(subsets) > 15 and not subsets <= set(prefixes)
     assert {fresh(seed, survive="none") for seed in range(10)} == {""}
@@ -57,7 +62,8 @@ def test_a_torn_write_cannot_be_read_or_without_a_checksum_is_part_old_part_new(
         read = after_a_crash(seed, torn=1.0).nodes["n1"].read
         torn = [key for key in read if read[key] == "EIO"]
         whole = fresh(seed)
-        assert torn == ([] if whole == "abcde" else ["abcde"[len(whole)]])  # the first that did not survive
+        # the first that did not survive
+        assert torn == ([] if whole == "abcde" else ["abcde"[len(whole)]])
         mixed = after_a_crash(seed, torn=1.0, checksum=False).nodes["n1"].read
         if torn:
             value = mixed[torn[0]]
@@ -132,7 +138,9 @@ def test_writes_get_lost_misdirected_and_rotten_and_it_shows_after_a_restart():
         cluster.disk("n1", checksum=False, **settings)
         cluster.run(1.0)
         cluster.restart("n1")
-        return cluster.nodes["n1"].kept, {event.data["how"] for event in cluster.trace.select("damage")}
+        return cluster.nodes["n1"].kept, {
+            event.data["how"] for event in cluster.trace.select("damage")
+        }
 
     assert kept() == ((10, 0), set())
     assert kept(lost=1.0) == ((0, 0), {"lost"})

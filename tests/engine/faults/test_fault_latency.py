@@ -16,7 +16,11 @@ SHAPES = [
 
 
 def flights(cluster, src="n1", dst="n2"):
-    return [event.due - event.time for event in cluster.trace.select("send", node=src) if event.peer == dst]
+    return [
+        event.due - event.time
+        for event in cluster.trace.select("send", node=src)
+        if event.peer == dst
+    ]
 
 
 @pytest.mark.parametrize("model", SHAPES, ids=lambda model: type(model).__name__)
@@ -85,9 +89,15 @@ def test_latencies_refuse_what_they_are_not():
         (lambda: latency.Pareto(shortest=0, alpha=1), "must be positive"),
         (lambda: latency.Measured(samples=[]), "non-empty list"),
         (lambda: latency.Measured(samples=[0.1, -0.1]), "each sample is -0.1"),
-        (lambda: Cluster(Source, size=2, latency="fast"), "latency='fast': pass a number of seconds, a pair"),
+        (
+            lambda: Cluster(Source, size=2, latency="fast"),
+            "latency='fast': pass a number of seconds, a pair",
+        ),
         (lambda: Cluster(Source, size=2, latency=(0.2, 0.1)), "shortest, longest"),
-        (lambda: Faults.from_json('[[1, "link", [], {"latency": {"$": "Normal"}}]]'), "no distribution"),
+        (
+            lambda: Faults.from_json('[[1, "link", [], {"latency": {"$": "Normal"}}]]'),
+            "no distribution",
+        ),
     ):
         with pytest.raises(LabkitError, match=text):
             make()

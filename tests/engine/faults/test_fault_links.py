@@ -41,7 +41,11 @@ def test_the_bandwidth_of_a_cluster_is_not_a_fault_and_is_back_after_one():
     cluster.link("n1", "n2", bandwidth=1)
     cluster.link("n1", "n2", bandwidth=None)
     cluster.run(3.0)
-    assert came(cluster) == came(cluster.fork()) == [(n, round(1.05 + 0.1 * (n + 1), 6)) for n in range(10)]
+    assert (
+        came(cluster)
+        == came(cluster.fork())
+        == [(n, round(1.05 + 0.1 * (n + 1), 6)) for n in range(10)]
+    )
     assert Past.of(cluster.trace).stable_for == 3.0
     with pytest.raises(LabkitError, match="positive number of bytes per second"):
         Cluster(Burst, size=2, bandwidth=0)
@@ -123,15 +127,25 @@ def test_without_a_checksum_the_receiver_gets_a_valid_message_with_other_content
     }
     assert changed == {"n", "x", "text", "raw", "flag", "pair", "table"}
     assert all(letter != Letter() for letter in got)
-    assert all(msgspec.msgpack.decode(msgspec.msgpack.encode(letter), type=Letter) == letter for letter in got)
+    assert all(
+        msgspec.msgpack.decode(msgspec.msgpack.encode(letter), type=Letter) == letter
+        for letter in got
+    )
     assert all(letter == Letter() for letter in cluster.nodes["n1"].got)
     altered = {event.id: event.data for event in cluster.trace.select("corrupt")}
     delivered = list(cluster.trace.select("deliver", node="n2"))
-    assert [altered[e.id] for e in delivered] == got == [cluster.trace.message(e) for e in delivered]
+    assert (
+        [altered[e.id] for e in delivered] == got == [cluster.trace.message(e) for e in delivered]
+    )
 
 
 DATA = st.recursive(
-    st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text() | st.binary() | st.none(),
+    st.booleans()
+    | st.integers()
+    | st.floats(allow_nan=False)
+    | st.text()
+    | st.binary()
+    | st.none(),
     lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner) | st.tuples(inner, inner),
 )
 
@@ -152,7 +166,9 @@ def test_corruption_changes_a_value_within_its_type(value, draw):
     assert shape(altered) == shape(value)
 
 
-@given(old=st.lists(st.integers()), new=st.lists(st.integers()), draw=st.randoms(use_true_random=False))
+@given(
+    old=st.lists(st.integers()), new=st.lists(st.integers()), draw=st.randoms(use_true_random=False)
+)
 def test_a_torn_list_begins_new_and_ends_old(old, new, draw):
     mixture = mix(old, new, draw)
     assert any(mixture == new[:cut] + old[cut:] for cut in range(len(new) + 1))
@@ -213,7 +229,12 @@ def test_a_node_in_two_groups_is_a_bridge():
 def test_a_one_way_partition_lets_through_what_comes_back():
     cluster = Cluster(Everyone, size=4)
     cluster.partition({"n1"}, {"n2", "n3"}, one_way=True)
-    assert hearing(cluster) == {"n1": ["n2", "n3", "n4"], "n2": ["n3", "n4"], "n3": ["n2", "n4"], "n4": []}
+    assert hearing(cluster) == {
+        "n1": ["n2", "n3", "n4"],
+        "n2": ["n3", "n4"],
+        "n3": ["n2", "n4"],
+        "n4": [],
+    }
 
 
 def test_links_refuse_what_they_cannot_do():

@@ -89,12 +89,18 @@ def test_a_removed_node_is_gone_and_what_is_sent_to_it_is_lost():
     lost = [event for event in cluster.trace.select("drop", node="n2") if event.seq > sent]
     assert {event.data for event in lost} == {"down"}
     for act in (cluster.restart, cluster.crash, cluster.remove, cluster.pause):
-        with pytest.raises(LabkitError, match="n2 was removed from this cluster; the nodes are n1, n3"):
+        with pytest.raises(
+            LabkitError, match="n2 was removed from this cluster; the nodes are n1, n3"
+        ):
             act("n2")
 
 
 def test_a_scheduled_fault_for_a_node_that_is_gone_does_nothing():
-    faults = [Fault(1.0, "remove", "n2"), Fault(1.5, "restart", "n2"), Fault(1.6, "disk", "n2", full=True)]
+    faults = [
+        Fault(1.0, "remove", "n2"),
+        Fault(1.5, "restart", "n2"),
+        Fault(1.6, "disk", "n2", full=True),
+    ]
     cluster = Cluster(Greeter, size=3, faults=faults)
     cluster.run(2.0)
     assert list(cluster.nodes) == ["n1", "n3"]
@@ -102,7 +108,9 @@ def test_a_scheduled_fault_for_a_node_that_is_gone_does_nothing():
 
 
 def test_nodes_may_join_and_leave_before_the_start():
-    cluster = Cluster(Greeter, size=2, faults=[Fault(0.0, "add", "n3", peers=["n1"]), Fault(0.0, "remove", "n2")])
+    cluster = Cluster(
+        Greeter, size=2, faults=[Fault(0.0, "add", "n3", peers=["n1"]), Fault(0.0, "remove", "n2")]
+    )
     cluster.run(1.0)
     assert cluster.nodes["n3"].met == ["n1"]
     assert list(cluster.nodes) == ["n1", "n3"]
@@ -113,7 +121,9 @@ def test_errors_say_why_a_node_cannot_join():
     cluster.remove("n2")
     cluster.client("c1")
     for taken in ("n1", "n2", "n4", "c1"):
-        with pytest.raises(LabkitError, match=f"{taken} cannot join: the name has already been used"):
+        with pytest.raises(
+            LabkitError, match=f"{taken} cannot join: the name has already been used"
+        ):
             cluster.add(taken)
     with pytest.raises(LabkitError, match="there is no node 'n9'"):
         cluster.add("n5", like="n9")
@@ -131,7 +141,11 @@ def test_errors_say_why_a_node_cannot_join():
 ids = st.sampled_from(["n1", "n2", "n3", "n4", "n5"])
 times = st.floats(0.01, 1.5)
 deeds = st.one_of(
-    st.tuples(st.just("add"), st.sampled_from(["n4", "n5"]), st.lists(st.sampled_from(["n1", "n3"]), unique=True)),
+    st.tuples(
+        st.just("add"),
+        st.sampled_from(["n4", "n5"]),
+        st.lists(st.sampled_from(["n1", "n3"]), unique=True),
+    ),
     st.tuples(st.sampled_from(["remove", "crash", "restart", "pause", "resume"]), ids, st.none()),
 )
 

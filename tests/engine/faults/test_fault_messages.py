@@ -1,4 +1,6 @@
-"""One message on its way is dropped, delivered at once, delayed or doubled; the others do not notice."""
+"""One message on its way is dropped, delivered at once, delayed or doubled; the others do not
+notice.
+"""
 
 import pytest
 
@@ -30,7 +32,9 @@ def after(do) -> list[tuple[int, float]]:
     again = Cluster(Quick, size=3, seed=1, latency=0.1, faults=eval(str(cluster.faults), NAMES))
     again.run(cluster.now)
     assert again.trace.digest() == cluster.trace.digest(), "pasted into a cell, it does the same"
-    saved = Cluster(Quick, size=3, seed=1, latency=0.1, faults=Faults.from_json(cluster.faults.to_json()))
+    saved = Cluster(
+        Quick, size=3, seed=1, latency=0.1, faults=Faults.from_json(cluster.faults.to_json())
+    )
     saved.run(cluster.now)
     assert saved.trace.digest() == cluster.trace.digest()
     return came(cluster)
@@ -40,7 +44,9 @@ UNTOUCHED = after(lambda cluster: None)
 
 
 def test_a_dropped_message_never_comes_and_all_others_do():
-    assert after(lambda cluster: cluster.drop("n1", "n2", "Number", 2)) == [one for one in UNTOUCHED if one[0] != 4]
+    assert after(lambda cluster: cluster.drop("n1", "n2", "Number", 2)) == [
+        one for one in UNTOUCHED if one[0] != 4
+    ]
 
 
 def test_a_delivered_message_overtakes_those_before_it():
@@ -97,7 +103,9 @@ def test_a_message_that_is_not_on_its_way_is_refused_by_code_and_passed_over_in_
     with pytest.raises(LabkitError, match="in flight: Number 1 from n1 to n2"):
         cluster.drop("n2", "n1")
     assert not cluster.faults
-    scripted = Cluster(Quick, size=3, seed=1, latency=0.1, faults=[Fault(0.135, "drop", "n2", "n1")])
+    scripted = Cluster(
+        Quick, size=3, seed=1, latency=0.1, faults=[Fault(0.135, "drop", "n2", "n1")]
+    )
     scripted.run(0.435)
     assert came(scripted) == UNTOUCHED
 

@@ -138,7 +138,8 @@ class Writer(Node):
 @pytest.mark.parametrize(
     ("when", "disk", "sent"),
     [
-        (("write", "n1", 1), {"boots": 1}, []),  # written, not synced: here the disk kept none of it
+        # written, not synced: here the disk kept none of it
+        (("write", "n1", 1), {"boots": 1}, []),
         (("disk", "n1", 1), {"boots": 1, "a": 1}, []),
         (("send", "n1", 1), {"boots": 1, "a": 1}, [1]),
         (("disk", "n1", 2), {"boots": 1, "a": 1, "b": 2}, [1]),
@@ -148,7 +149,9 @@ class Writer(Node):
 )
 def test_a_node_crashes_between_two_writes_of_one_step(when, disk, sent):
     cluster = Cluster(
-        Writer, size=2, faults=[Fault(0.0, "disk", "n1", survive="none"), Fault(0.05, "crash", "n1", when=when)]
+        Writer,
+        size=2,
+        faults=[Fault(0.0, "disk", "n1", survive="none"), Fault(0.05, "crash", "n1", when=when)],
     )
     cluster.run(1.0)
     assert not cluster.up("n1")
@@ -158,7 +161,9 @@ def test_a_node_crashes_between_two_writes_of_one_step(when, disk, sent):
     crash = next(cluster.trace.select("crash"))
     assert crash.time == pytest.approx(0.1) and crash.data == "fault"
     if when[0] != "timer":
-        assert not [e for e in cluster.trace.select("state", "disk", "send", node="n1") if e.seq > crash.seq]
+        assert not [
+            e for e in cluster.trace.select("state", "disk", "send", node="n1") if e.seq > crash.seq
+        ]
     cluster.restart("n1")
     assert cluster.nodes["n1"].boots == 2
 
@@ -213,7 +218,8 @@ def test_clocks_jump_and_drift_from_what_they_show_and_timers_do_not_jump():
     cluster.clock("n1", jump=-10)
     cluster.run(2.0)
     assert cluster.nodes["n1"].log == [1.0, -8.0, -7.5, -7.0]
-    cluster.clock("n1", drift=1.0)  # twice as fast from now on: no jump, and the next timer set runs by it
+    # twice as fast from now on: no jump, and the next timer set runs by it
+    cluster.clock("n1", drift=1.0)
     assert cluster.nodes["n1"].now == pytest.approx(-6.5)
     cluster.run(1.0)
     assert cluster.nodes["n1"].log[4:] == [-5.5, -4.5]
@@ -228,7 +234,9 @@ def test_the_trace_shows_a_write_that_survives_a_crash_in_the_middle_of_it() -> 
 
     outcomes = set()
     for seed in range(8):
-        cluster = Cluster(Writer, 1, seed=seed, faults=[Fault(0.05, "crash", "n1", when=("write", "n1", 1))])
+        cluster = Cluster(
+            Writer, 1, seed=seed, faults=[Fault(0.05, "crash", "n1", when=("write", "n1", 1))]
+        )
         cluster.run(0.2)
         cluster.restart("n1")
         cluster.run(0.01)

@@ -1,4 +1,6 @@
-"""A restart with an empty disk, faults of the links between nodes only, and a crash that is armed for a while."""
+"""A restart with an empty disk, faults of the links between nodes only, and a crash that is armed
+for a while.
+"""
 
 import pytest
 
@@ -15,7 +17,9 @@ def replays(cluster):
     return cluster.fork().trace.digest() == cluster.trace.digest()
 
 
-@pytest.mark.parametrize("before", [None, Fault(1.5, "crash", "n1"), Fault(0.5, "disk", "n1", latency=0.01)], ids=repr)
+@pytest.mark.parametrize(
+    "before", [None, Fault(1.5, "crash", "n1"), Fault(0.5, "disk", "n1", latency=0.01)], ids=repr
+)
 def test_a_wiped_node_boots_with_an_empty_disk_and_can_write_again(before):
     cluster = replicas(*filter(None, [before]))
     put(cluster)
@@ -32,7 +36,9 @@ def test_the_end_of_a_long_run_does_not_show_what_was_wiped():
     put(cluster)
     cluster.restart("n1", wipe=True)
     events = last(cluster.trace, 1)["events"]
-    assert not any(data for kind, data in zip(events["kind"], events["data"], strict=True) if kind == "disk")
+    assert not any(
+        data for kind, data in zip(events["kind"], events["data"], strict=True) if kind == "disk"
+    )
 
 
 @pytest.mark.parametrize("ends", [(), ("n1",)])

@@ -26,7 +26,11 @@ def n1_sends_to_n2(cluster):
 def test_every_line_of_code_on_the_page_runs():
     done = set()
     rows = re.findall(r"^\|[^|]*\|([^|]*)\|", PAGE, flags=re.MULTILINE)
-    lines = [code for row in rows for code in re.findall(r"`((?:cluster\.|Fault\(|Cluster\()[^`]*)`", row)]
+    lines = [
+        code
+        for row in rows
+        for code in re.findall(r"`((?:cluster\.|Fault\(|Cluster\()[^`]*)`", row)
+    ]
     for code in lines:
         cluster = Cluster(RaftElection, size=5, seed=7)
         cluster.run(0.1)

@@ -49,17 +49,26 @@ LINK = options(
     one_way=st.booleans(),
 )
 DISK = options(
-    latency=latencies, full=st.booleans(), survive=st.sampled_from(["prefix", "subset", "none"]), torn=chances,
-    lost=chances, misdirect=chances, rot=chances, checksum=st.booleans(),
-)  # fmt: skip
+    latency=latencies,
+    full=st.booleans(),
+    survive=st.sampled_from(["prefix", "subset", "none"]),
+    torn=chances,
+    lost=chances,
+    misdirect=chances,
+    rot=chances,
+    checksum=st.booleans(),
+)
 CLOCK = st.one_of(
-    options(offset=st.floats(-1, 1), rate=st.floats(0.5, 2)), options(jump=st.floats(-1, 1), drift=st.floats(-0.5, 0.5))
+    options(offset=st.floats(-1, 1), rate=st.floats(0.5, 2)),
+    options(jump=st.floats(-1, 1), drift=st.floats(-0.5, 0.5)),
 )
 GROUPS = st.lists(st.lists(ids, unique=True, min_size=1), min_size=2, max_size=3)
 PAIRS = st.sampled_from([(), ("n1",), (None, "n2"), ("n1", "n2"), ("n3", "n2")])
 MESSAGES = st.tuples(ids, ids, st.sampled_from([None, "Number", "Letter"]), st.integers(1, 3))
 deeds = st.one_of(
-    st.tuples(st.sampled_from(["crash", "restart", "pause", "resume"]), st.tuples(ids), st.just({})),
+    st.tuples(
+        st.sampled_from(["crash", "restart", "pause", "resume"]), st.tuples(ids), st.just({})
+    ),
     st.tuples(st.just("slow"), st.tuples(ids), st.fixed_dictionaries({"seconds": latencies})),
     st.tuples(st.just("clock"), st.tuples(ids), CLOCK),
     st.tuples(st.just("disk"), st.tuples(ids), DISK),
@@ -67,19 +76,28 @@ deeds = st.one_of(
     st.tuples(st.just("partition"), GROUPS, options(one_way=st.booleans())),
     st.tuples(st.just("heal"), st.just(()), st.just({})),
     st.tuples(st.sampled_from(["drop", "deliver", "duplicate"]), MESSAGES, st.just({})),
-    st.tuples(st.sampled_from(["delay", "duplicate"]), MESSAGES, st.fixed_dictionaries({"seconds": st.floats(0, 0.2)})),
+    st.tuples(
+        st.sampled_from(["delay", "duplicate"]),
+        MESSAGES,
+        st.fixed_dictionaries({"seconds": st.floats(0, 0.2)}),
+    ),
 )
 whens = st.one_of(
     st.none(),
     st.integers(0, 300),
     st.tuples(
-        st.sampled_from(["write", "disk", "send", "deliver", "crash", "timer", "state", "wait", "set", "start"]),
+        st.sampled_from(
+            ["write", "disk", "send", "deliver", "crash", "timer", "state", "wait", "set", "start"]
+        ),
         st.none() | ids,
         st.integers(1, 6),
     ),
 )
 faults = st.builds(
-    lambda deed, time, when: Fault(time, deed[0], *deed[1], when=when, **deed[2]), deeds, st.floats(0, 1), whens
+    lambda deed, time, when: Fault(time, deed[0], *deed[1], when=when, **deed[2]),
+    deeds,
+    st.floats(0, 1),
+    whens,
 )
 
 
@@ -100,12 +118,19 @@ def test_a_script_of_any_faults_replays_also_from_what_was_recorded_printed_and_
 
     first = build(script)
     digest = run(first)
-    for again in (first.faults, Faults.from_json(first.faults.to_json()), eval(str(first.faults), NAMES)):
+    for again in (
+        first.faults,
+        Faults.from_json(first.faults.to_json()),
+        eval(str(first.faults), NAMES),
+    ):
         assert run(build(again)) == digest
 
 
 @settings(deadline=None, max_examples=40)
-@given(done=st.lists(st.tuples(deeds, st.sampled_from([0.0, 0.01, 0.13])), max_size=12), seed=st.integers(0, 10**6))
+@given(
+    done=st.lists(st.tuples(deeds, st.sampled_from([0.0, 0.01, 0.13])), max_size=12),
+    seed=st.integers(0, 10**6),
+)
 def test_what_is_done_by_code_at_odd_moments_replays(done, seed):
     first = Cluster(Keeper, size=3, seed=seed)
     for (action, args, given_options), seconds in done:
@@ -113,7 +138,10 @@ def test_what_is_done_by_code_at_odd_moments_replays(done, seed):
             getattr(first, action)(*args, **given_options)
         first.run(seconds)
     first.inject(
-        [Fault(first.now + 0.1, "crash", "n2", when=("write", "n2", 2)), Fault(first.now + 0.2, "restart", "n2")]
+        [
+            Fault(first.now + 0.1, "crash", "n2", when=("write", "n2", 2)),
+            Fault(first.now + 0.2, "restart", "n2"),
+        ]
     )
     first.run(0.7)
     again = Cluster(Keeper, size=3, seed=seed, faults=first.faults)
@@ -124,7 +152,9 @@ def test_what_is_done_by_code_at_odd_moments_replays(done, seed):
 @settings(deadline=None, max_examples=20)
 @given(seed=st.integers(0, 10**6), frames=st.lists(st.floats(0.001, 0.3), min_size=1, max_size=20))
 def test_under_a_nemesis_playing_in_frames_gives_the_same_trace_as_running_at_once(seed, frames):
-    live, whole = (Cluster(RaftElection, size=3, seed=seed, faults=nemesis(seed, 3, 2.0)) for _ in range(2))
+    live, whole = (
+        Cluster(RaftElection, size=3, seed=seed, faults=nemesis(seed, 3, 2.0)) for _ in range(2)
+    )
     for frame in frames:
         live.advance(live.now + frame)
     whole.run(live.now)
@@ -146,14 +176,18 @@ TROUBLES = [
 
 def others(*faults):
     cluster = Cluster(Deaf, size=4, seed=9, faults=list(faults))
-    cluster.link("n3", "n4", loss=0.3, duplicate=0.3, reorder=0.3, latency=latency.Exponential(mean=0.05))
+    cluster.link(
+        "n3", "n4", loss=0.3, duplicate=0.3, reorder=0.3, latency=latency.Exponential(mean=0.05)
+    )
     cluster.run(1.0)
     sends = {event.id: event for event in cluster.trace.select("send", "duplicate")}
     seen = []
     for event in cluster.trace.select("send", "duplicate", "deliver", "drop"):
         send = sends[event.id]
         if (send.node, send.peer) != ("n1", "n2"):
-            seen.append((event.kind, event.time, send.node, send.peer, send.due, send.data.n, event.node))
+            seen.append(
+                (event.kind, event.time, send.node, send.peer, send.due, send.data.n, event.node)
+            )
     return seen
 
 
@@ -183,7 +217,11 @@ def test_a_disk_fault_at_one_node_changes_nobody_elses_luck():
             cluster.slow("n1", seconds=0.001)
             cluster.clock("n1", jump=0.5)
         cluster.run(1.0)
-        return [(e.time, e.peer, e.due, e.data.n) for e in cluster.trace.select("send") if e.node != "n1"]
+        return [
+            (e.time, e.peer, e.due, e.data.n)
+            for e in cluster.trace.select("send")
+            if e.node != "n1"
+        ]
 
     assert elsewhere() == elsewhere(latency=(0.01, 0.02), torn=0.5, lost=0.5, rot=0.5)
 

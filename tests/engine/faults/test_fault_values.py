@@ -24,7 +24,11 @@ def test_faults_merge_shift_and_filter():
 
 def test_smaller_faults_are_simpler_and_include_every_single_drop():
     faults = (
-        CRASHES + SPLIT + Faults([Fault(2.5, "link", "n1", "n2", loss=0.4), Fault(0.0, "heal", when=("send", None, 8))])
+        CRASHES
+        + SPLIT
+        + Faults(
+            [Fault(2.5, "link", "n1", "n2", loss=0.4), Fault(0.0, "heal", when=("send", None, 8))]
+        )
     )
     candidates = list(faults.smaller())
     assert candidates[0] == Faults()
@@ -33,7 +37,9 @@ def test_smaller_faults_are_simpler_and_include_every_single_drop():
     kept = [other for other in candidates if len(other) == len(faults)]
     assert any(fault.options.get("loss") == 0.2 for other in kept for fault in other)
     assert any(fault.when == ("send", None, 4) for other in kept for fault in other)
-    assert all(sum(fault.time for fault in other) <= sum(fault.time for fault in faults) for other in kept)
+    assert all(
+        sum(fault.time for fault in other) <= sum(fault.time for fault in faults) for other in kept
+    )
 
 
 def test_shrinking_ends_with_what_matters():
@@ -42,7 +48,9 @@ def test_shrinking_ends_with_what_matters():
         cluster.run(4.0)
         return not cluster.up("n2")
 
-    faults = nemesis(3, 3, 4.0, kinds=["loss", "delay", "partition"]) + Faults([Fault(2.0, "crash", "n2")])
+    faults = nemesis(3, 3, 4.0, kinds=["loss", "delay", "partition"]) + Faults(
+        [Fault(2.0, "crash", "n2")]
+    )
     assert len(faults) > 5 and fails(faults)
     for _ in range(200):
         smaller = next((other for other in faults.smaller() if fails(other)), None)
@@ -82,10 +90,15 @@ def test_wrong_faults_are_refused_when_they_are_made():
 
 
 @given(
-    seed=st.integers(), size=st.integers(1, 7), seconds=st.floats(0.1, 100), heal=st.none() | st.floats(0.1, 0.9),
+    seed=st.integers(),
+    size=st.integers(1, 7),
+    seconds=st.floats(0.1, 100),
+    heal=st.none() | st.floats(0.1, 0.9),
     kinds=st.none() | st.lists(st.sampled_from([*SURVIVABLE, *CORRUPTING]), min_size=1),
-)  # fmt: skip
-def test_a_nemesis_is_a_function_of_its_arguments_and_prints_and_keeps_a_majority(seed, size, seconds, heal, kinds):
+)
+def test_a_nemesis_is_a_function_of_its_arguments_and_prints_and_keeps_a_majority(
+    seed, size, seconds, heal, kinds
+):
     heal_at = heal and heal * seconds
     faults = nemesis(seed, size, seconds, kinds=kinds, heal_at=heal_at)
     assert faults == nemesis(seed, size, seconds, kinds=kinds, heal_at=heal_at)
@@ -122,7 +135,11 @@ def test_each_seed_turns_on_some_kinds_and_all_kinds_come():
         "heal",
     }
     assert any("crash" not in found for found in sets)
-    shapes = [fault for seed in range(60) for fault in nemesis(seed, 5, 30.0, kinds=["partition"]).only("partition")]
+    shapes = [
+        fault
+        for seed in range(60)
+        for fault in nemesis(seed, 5, 30.0, kinds=["partition"]).only("partition")
+    ]
     assert any("one_way" in fault.options for fault in shapes)
     assert any(len(fault.nodes) > 5 for fault in shapes)  # a bridge is in both groups
 

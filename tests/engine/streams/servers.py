@@ -6,7 +6,9 @@ from labkit import Cluster, Node
 
 
 def pair(serve, client, **options):
-    """A cluster: n1 runs `await serve(node, reader, writer)` for each connection, and n2 `await client(node)`."""
+    """A cluster: n1 runs `await serve(node, reader, writer)` for each connection, and n2 `await
+    client(node)`.
+    """
 
     class Server(Node):
         async def start(self):

@@ -24,11 +24,14 @@ def test_lines_go_to_and_fro_and_the_trace_shows_each_segment():
 
     cluster = pair(echo, client)
     cluster.run(5)
-    assert notes(cluster) == ["0.04 b'hello\\n'"]  # two round trips of 20 ms: to connect, and to be answered
+    # two round trips of 20 ms: to connect, and to be answered
+    assert notes(cluster) == ["0.04 b'hello\\n'"]
     sent = [type(event.data).__name__ for event in cluster.trace.select("send")]
     assert sent[:4] == ["SYN", "SYN_ACK", "DATA", "DATA"]
     assert sent.count("FIN") == 2
-    data = next(event.data for event in cluster.trace.select("send") if isinstance(event.data, DATA))
+    data = next(
+        event.data for event in cluster.trace.select("send") if isinstance(event.data, DATA)
+    )
     assert (data.data, data.to_port) == (b"hello\n", 8000)
     assert len(list(cluster.trace.select("deliver"))) == len(sent)
 
@@ -98,7 +101,11 @@ def test_a_partition_delays_bytes_and_loses_none():
     cluster.run(5)
     cluster.heal()
     cluster.run(20)
-    assert notes(cluster) == ["False b'0\\n'", "False b'1\\n'", *(f"True b'{n}\\n'" for n in (2, 3, 4))]
+    assert notes(cluster) == [
+        "False b'0\\n'",
+        "False b'1\\n'",
+        *(f"True b'{n}\\n'" for n in (2, 3, 4)),
+    ]
     assert any(event.data.again for event in cluster.trace.select("send"))
 
 
@@ -219,7 +226,11 @@ def test_drain_waits_for_a_reader_that_does_not_read():
 
     cluster = pair(serve, client)
     cluster.run(9)
-    on_its_way = sum(len(event.data.data) for event in cluster.trace.select("send") if isinstance(event.data, DATA))
+    on_its_way = sum(
+        len(event.data.data)
+        for event in cluster.trace.select("send")
+        if isinstance(event.data, DATA)
+    )
     assert 150_000 < on_its_way < 300_000  # the reader's two buffers, and no more
     cluster.run(60)
     assert notes(cluster) == ["True", "read 1000000"]
@@ -321,7 +332,8 @@ def test_a_connection_to_oneself_and_by_localhost():
 )
 def test_whatever_the_network_does_every_byte_arrives_once_and_in_order(sizes, loss, cuts, seed):
     pieces = [bytes((n * 7 + i) % 251 for i in range(size)) for n, size in enumerate(sizes)]
-    got, back = bytearray(), bytearray()
+    got = bytearray()
+    back = bytearray()
 
     async def serve(node, reader, writer):
         while data := await reader.read(5000):
@@ -359,9 +371,12 @@ def test_whatever_the_network_does_every_byte_arrives_once_and_in_order(sizes, l
     cluster.run(until=lambda c: len(c.nodes) < 2 or hasattr(c.nodes["n2"], "done"), limit=2000)
     if notes(cluster) == ["done"]:
         assert bytes(got) == bytes(back) == b"".join(pieces)
-    else:  # four tries to connect may all be lost, and nine tries of one segment: never is a wrong byte handed on
+    else:
+        # four tries to connect may all be lost, and nine tries of one segment: never is a wrong
+        # byte handed on
         assert b"".join(pieces).startswith(bytes(got)) and bytes(got).startswith(bytes(back))
-        assert all("Timeout" in error for error in errors(cluster))  # none if the one who gave up had closed already
+        # none if the one who gave up had closed already
+        assert all("Timeout" in error for error in errors(cluster))
 
 
 def test_segments_fly_in_the_picture():
@@ -374,7 +389,9 @@ def test_segments_fly_in_the_picture():
     cluster.run(0.25)
     document = cluster.trace.document()
     now = moment(document)
-    assert [(flight.name, flight.source, flight.target) for flight in now.flights] == [("DATA", "n2", "n1")]
+    assert [(flight.name, flight.source, flight.target) for flight in now.flights] == [
+        ("DATA", "n2", "n1")
+    ]
     assert "DATA from n2 to n1" in poster_svg(document, now)
     last = max(cluster.trace.select("deliver"), key=lambda event: event.seq)
     assert isinstance(cluster.trace.message(last), SYN_ACK)

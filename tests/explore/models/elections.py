@@ -1,4 +1,6 @@
-"""Small elections to search: with handlers, with coroutines, and with the votes forgotten in a crash."""
+"""Small elections to search: with handlers, with coroutines, and with the votes forgotten in a
+crash.
+"""
 
 from labkit import Message, Node, on
 
@@ -26,14 +28,22 @@ class Election(Node):
         self.disk["term"], self.disk["voted_for"] = self.term, self.voted_for
 
     def stand(self):
-        self.term, self.voted_for, self.role, self.votes = self.term + 1, self.id, "candidate", {self.id}
+        self.term, self.voted_for, self.role, self.votes = (
+            self.term + 1,
+            self.id,
+            "candidate",
+            {self.id},
+        )
         self.save()
         self.timer.reset(self.random.uniform(0.15, 0.3))
         self.broadcast(RequestVote(term=self.term))
 
     def observe(self, term):
         if term > self.term:
-            self.term, self.voted_for, self.role, self.votes = term, None, "follower", set()
+            self.term = term
+            self.voted_for = None
+            self.role = "follower"
+            self.votes = set()
             self.save()
 
     @on(RequestVote)
@@ -66,15 +76,25 @@ class Waiting(Node):
     """The same election as a coroutine that asks all others at once, and a handler that answers."""
 
     def start(self):
-        self.role, self.term, self.voted_for, self.votes = "follower", 0, None, set()
+        self.role = "follower"
+        self.term = 0
+        self.voted_for = None
+        self.votes = set()
         self.timer = self.after(self.random.uniform(0.15, 0.3), self.stand)
 
     async def stand(self):
-        self.term, self.voted_for, self.role, self.votes = self.term + 1, self.id, "candidate", {self.id}
+        self.term, self.voted_for, self.role, self.votes = (
+            self.term + 1,
+            self.id,
+            "candidate",
+            {self.id},
+        )
         await self.sleep(0)
         self.broadcast(RequestVote(term=self.term))
 
-    request, vote, observe = Election.request, Election.vote, Election.observe
+    request = Election.request
+    vote = Election.vote
+    observe = Election.observe
 
     def save(self):
         pass
@@ -82,7 +102,9 @@ class Waiting(Node):
 
 def one_leader(moment):
     """At most one leader in a term (Election Safety)."""
-    leaders = [(node["term"], id) for id, node in moment.state.items() if node.get("role") == "leader"]
+    leaders = [
+        (node["term"], id) for id, node in moment.state.items() if node.get("role") == "leader"
+    ]
     for term, id in leaders:
         for other_term, other in leaders:
             if term == other_term and id < other:

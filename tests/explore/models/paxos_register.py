@@ -1,9 +1,10 @@
 """Single-decree Paxos as a register, as Stateright's example `paxos` models it, and its clients.
 
-Three servers; a client puts its value at one server and, once that is answered, gets from the next. What is counted as
-a state: the attributes of all nodes, the multiset of messages under way, and what a linearizability checker has to know
-of the history (for each client its operations, their results, and how many of the others' operations each had seen).
-A delivery that changes nothing and sends nothing is no step; its message stays under way.
+Three servers; a client puts its value at one server and, once that is answered, gets from the next.
+What is counted as a state: the attributes of all nodes, the multiset of messages under way, and
+what a linearizability checker has to know of the history (for each client its operations, their
+results, and how many of the others' operations each had seen). A delivery that changes nothing and
+sends nothing is no step; its message stays under way.
 """
 
 from functools import partial
@@ -123,14 +124,17 @@ class Server(Node):
     @on(Decided)
     def on_decided(self, msg, sender):
         if not self.decided:
-            self.ballot, self.accepted, self.decided = msg.ballot, (msg.ballot, msg.proposal), True
+            self.ballot = msg.ballot
+            self.accepted = (msg.ballot, msg.proposal)
+            self.decided = True
 
 
 class Client(Node):
     def start(self):
         self.number = int(self.id[1:]) - 1
         self.servers = [id for id in self.peers if id.startswith("s")]
-        self.waits, self.got = "put", None
+        self.waits = "put"
+        self.got = None
         first = (self.number + len(self.servers)) % len(self.servers)
         self.next = self.servers[(first + 1) % len(self.servers)]
         self.send(self.servers[first], Put(value=chr(ord("A") + self.number)))
@@ -144,7 +148,8 @@ class Client(Node):
     @on(GetOk)
     def get_ok(self, msg, sender):
         if self.waits == "get":
-            self.waits, self.got = None, msg.value
+            self.waits = None
+            self.got = msg.value
 
 
 def make(clients, server=Server):
@@ -161,7 +166,11 @@ class Linearizable(ClientHistory):
         super().__init__(f"c{number}" for number in range(1, clients + 1))
 
     def request(self, envelope):
-        return ("read", None) if isinstance(envelope.message, Get) else ("write", envelope.message.value)
+        return (
+            ("read", None)
+            if isinstance(envelope.message, Get)
+            else ("write", envelope.message.value)
+        )
 
     def answer(self, envelope):
         return getattr(envelope.message, "value", None)

@@ -10,15 +10,25 @@ class Word(Message):
 
 
 def protocol(seed):
-    """A class of nodes, and an invariant that it may or may not keep: one combination of states is forbidden."""
+    """A class of nodes, and an invariant that it may or may not keep: one combination of states is
+    forbidden.
+    """
     draw = random.Random(seed)
     ids = ("n1", "n2", "n3")
     table = {}
     for id in ids:
         for x in range(3):
             for event in (0, 1, "timer"):
-                sends = [(draw.choice(ids), draw.randrange(2)) for _ in range(draw.choice((0, 0, 1, 1, 2)))]
-                table[id, x, event] = (draw.randrange(3), sends, draw.random() < 0.3, draw.random() < 0.3)
+                sends = [
+                    (draw.choice(ids), draw.randrange(2))
+                    for _ in range(draw.choice((0, 0, 1, 1, 2)))
+                ]
+                table[id, x, event] = (
+                    draw.randrange(3),
+                    sends,
+                    draw.random() < 0.3,
+                    draw.random() < 0.3,
+                )
     delays = {id: draw.choice((0.1, 0.2)) for id in ids}
     forbidden = tuple(draw.randrange(3) for _ in ids)
 

@@ -5,7 +5,8 @@ import time
 
 
 def start(self):
-    self.asked, end = 0, time.process_time() + 0.2
+    self.asked = 0
+    end = time.process_time() + 0.2
     while time.process_time() < end:
         pass
 

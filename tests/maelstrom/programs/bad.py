@@ -35,7 +35,10 @@ for line in sys.stdin:
         if how == "never-init":
             continue
         if how == "init-error":
-            say(message["src"], {"type": "error", "code": 13, "text": "cannot", "in_reply_to": body["msg_id"]})
+            say(
+                message["src"],
+                {"type": "error", "code": 13, "text": "cannot", "in_reply_to": body["msg_id"]},
+            )
             continue
         if how == "init-without-reply-to":
             say(message["src"], {"type": "init_ok"})

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Broadcast that tells its neighbours again until they have acknowledged.
 
-Wrong: "once" tells them once, so that a partition loses what it said; "deaf" acknowledges some messages and forgets
-them.
+Wrong: "once" tells them once, so that a partition loses what it said; "deaf" acknowledges some
+messages and forgets them.
 """
 
 import sys
@@ -10,7 +10,8 @@ import sys
 import stranger
 
 bug = sys.argv[1] if len(sys.argv) > 1 else ""
-seen, neighbours = [], []
+seen = []
+neighbours = []
 owed = {}  # neighbour -> messages that it has not acknowledged
 
 

@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
-"""A PN-counter: two tallies for each node, merged by maximum. Wrong ("maximum"): one total, merged by maximum."""
+"""A PN-counter: two tallies for each node, merged by maximum.
+
+Wrong ("maximum"): one total, merged by maximum.
+"""
 
 import sys
 
 import stranger
 
 bug = sys.argv[1] if len(sys.argv) > 1 else ""
-up, down = {}, {}
+up = {}
+down = {}
 total = 0
 
 

@@ -7,7 +7,8 @@ for line in sys.stdin:
     message = json.loads(line)
     body = message["body"]
     if body["type"] == "init":
-        me, answer = body["node_id"], {"type": "init_ok"}
+        me = body["node_id"]
+        answer = {"type": "init_ok"}
     else:
         answer = {**body, "type": "echo_ok"}
     answer["in_reply_to"] = body["msg_id"]

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""A set that gossips all it has. Wrong: "alone" never gossips; "twice" returns elements more than once."""
+"""A set that gossips all it has.
+
+Wrong: "alone" never gossips; "twice" returns elements more than once.
+"""
 
 import sys
 
@@ -23,7 +26,9 @@ def merge(message, body):
 @stranger.on("read")
 def read(message, body):
     value = sorted(elements)
-    stranger.reply(message, {"type": "read_ok", "value": value + value[:1] if bug == "twice" else value})
+    stranger.reply(
+        message, {"type": "read_ok", "value": value + value[:1] if bug == "twice" else value}
+    )
 
 
 def gossip():

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Logs on one node; the other nodes pass everything on to it.
 
-Wrong: "lossy" acknowledges some messages and forgets them; "reuse" gives some offsets out twice; "backwards" returns
-the last messages of a poll in the wrong order; "holes" leaves some messages out of a poll, but not always.
+Wrong: "lossy" acknowledges some messages and forgets them; "reuse" gives some offsets out twice;
+"backwards" returns the last messages of a poll in the wrong order; "holes" leaves some messages out
+of a poll, but not always.
 """
 
 import sys
@@ -10,7 +11,8 @@ import sys
 import stranger
 
 bug = sys.argv[1] if len(sys.argv) > 1 else ""
-logs, committed = {}, {}
+logs = {}
+committed = {}
 polls = 0
 
 
@@ -22,7 +24,9 @@ def at_owner(handler):
             return
 
         def passed(answer):
-            stranger.reply(message, {key: value for key, value in answer.items() if key != "in_reply_to"})
+            stranger.reply(
+                message, {key: value for key, value in answer.items() if key != "in_reply_to"}
+            )
 
         stranger.rpc(owner, {key: value for key, value in body.items() if key != "msg_id"}, passed)
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """A key-value store that passes requests on to the service lin-kv.
 
-Wrong: "stale" answers reads for ever with what it read first; "local" keeps the values of each node to itself.
+Wrong: "stale" answers reads for ever with what it read first; "local" keeps the values of each node
+to itself.
 """
 
 import sys
@@ -41,7 +42,12 @@ def pass_on(message, body):
         if answer["type"] == "read_ok":
             values[body["key"]] = answer["value"]
         stranger.reply(
-            message, {name: value for name, value in answer.items() if name not in ("in_reply_to", "msg_id")}
+            message,
+            {
+                name: value
+                for name, value in answer.items()
+                if name not in ("in_reply_to", "msg_id")
+            },
         )
 
     stranger.rpc("lin-kv", request, passed)

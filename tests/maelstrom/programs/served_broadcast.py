@@ -43,7 +43,8 @@ class GossipOk(Message):
 class BroadcastNode(Node):
     def start(self):
         self.messages = set()
-        self.known = {peer: set() for peer in self.peers}  # what each neighbour has acknowledged, or told us
+        # what each neighbour has acknowledged, or told us
+        self.known = {peer: set() for peer in self.peers}
         self.every(0.1, self.gossip)
 
     @on(Topology)

@@ -1,14 +1,15 @@
 """Transactions over the service lin-kv: all data is one value, changed by compare-and-set.
 
-Simple, and strictly serializable: a transaction takes effect where its compare-and-set does. It is also slow, because
-all transactions fight for the one value.
+Simple, and strictly serializable: a transaction takes effect where its compare-and-set does. It is
+also slow, because all transactions fight for the one value.
 """
 
 from typing import Any
 
 from labkit import Error, Message, Node, RemoteError, on
 
-PRECONDITION_FAILED, TXN_CONFLICT = 22, 30
+PRECONDITION_FAILED = 22
+TXN_CONFLICT = 30
 KEY_DOES_NOT_EXIST = 20
 
 
@@ -38,7 +39,9 @@ class ListAppend(Node):
             before = await self.load()
             after, done = apply(before, msg.txn)
             try:
-                await self.call("lin-kv", Cas("data", before, after, create_if_not_exists=True), timeout=None)
+                await self.call(
+                    "lin-kv", Cas("data", before, after, create_if_not_exists=True), timeout=None
+                )
                 return TxnOk(txn=done)
             except RemoteError as error:
                 if error.code != PRECONDITION_FAILED:
@@ -56,7 +59,8 @@ class ListAppend(Node):
 
 def apply(data, steps):
     """The data after a transaction, and the transaction with what it read."""
-    data, done = dict(data), []
+    data = dict(data)
+    done = []
     for f, key, value in steps:
         if f == "r":
             value = data.get(str(key))

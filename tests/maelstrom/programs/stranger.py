@@ -8,7 +8,8 @@ import time
 lock = threading.RLock()  # held while a handler runs, and while a line is written
 handlers = {}
 awaited = {}  # msg_id -> callback
-me, nodes = None, []
+me = None
+nodes = []
 next_id = 0
 
 
@@ -68,7 +69,8 @@ def run(started=lambda: None):
         body = message["body"]
         with lock:
             if body["type"] == "init":
-                me, nodes = body["node_id"], body["node_ids"]
+                me = body["node_id"]
+                nodes = body["node_ids"]
                 reply(message, {"type": "init_ok"})
                 started()
             elif "in_reply_to" in body:

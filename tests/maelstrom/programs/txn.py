@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Transactions over one value in lin-kv that holds everything, changed by compare-and-set.
 
-Serves both workloads: "append" adds to a list, "w" writes a register. Wrong: "local" keeps a database on each node;
-"torn" applies a transaction in two halves, so that others see the middle; "aborted" shows what it then takes back.
+Serves both workloads: "append" adds to a list, "w" writes a register. Wrong: "local" keeps a
+database on each node; "torn" applies a transaction in two halves, so that others see the middle;
+"aborted" shows what it then takes back.
 """
 
 import json
@@ -41,7 +42,13 @@ def transact(steps, finished):
             else:
                 transact(steps, finished)
 
-        request = {"type": "cas", "key": "all", "from": before, "to": after, "create_if_not_exists": True}
+        request = {
+            "type": "cas",
+            "key": "all",
+            "from": before,
+            "to": after,
+            "create_if_not_exists": True,
+        }
         stranger.rpc("lin-kv", request, swapped)
 
     stranger.rpc("lin-kv", {"type": "read", "key": "all"}, got)
@@ -60,7 +67,10 @@ def txn(message, body):
         answer(apply(local, steps))
     elif bug == "torn" and len(steps) > 1:
         half = len(steps) // 2
-        transact(steps[:half], lambda first: transact(steps[half:], lambda second: answer(first + second)))
+        transact(
+            steps[:half],
+            lambda first: transact(steps[half:], lambda second: answer(first + second)),
+        )
     elif bug == "aborted" and count % 4 == 0:
         transact(steps, lambda done: stranger.fail(message, 30, "sorry"))
     else:

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Ids of node and counter. Wrong ("counter"): of the counter alone, so that two nodes give the same."""
+"""Ids of node and counter.
+
+Wrong ("counter"): of the counter alone, so that two nodes give the same.
+"""
 
 import sys
 

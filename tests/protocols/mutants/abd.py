@@ -7,7 +7,9 @@ from labkit.protocols.abd import Register
 
 
 class ReadsWithoutWritingBack(Register):
-    """A read does not wait until a majority has what it returns: a later read may return an older value."""
+    """A read does not wait until a majority has what it returns: a later read may return an older
+    value.
+    """
 
     def update(self, number, tag, value):
         if self.pending[number]["kind"] == "read":
@@ -23,7 +25,9 @@ class ReadsOneReplica(Register):
     def go_on(self, number):
         operation = self.pending[number]
         if operation["kind"] == "read" and operation["phase"] == "query":
-            operation["answers"] = dict.fromkeys([self.id, *self.peers], self.stored(operation["key"]))
+            operation["answers"] = dict.fromkeys(
+                [self.id, *self.peers], self.stored(operation["key"])
+            )
         super().go_on(number)
 
 
@@ -43,7 +47,9 @@ class OverwritesLaterValues(Register):
 
 
 class IgnoresTheOthersTags(Register):
-    """A writer counts on from its own server's tag, and a later write may get a lower tag than an earlier one."""
+    """A writer counts on from its own server's tag, and a later write may get a lower tag than an
+    earlier one.
+    """
 
     def new_tag(self, operation):
         return (self.stored(operation["key"])[0][0] + 1, self.id)
@@ -57,7 +63,9 @@ class HasTagsWithoutIds(Register):
 
 
 class ForgetsItsReplica(Register):
-    """The replica is not on stable storage: a server that restarts has acknowledged what it does not have."""
+    """The replica is not on stable storage: a server that restarts has acknowledged what it does
+    not have.
+    """
 
     def store(self, key, tag, value):
         if tag > self.stored(key)[0]:
@@ -76,7 +84,9 @@ class CountsBothPhasesTogether(Register):
 
 
 class AnswersTooEarly(Register):
-    """A write is acknowledged as soon as the others have been asked to store it: a crash or a partition loses it."""
+    """A write is acknowledged as soon as the others have been asked to store it: a crash or a
+    partition loses it.
+    """
 
     def update(self, number, tag, value):
         super().update(number, tag, value)
@@ -85,10 +95,14 @@ class AnswersTooEarly(Register):
 
 
 MUTANTS = (
-    Mutant("reads without writing back", ReadsWithoutWritingBack, {"turns": "Linearizability"}, seed=41),
+    Mutant(
+        "reads without writing back", ReadsWithoutWritingBack, {"turns": "Linearizability"}, seed=41
+    ),
     Mutant("reads one replica", ReadsOneReplica, {"adversary": "Linearizability"}, seed=1),
     Mutant("half is enough", HalfIsEnough, {"adversary": "Linearizability"}, seed=30),
-    Mutant("overwrites later values", OverwritesLaterValues, {"adversary": "Linearizability"}, seed=13),
+    Mutant(
+        "overwrites later values", OverwritesLaterValues, {"adversary": "Linearizability"}, seed=13
+    ),
     Mutant("ignores the others tags", IgnoresTheOthersTags, {"turns": "Linearizability"}),
     Mutant("has tags without ids", HasTagsWithoutIds, {"adversary": "Linearizability"}, seed=1),
     Mutant("forgets its replica", ForgetsItsReplica, {"reboots": "Linearizability"}),

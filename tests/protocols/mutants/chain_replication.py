@@ -16,14 +16,18 @@ class RepliesTooEarly(Server):
 
 
 class AnswersQueriesAnywhere(Server):
-    """Every server answers queries ("weak-chain" in section 5.1): one hears of an update, and the next one doesn't."""
+    """Every server answers queries ("weak-chain" in section 5.1): one hears of an update, and the
+    next one doesn't.
+    """
 
     def query(self, msg, sender):
         return super().query(msg, sender) if self.role == "new" else execute(self.store, msg)
 
 
 class ForgetsWhatItSent(Server):
-    """There is no Sent list: what a server in the middle had received when it crashed never reaches its successor."""
+    """There is no Sent list: what a server in the middle had received when it crashed never reaches
+    its successor.
+    """
 
     def forward(self, update):
         super().forward(update)
@@ -49,7 +53,9 @@ class ProcessesOutOfOrder(Server):
 
 
 class StaysTail(Server):
-    """The old tail gives a new server a copy, and goes on as the tail: what comes later never reaches the new one."""
+    """The old tail gives a new server a copy, and goes on as the tail: what comes later never
+    reaches the new one.
+    """
 
     def copy(self):
         super().copy()
@@ -73,7 +79,10 @@ class ReturnsToItsPlace(Server):
 
 
 class TakesSlowForFailed(Master):
-    """The master removes servers that are only slow to tell that they live. They don't know, and go on."""
+    """The master removes servers that are only slow to tell that they live.
+
+    They don't know, and go on.
+    """
 
     PATIENCE = 0.06
 
@@ -82,8 +91,12 @@ MUTANTS = (
     Mutant("replies too early", RepliesTooEarly, {"adversary": "Linearizability"}, seed=1),
     Mutant("answers queries anywhere", AnswersQueriesAnywhere, {"new tail": "Linearizability"}),
     Mutant("forgets what it sent", ForgetsWhatItSent, {"adversary": "Progress"}, seed=3),
-    Mutant("acknowledges too early", AcknowledgesTooEarly, {"adversary": "Linearizability"}, seed=1),
-    Mutant("processes out of order", ProcessesOutOfOrder, {"adversary": "Update Propagation"}, seed=1),
+    Mutant(
+        "acknowledges too early", AcknowledgesTooEarly, {"adversary": "Linearizability"}, seed=1
+    ),
+    Mutant(
+        "processes out of order", ProcessesOutOfOrder, {"adversary": "Update Propagation"}, seed=1
+    ),
     Mutant("stays tail", StaysTail, {"new tail": "Linearizability"}),
     Mutant("copies no sessions", CopiesNoSessions, {"adversary": "Update Propagation"}, seed=5),
     Mutant("returns to its place", ReturnsToItsPlace, {"adversary": "Update Propagation"}, seed=2),

@@ -7,7 +7,9 @@ from labkit.protocols.crdt import CounterReplica, LWWMap, MapReplica, SetReplica
 
 
 class SharesOneCount(CounterReplica):
-    """All replicas increment the same entry, so a merge keeps only the larger of two concurrent increments."""
+    """All replicas increment the same entry, so a merge keeps only the larger of two concurrent
+    increments.
+    """
 
     def increment(self, msg, sender):
         return self.keep(self.payload.increment("all", msg.amount))

@@ -55,7 +55,9 @@ class KeepsTheVersion(Master):
 
 
 class ClonesWhileOthersWrite(Master):
-    """A chunk is copied while its primary writes to it: the copy misses what comes meanwhile, and looks just as new."""
+    """A chunk is copied while its primary writes to it: the copy misses what comes meanwhile, and
+    looks just as new.
+    """
 
     async def seal(self, handle, server):
         return self.versions[handle]
@@ -71,5 +73,10 @@ MUTANTS = (
     Mutant("trusts its disk", TrustsItsDisk, {"disks": "Defined regions"}),
     Mutant("keeps the version", KeepsTheVersion, {"adversary": "Defined regions"}, seed=2),
     Mutant("never clones", NeverClones, {"adversary": "Re-replication"}),
-    Mutant("clones while others write", ClonesWhileOthersWrite, {"adversary": "Defined regions"}, seed=2),
+    Mutant(
+        "clones while others write",
+        ClonesWhileOthersWrite,
+        {"adversary": "Defined regions"},
+        seed=2,
+    ),
 )

@@ -23,7 +23,9 @@ class ForgetsTheToken(Storage):
 
 
 class ForgetsItsTokens(LockServer):
-    """After a crash, the lock service counts its tokens from 1 again, and the storage refuses them all."""
+    """After a crash, the lock service counts its tokens from 1 again, and the storage refuses them
+    all.
+    """
 
     def start(self):
         self.disk.pop("token", None)
@@ -90,7 +92,9 @@ class TakesOldGrants(Worker):
 MUTANTS = (
     Mutant("checks no token", ChecksNoToken, {"pauses": "Fencing"}, seed=1),
     Mutant("forgets the token", ForgetsTheToken, {"pauses": "Fencing"}, seed=1),
-    Mutant("forgets its tokens", ForgetsItsTokens, {"outages": ("Increasing tokens", "after-restart")}),
+    Mutant(
+        "forgets its tokens", ForgetsItsTokens, {"outages": ("Increasing tokens", "after-restart")}
+    ),
     Mutant("grants at once", GrantsAtOnce, {"outages": "Mutual exclusion"}, seed=8),
     Mutant("releases for anyone", ReleasesForAnyone, {"outages": "Mutual exclusion"}, seed=1),
     Mutant("never stops holding", NeverStopsHolding, {"outages": "Mutual exclusion"}, seed=2),

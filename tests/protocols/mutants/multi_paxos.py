@@ -8,7 +8,9 @@ from labkit.protocols.sessions import Done, Refused
 
 
 class BeginsAnew(MultiPaxos):
-    """A new leader proposes nothing again: what its predecessor had got accepted may be chosen, and is overwritten."""
+    """A new leader proposes nothing again: what its predecessor had got accepted may be chosen, and
+    is overwritten.
+    """
 
     def entry_to_propose(self, accepted):
         return Entry()
@@ -45,7 +47,8 @@ class BelievesWhatItAccepted(MultiPaxos):
     def heard(self, msg, sender):
         accepted = {index: one for index, one in self.accepted.items() if index <= msg.chosen}
         self.accepted = self.accepted | {
-            index: type(one)(index=index, n=msg.n, entry=one.entry) for index, one in accepted.items()
+            index: type(one)(index=index, n=msg.n, entry=one.entry)
+            for index, one in accepted.items()
         }
         return super().heard(msg, sender)
 
@@ -69,10 +72,17 @@ class ReadsAlone(MultiPaxos):
 
 MUTANTS = (
     Mutant("begins anew", BeginsAnew, {"gaps": "One command per index"}, seed=1),
-    Mutant("takes the lowest number", TakesTheLowestNumber, {"two entries": "One command per index"}),
+    Mutant(
+        "takes the lowest number", TakesTheLowestNumber, {"two entries": "One command per index"}
+    ),
     Mutant("leaves gaps", LeavesGaps, {"gaps": "Progress"}, seed=11),
     Mutant("breaks its promise", BreaksItsPromise, {"gaps": "One command per index"}, seed=16),
-    Mutant("believes what it accepted", BelievesWhatItAccepted, {"adversary": "One command per index"}, seed=2),
+    Mutant(
+        "believes what it accepted",
+        BelievesWhatItAccepted,
+        {"adversary": "One command per index"},
+        seed=2,
+    ),
     Mutant("answers at once", AnswersAtOnce, {"gaps": "Linearizability"}),
     Mutant("reads alone", ReadsAlone, {"gaps": "Linearizability"}, seed=2),
 )

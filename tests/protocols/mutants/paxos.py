@@ -14,7 +14,9 @@ class IgnoresWhatWasAccepted(Paxos):
 
 
 class TakesAnyAcceptedValue(Paxos):
-    """A proposer takes the first accepted value that it hears of, not that of the highest-numbered proposal."""
+    """A proposer takes the first accepted value that it hears of, not that of the highest-numbered
+    proposal.
+    """
 
     def value_to_propose(self):
         accepted = [value for n, value in self.promises.values() if n]
@@ -46,7 +48,9 @@ class ForgetsWhatItAccepted(Paxos):
 
 
 class ReusesNumbers(Paxos):
-    """A proposer forgets in a crash which numbers it has tried, and proposes another value under an old one."""
+    """A proposer forgets in a crash which numbers it has tried, and proposes another value under an
+    old one.
+    """
 
     def start(self):
         super().start()

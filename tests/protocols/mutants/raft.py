@@ -30,13 +30,16 @@ class KeepsItsLog(Small):
         snapshot = self._snapshot
         if snapshot.last_index > self.discarded:
             rest = self.log[self.place(snapshot.last_index) + 1 :]
-            self.discarded, self.discarded_term = snapshot.last_index, snapshot.last_term
+            self.discarded = snapshot.last_index
+            self.discarded_term = snapshot.last_term
             self.save_log(rest)
         super().restore()
 
 
 class DiscardsFirst(Small):
-    """The log is cut before the snapshot is on the disk: a crash between the two loses what was committed."""
+    """The log is cut before the snapshot is on the disk: a crash between the two loses what was
+    committed.
+    """
 
     def take_snapshot(self):
         snapshot = self.snapshot()
@@ -95,14 +98,18 @@ class ForgetsItsLeader(SmallLeases):
 
 
 class ChangesTooEarly(Small):
-    """The algorithm as first published: a leader changes the members before it has committed an entry of its term."""
+    """The algorithm as first published: a leader changes the members before it has committed an
+    entry of its term.
+    """
 
     def may_change(self):
         return self.members_index <= self.commit_index
 
 
 class ChangesAllAtOnce(Small):
-    """Several servers are replaced in one step, so the old members and the new ones can each elect a leader."""
+    """Several servers are replaced in one step, so the old members and the new ones can each elect
+    a leader.
+    """
 
     def adopt(self, members):
         super().adopt(members[-1:])
@@ -138,5 +145,10 @@ MUTANTS = (
     Mutant("changes too early", ChangesTooEarly, {"2015": "Leader Completeness"}),
     Mutant("changes all at once", ChangesAllAtOnce, {"joint": "Leader Completeness"}),
     Mutant("counts heads", CountsHeads, {"joint": "Leader Completeness"}),
-    Mutant("counts strangers", CountsStrangers, {"adversary": ("Elected by a majority", "miscounted")}, seed=3),
+    Mutant(
+        "counts strangers",
+        CountsStrangers,
+        {"adversary": ("Elected by a majority", "miscounted")},
+        seed=3,
+    ),
 )

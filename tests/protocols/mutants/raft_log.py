@@ -21,7 +21,8 @@ class ForgetsItsTerm(RaftLog):
 
     def enter_term(self, term, voted_for=None):
         super().enter_term(term, voted_for)
-        self.disk["term"], self.disk["voted_for"] = 0, None
+        self.disk["term"] = 0
+        self.disk["voted_for"] = None
 
 
 class VotesForAll(RaftLog):
@@ -62,21 +63,27 @@ class HalfIsEnough(RaftLog):
 
 
 class ElectsAnyone(RaftLog):
-    """The election restriction is missing: a server whose log lacks committed entries becomes leader."""
+    """The election restriction is missing: a server whose log lacks committed entries becomes
+    leader.
+    """
 
     def is_up_to_date(self, msg):
         return True
 
 
 class ComparesTermsOnly(RaftLog):
-    """Logs are compared by their last terms alone: of two that end with the same term, the shorter may win."""
+    """Logs are compared by their last terms alone: of two that end with the same term, the shorter
+    may win.
+    """
 
     def is_up_to_date(self, msg):
         return msg.last_log_term >= self.term_at(self.last_log_index())
 
 
 class ResetsItsTimerForAnyone(RaftLog):
-    """A server resets its election timer for candidates that it refuses: they keep off the one who can win."""
+    """A server resets its election timer for candidates that it refuses: they keep off the one who
+    can win.
+    """
 
     def request_vote(self, msg, sender):
         answer = super().request_vote(msg, sender)
@@ -86,13 +93,17 @@ class ResetsItsTimerForAnyone(RaftLog):
 
 
 class HasAFixedTimeout(RaftLog):
-    """Election timeouts are not random: all become candidates together, and split the votes for ever."""
+    """Election timeouts are not random: all become candidates together, and split the votes for
+    ever.
+    """
 
     ELECTION_TIMEOUT = (0.200, 0.200)
 
 
 class CommitsOldTermsByCounting(OneAtATime):
-    """An entry of an earlier term is committed because a majority has it; a later leader overwrites it (Figure 8)."""
+    """An entry of an earlier term is committed because a majority has it; a later leader overwrites
+    it (Figure 8).
+    """
 
     def may_commit(self, n):
         return self.is_majority(self.holders(n))
@@ -106,7 +117,9 @@ class CommitsWithTooFew(RaftLog):
 
 
 class CutsItsLog(RaftLog):
-    """A follower cuts its log after prevLogIndex for every message, so a late one removes committed entries."""
+    """A follower cuts its log after prevLogIndex for every message, so a late one removes committed
+    entries.
+    """
 
     def store_entries(self, prev, entries):
         self.save_log(self.log[:prev] + entries)
@@ -120,7 +133,9 @@ class MatchesByLength(RaftLog):
 
 
 class CommitsWhatItHas(OneAtATime):
-    """A follower commits up to the leader's index even where its own log was not compared with the leader's."""
+    """A follower commits up to the leader's index even where its own log was not compared with the
+    leader's.
+    """
 
     def append_entries(self, msg, sender):
         answer = super().append_entries(msg, sender)
@@ -144,7 +159,9 @@ class AppliesRetries(RaftLog):
 
 
 class KeepsSessionsToItself(RaftLog):
-    """Only the leader remembers what it has applied for whom, so the next leader applies retries again."""
+    """Only the leader remembers what it has applied for whom, so the next leader applies retries
+    again.
+    """
 
     def apply_entry(self, entry):
         if self.role == "leader":
@@ -173,7 +190,9 @@ class ReadsItsOwnStore(RaftLog):
 
 
 class AnswersForOthers(RaftLog):
-    """A deposed leader keeps its clients waiting by index, and answers them when another command is applied there."""
+    """A deposed leader keeps its clients waiting by index, and answers them when another command is
+    applied there.
+    """
 
     def become_follower(self):
         waiting = self._waiting
@@ -191,26 +210,53 @@ class SendsClientsToItself(RaftLog):
 
 
 MUTANTS = (
-    Mutant("forgets its vote", ForgetsItsVote, {"adversary": ("One vote per term", "vote-not-durable")}, seed=7),
+    Mutant(
+        "forgets its vote",
+        ForgetsItsVote,
+        {"adversary": ("One vote per term", "vote-not-durable")},
+        seed=7,
+    ),
     Mutant("forgets its term", ForgetsItsTerm, {"adversary": ("Monotonic terms", "not-durable")}),
     Mutant("votes for all", VotesForAll, {"adversary": ("One vote per term", "votes-again")}),
-    Mutant("counts old votes", CountsOldVotes, {"adversary": ("Elected by a majority", "stale-vote")}, seed=2),
-    Mutant("counts votes twice", CountsVotesTwice, {"adversary": ("Elected by a majority", "duplicate-vote")}, seed=38),
+    Mutant(
+        "counts old votes",
+        CountsOldVotes,
+        {"adversary": ("Elected by a majority", "stale-vote")},
+        seed=2,
+    ),
+    Mutant(
+        "counts votes twice",
+        CountsVotesTwice,
+        {"adversary": ("Elected by a majority", "duplicate-vote")},
+        seed=38,
+    ),
     Mutant("half is enough", HalfIsEnough, {"adversary": ("Elected by a majority", "miscounted")}),
     Mutant("elects anyone", ElectsAnyone, {"adversary": "Leader Completeness"}, seed=2),
     Mutant("compares terms only", ComparesTermsOnly, {"adversary": "Leader Completeness"}, seed=3),
     Mutant(
-        "resets its timer for anyone", ResetsItsTimerForAnyone, {"stale": ("Stable leader", "stopped-trying")}, seed=7
+        "resets its timer for anyone",
+        ResetsItsTimerForAnyone,
+        {"stale": ("Stable leader", "stopped-trying")},
+        seed=7,
     ),
     Mutant("has a fixed timeout", HasAFixedTimeout, {"quiet": ("Stable leader", "same-timeouts")}),
-    Mutant("commits old terms by counting", CommitsOldTermsByCounting, {"figure 8": "Leader Completeness"}, seed=5),
-    Mutant("commits with too few", CommitsWithTooFew, {"adversary": "Leader Completeness"}, seed=77),
+    Mutant(
+        "commits old terms by counting",
+        CommitsOldTermsByCounting,
+        {"figure 8": "Leader Completeness"},
+        seed=5,
+    ),
+    Mutant(
+        "commits with too few", CommitsWithTooFew, {"adversary": "Leader Completeness"}, seed=77
+    ),
     Mutant("cuts its log", CutsItsLog, {"adversary": ("Durable commits", "deleted")}, seed=2),
     Mutant("matches by length", MatchesByLength, {"adversary": ("Log Matching", "mismatch")}),
     Mutant("commits what it has", CommitsWhatItHas, {"behind": "State Machine Safety"}),
     Mutant("forgets its log", ForgetsItsLog, {"adversary": ("Durable commits", "not-durable")}),
     Mutant("applies retries", AppliesRetries, {"adversary": "Linearizability"}, seed=4),
-    Mutant("keeps sessions to itself", KeepsSessionsToItself, {"failovers": "Linearizability"}, seed=3),
+    Mutant(
+        "keeps sessions to itself", KeepsSessionsToItself, {"failovers": "Linearizability"}, seed=3
+    ),
     Mutant("answers too soon", AnswersTooSoon, {"adversary": "Linearizability"}),
     Mutant("reads its own store", ReadsItsOwnStore, {"deposed": "Linearizability"}),
     Mutant("answers for others", AnswersForOthers, {"deposed": "Linearizability"}),

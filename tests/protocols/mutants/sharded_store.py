@@ -9,7 +9,9 @@ from labkit.protocols.sharded_store import Server
 
 
 class ForgetsWhatWasDone(Server):
-    """A shard moves without the votes on its clients' latest transactions: its new owner does a retry again."""
+    """A shard moves without the votes on its clients' latest transactions: its new owner does a
+    retry again.
+    """
 
     def install(self, command):
         super().install(replace(command, content=replace(command.content, votes={})))
@@ -23,7 +25,9 @@ class LeavesLocksBehind(Server):
 
 
 class AnswersUntilItIsGone(Server):
-    """The old owner of a shard answers for it until the new one has it: what is written meanwhile is lost."""
+    """The old owner of a shard answers for it until the new one has it: what is written meanwhile
+    is lost.
+    """
 
     def apply(self, command):
         answer = super().apply(command)
@@ -32,7 +36,9 @@ class AnswersUntilItIsGone(Server):
 
 
 class CommitsAnyway(Server):
-    """The coordinator does not listen: it commits where the votes are yes, and leaves out the others."""
+    """The coordinator does not listen: it commits where the votes are yes, and leaves out the
+    others.
+    """
 
     def decide(self, number, transaction, commit):
         return super().decide(number, transaction, True)
@@ -58,8 +64,15 @@ class NobodyGoesOn(Server):
 
 
 MUTANTS = (
-    Mutant("forgets what was done", ForgetsWhatWasDone, {"everything": "Strict serializability"}, seed=6),
-    Mutant("leaves locks behind", LeavesLocksBehind, {"everything": "Strict serializability"}, seed=1),
+    Mutant(
+        "forgets what was done",
+        ForgetsWhatWasDone,
+        {"everything": "Strict serializability"},
+        seed=6,
+    ),
+    Mutant(
+        "leaves locks behind", LeavesLocksBehind, {"everything": "Strict serializability"}, seed=1
+    ),
     Mutant("answers until it is gone", AnswersUntilItIsGone, {"quiet": "One owner"}),
     Mutant("commits anyway", CommitsAnyway, {"quiet": "Strict serializability"}, seed=1),
     Mutant("locks nothing", LocksNothing, {"quiet": "Strict serializability"}, seed=2),

@@ -3,11 +3,20 @@
 from __future__ import annotations
 
 from labkit.authoring.variants import Mutant
-from labkit.protocols.two_phase_commit import Acknowledged, Coordinator, Decision, Outcome, Participant, Vote
+from labkit.protocols.two_phase_commit import (
+    Acknowledged,
+    Coordinator,
+    Decision,
+    Outcome,
+    Participant,
+    Vote,
+)
 
 
 class TellsBeforeItWrites(Coordinator):
-    """The coordinator tells the decision to commit before it is on its log: after a crash, it presumes abort."""
+    """The coordinator tells the decision to commit before it is on its log: after a crash, it
+    presumes abort.
+    """
 
     WRITE = 0.05
 
@@ -30,7 +39,9 @@ class CommitsWithAMajority(Coordinator):
 
 
 class PresumesCommit(Coordinator):
-    """Of a transaction that it does not know, the coordinator says commit; its log is made to presume abort."""
+    """Of a transaction that it does not know, the coordinator says commit; its log is made to
+    presume abort.
+    """
 
     def decision_request(self, msg, sender):
         answer = super().decision_request(msg, sender)
@@ -44,13 +55,17 @@ class ForgetsTooSoon(Coordinator):
 
     def acknowledged(self, msg, sender):
         if msg.transaction in self.unacknowledged:
-            self.unacknowledged = {t: who for t, who in self.unacknowledged.items() if t != msg.transaction}
+            self.unacknowledged = {
+                t: who for t, who in self.unacknowledged.items() if t != msg.transaction
+            }
             self.log = {t: record for t, record in self.log.items() if t != msg.transaction}
             self.disk["log"] = self.log
 
 
 class TellsOnce(Coordinator):
-    """The decision is told once and never again: a participant that missed it may be blocked for ever."""
+    """The decision is told once and never again: a participant that missed it may be blocked for
+    ever.
+    """
 
     def tell_again(self):
         pass
@@ -76,7 +91,9 @@ class CommitsAlone(Participant):
 
 
 class ForgetsItsVote(Participant):
-    """The vote is not on the log: after a restart, the participant believes that it has not voted, and aborts."""
+    """The vote is not on the log: after a restart, the participant believes that it has not voted,
+    and aborts.
+    """
 
     def write_log(self, transaction, record):
         self.log = self.log | {transaction: record}
@@ -94,7 +111,9 @@ class PromisesNothing(Participant):
 
 
 class AbortsWithoutARecord(Participant):
-    """Before it has voted, it says abort to one that asks, forgets it, and votes Yes when the request comes at last."""
+    """Before it has voted, it says abort to one that asks, forgets it, and votes Yes when the
+    request comes at last.
+    """
 
     def decision_request(self, msg, sender):
         if msg.transaction not in self.log:
@@ -126,8 +145,14 @@ class LetsDecisionsChange(Participant):
 
 
 MUTANTS = (
-    Mutant("tells before it writes", TellsBeforeItWrites, {"adversary": "AC1, one decision"}, seed=21),
-    Mutant("commits with a majority", CommitsWithAMajority, {"adversary": "AC3, commit needs every Yes"}),
+    Mutant(
+        "tells before it writes", TellsBeforeItWrites, {"adversary": "AC1, one decision"}, seed=21
+    ),
+    Mutant(
+        "commits with a majority",
+        CommitsWithAMajority,
+        {"adversary": "AC3, commit needs every Yes"},
+    ),
     Mutant("presumes commit", PresumesCommit, {"adversary": "AC1, one decision"}),
     Mutant("forgets too soon", ForgetsTooSoon, {"adversary": "AC1, one decision"}, seed=31),
     Mutant("tells once", TellsOnce, {"one client": "AC5, all decide"}, seed=2),
@@ -135,7 +160,11 @@ MUTANTS = (
     Mutant("commits alone", CommitsAlone, {"adversary": "AC3, commit needs every Yes"}),
     Mutant("forgets its vote", ForgetsItsVote, {"adversary": "AC1, one decision"}, seed=7),
     Mutant("promises nothing", PromisesNothing, {"adversary": "AC1, one decision"}, seed=10),
-    Mutant("aborts without a record", AbortsWithoutARecord, {"adversary": "AC1, one decision"}, seed=54),
+    Mutant(
+        "aborts without a record", AbortsWithoutARecord, {"adversary": "AC1, one decision"}, seed=54
+    ),
     Mutant("never asks", NeverAsks, {"one client": "AC5, all decide"}, seed=2),
-    Mutant("lets decisions change", LetsDecisionsChange, {"adversary": "AC1, one decision"}, seed=5),
+    Mutant(
+        "lets decisions change", LetsDecisionsChange, {"adversary": "AC1, one decision"}, seed=5
+    ),
 )

@@ -34,8 +34,14 @@ def client(s: Scenario, name: str) -> Process:
     rng = s.rng(name)
     for number in count(1):
         yield rng.uniform(0, 0.08)
-        value = {"value": f"{name}.{number}" if rng.random() < 0.9 else ""} if rng.random() < 0.4 else {}
-        yield s.invoke(name, rng.choice(s.nodes()), "Write" if value else "Read", key="x", timeout=0.3, **value)
+        value = (
+            {"value": f"{name}.{number}" if rng.random() < 0.9 else ""}
+            if rng.random() < 0.4
+            else {}
+        )
+        yield s.invoke(
+            name, rng.choice(s.nodes()), "Write" if value else "Read", key="x", timeout=0.3, **value
+        )
 
 
 def start_clients(s: Scenario) -> None:
@@ -55,8 +61,11 @@ def reboots(s: Scenario) -> None:
 
 @scenario
 def turns(s: Scenario) -> None:
-    """One client makes one request after another, each with another server cut off. Now and then a second client
-    writes at the server that is cut off, so that no other has that value yet."""
+    """One client makes one request after another, each with another server cut off.
+
+    Now and then a second client writes at the server that is cut off, so that no other has that
+    value yet.
+    """
     other = None
     for number in range(40):
         asked, cut_off = s.others()[:2]
@@ -77,10 +86,27 @@ def adversary(s: Scenario) -> None:
 RULES = (answers_linearizable("register"), clients_served(1.0))
 
 exercise = Exercise(
-    "A register on a quorum of servers", ("Register",),
+    "A register on a quorum of servers",
+    ("Register",),
     (
-        Part("turns", "A different majority for each request", 1, turns, RULES, size=3, latency=MODEL.latency),
-        Part("reboots", "Servers restart all the time", 1, reboots, RULES, size=3, latency=MODEL.latency),
+        Part(
+            "turns",
+            "A different majority for each request",
+            1,
+            turns,
+            RULES,
+            size=3,
+            latency=MODEL.latency,
+        ),
+        Part(
+            "reboots",
+            "Servers restart all the time",
+            1,
+            reboots,
+            RULES,
+            size=3,
+            latency=MODEL.latency,
+        ),
         Adversary(1, MODEL, adversary, RULES, runs=300),
     ),
-)  # fmt: skip
+)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from labkit.authoring import Adversary, Crashes, Exercise, NodeLoss, Scenario, SystemModel, scenario
 from labkit.protocols.bully.invariants import highest_leads, one_leader
 
-SETTLE, DELAY = 1.0, 0.025
+SETTLE = 1.0
+DELAY = 0.025
 MODEL = SystemModel(
     clusters=(2, 3, 5, 11),
     faults=(Crashes(downtime=(0.0, 0.5)), NodeLoss(at_most="minority")),
@@ -20,6 +21,9 @@ def adversary(s: Scenario) -> None:
     s.wait(SETTLE + 0.3)
 
 
-# A node that crashes while it announces itself leaves a lower leader unaware until the next one has waited and won.
+# A node that crashes while it announces itself leaves a lower leader unaware until the next one has
+# waited and won.
 RULES = (one_leader(grace=0.25), highest_leads(SETTLE))
-exercise = Exercise("The bully algorithm", ("Bully",), (Adversary(1, MODEL, adversary, RULES, runs=1000),))
+exercise = Exercise(
+    "The bully algorithm", ("Bully",), (Adversary(1, MODEL, adversary, RULES, runs=1000),)
+)

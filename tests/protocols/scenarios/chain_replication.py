@@ -4,7 +4,17 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labkit.authoring import Adversary, Attack, Exercise, Nemesis, Part, Process, Scenario, SystemModel, scenario
+from labkit.authoring import (
+    Adversary,
+    Attack,
+    Exercise,
+    Nemesis,
+    Part,
+    Process,
+    Scenario,
+    SystemModel,
+    scenario,
+)
 from labkit.check import answers_linearizable, clients_served
 from labkit.protocols.chain_replication.invariants import chain_is_whole, update_propagation
 from labkit.protocols.raft.invariants import at_most_once
@@ -27,7 +37,9 @@ class FailStop(Nemesis):
         while True:
             changed = yield from a.moment()
             victim = a.victim(changed)
-            if any(s.state(id)["role"] not in (None, "new") for id in a.nodes if id != victim) and s.cluster.up(victim):
+            if any(
+                s.state(id)["role"] not in (None, "new") for id in a.nodes if id != victim
+            ) and s.cluster.up(victim):
                 if a.rng.random() < 0.3:
                     s.crash_at(victim, "send", a.rng.randint(1, 3), within=min(a.left, 0.05))
                     yield 0.051
@@ -43,13 +55,20 @@ def chain(servers: int) -> dict[str, str]:
     return {"n1": "Master"} | {f"n{number + 2}": "Server" for number in range(servers)}
 
 
-MODEL = SystemModel((chain(2), chain(3), chain(4), chain(4)), (FailStop(of=(SERVERS,)),), epoch=("role", "successor"))
+MODEL = SystemModel(
+    (chain(2), chain(3), chain(4), chain(4)),
+    (FailStop(of=(SERVERS,)),),
+    epoch=("role", "successor"),
+)
 
 
 def client(s: Scenario, name: str) -> Process:
-    """It sends updates to the head and queries to the tail. When it does not know them it asks any node, and follows
-    the redirections."""
-    rng, serial = s.rng(name), 0
+    """It sends updates to the head and queries to the tail.
+
+    When it does not know them it asks any node, and follows the redirections.
+    """
+    rng = s.rng(name)
+    serial = 0
     serves: dict[bool, str | None] = {}  # by whether the request is a query
     while True:
         yield rng.uniform(0, 0.05)
@@ -74,15 +93,24 @@ def reader(s: Scenario, name: str) -> Process:
     rng = s.rng(name)
     while True:
         yield rng.uniform(0, 0.01)
-        yield s.cluster.client(name).invoke(rng.choice(s.nodes(SERVERS)), Get(key=rng.choice("xy")), timeout=0.25)
+        yield s.cluster.client(name).invoke(
+            rng.choice(s.nodes(SERVERS)), Get(key=rng.choice("xy")), timeout=0.25
+        )
 
 
 @scenario
 def new_tail(s: Scenario) -> None:
-    """A server restarts, and joins as the new tail, while four clients read from any server that answers."""
+    """A server restarts, and joins as the new tail, while four clients read from any server that
+    answers.
+    """
     s.wait(0.1)
     s.restart(s.random.choice(s.nodes(SERVERS)[:-1]))
-    s.spawn(*(client(s, f"c{number}") if number < 5 else reader(s, f"c{number}") for number in range(1, 9)))
+    s.spawn(
+        *(
+            client(s, f"c{number}") if number < 5 else reader(s, f"c{number}")
+            for number in range(1, 9)
+        )
+    )
     s.wait(1.8)
 
 
@@ -97,9 +125,10 @@ def adversary(s: Scenario) -> None:
 RULES = (at_most_once, update_propagation, answers_linearizable("kv"), chain_is_whole)
 
 exercise = Exercise(
-    "Chain replication", ("Server",),
+    "Chain replication",
+    ("Server",),
     (
         Part("new tail", "A new server joins at the end", 1, new_tail, RULES, roles=chain(4)),
         Adversary(1, MODEL, adversary, (*RULES, clients_served(1.5)), runs=300),
     ),
-)  # fmt: skip
+)

@@ -21,8 +21,11 @@ from labkit.authoring import (
 )
 from labkit.protocols.chandy_lamport import Branch
 
-COMPLETE = 0.6  # seconds of a stable period in which a snapshot ends: a delayed message, and three more
-MODEL = SystemModel(clusters=(2, 3, 4), faults=(Delays(), Duplicates(), Pauses()), epoch=("recorded",))
+# seconds of a stable period in which a snapshot ends: a delayed message, and three more
+COMPLETE = 0.6
+MODEL = SystemModel(
+    clusters=(2, 3, 4), faults=(Delays(), Duplicates(), Pauses()), epoch=("recorded",)
+)
 
 
 class Audit(Message):
@@ -41,13 +44,18 @@ class Audited(Branch):
 
 
 conservation = Rule("Conservation", "Every complete snapshot holds all the money of the bank.")
-termination = Rule("Termination", f"Once the network is stable, a snapshot ends within {COMPLETE:g} s.", "liveness")
+termination = Rule(
+    "Termination", f"Once the network is stable, a snapshot ends within {COMPLETE:g} s.", "liveness"
+)
 
 
 @conservation.on_change("snapshots")
 def _wrong_total(past: Past, step: Step) -> Finding | None:
     for name, reports in step.after["snapshots"].items():
-        total = sum(report["money"] + sum(map(sum, report["channels"].values())) for report in reports.values())
+        total = sum(
+            report["money"] + sum(map(sum, report["channels"].values()))
+            for report in reports.values()
+        )
         if total != Branch.OPENING * len(past.nodes):
             return Finding(f"the snapshot {name} holds {total} coins", [step.node])
     return None
@@ -57,7 +65,9 @@ def _wrong_total(past: Past, step: Step) -> Finding | None:
 def _begun(past: Past, call: Call) -> None:
     name = f"{call.node} {call.request['name']}"
     unfinished = Finding(f"the snapshot {name} is not complete", [call.node])
-    past.when_stable(COMPLETE, lambda: None if name in past.state[call.node]["snapshots"] else unfinished)
+    past.when_stable(
+        COMPLETE, lambda: None if name in past.state[call.node]["snapshots"] else unfinished
+    )
 
 
 @scenario
@@ -65,7 +75,9 @@ def adversary(s: Scenario) -> None:
     def auditor(name: str) -> Process:
         for number in range(3):
             yield s.random.uniform(0, 0.3)
-            yield s.invoke(name, s.random.choice(s.nodes()), "Audit", timeout=2.0, name=f"{name}.{number}")
+            yield s.invoke(
+                name, s.random.choice(s.nodes()), "Audit", timeout=2.0, name=f"{name}.{number}"
+            )
 
     auditors = s.spawn(auditor("c1"), auditor("c2"))
     s.attack(MODEL, 1.0)
@@ -73,4 +85,8 @@ def adversary(s: Scenario) -> None:
     s.wait(COMPLETE + 0.1)
 
 
-exercise = Exercise("Snapshots", ("Audited",), (Adversary(1, MODEL, adversary, (conservation, termination), runs=400),))
+exercise = Exercise(
+    "Snapshots",
+    ("Audited",),
+    (Adversary(1, MODEL, adversary, (conservation, termination), runs=400),),
+)

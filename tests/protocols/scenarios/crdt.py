@@ -29,13 +29,16 @@ MODEL = SystemModel(
 def client(s: Scenario) -> Process:
     rng = s.rng("client")
     while True:
-        node, number = rng.choice(s.nodes()), rng.randint(-9, 9)
+        node = rng.choice(s.nodes())
+        number = rng.randint(-9, 9)
         if s.nodes("CounterReplica"):
             yield s.invoke("c1", node, "Increment", timeout=0.1, amount=number)
         elif s.nodes("MapReplica"):
             yield s.invoke("c1", node, "Assign", timeout=0.1, key=rng.choice("xy"), value=number)
         else:
-            yield s.invoke("c1", node, rng.choice(["Add", "Remove"]), timeout=0.1, element=rng.choice(["x", 0]))
+            yield s.invoke(
+                "c1", node, rng.choice(["Add", "Remove"]), timeout=0.1, element=rng.choice(["x", 0])
+            )
 
 
 @scenario
@@ -46,4 +49,8 @@ def adversary(s: Scenario) -> None:
     s.wait(SETTLE + 0.1)
 
 
-exercise = Exercise("CRDTs", KINDS, (Adversary(1, MODEL, adversary, (specification, convergence(SETTLE)), runs=600),))
+exercise = Exercise(
+    "CRDTs",
+    KINDS,
+    (Adversary(1, MODEL, adversary, (specification, convergence(SETTLE)), runs=600),),
+)

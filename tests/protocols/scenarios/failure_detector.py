@@ -33,4 +33,8 @@ def adversary(s: Scenario) -> None:
 
 
 RULES = (completeness(WITHIN), eventual_accuracy(WITHIN))
-exercise = Exercise("A failure detector", ("EventuallyPerfect",), (Adversary(1, MODEL, adversary, RULES, runs=1000),))
+exercise = Exercise(
+    "A failure detector",
+    ("EventuallyPerfect",),
+    (Adversary(1, MODEL, adversary, RULES, runs=1000),),
+)

@@ -22,14 +22,21 @@ from labkit.authoring import (
     scenario,
 )
 from labkit.protocols.gfs import MASTER, Application, Program
-from labkit.protocols.gfs.invariants import HEALED, every_chunk_is_safe, what_is_written_stays, writes_succeed_again
+from labkit.protocols.gfs.invariants import (
+    HEALED,
+    every_chunk_is_safe,
+    what_is_written_stays,
+    writes_succeed_again,
+)
 
-BANDWIDTH = 5_000  # bytes a second on each link: small chunks need narrow links for their size to matter
+# bytes a second on each link: small chunks need narrow links for their size to matter
+BANDWIDTH = 5_000
 
 
 def orders(s: Scenario, name: str) -> Program:
     """A client that appends records to a file that others append to, too."""
-    rng, application = s.rng(name), Application(name)
+    rng = s.rng(name)
+    application = Application(name)
     for number in count(1):
         yield rng.uniform(0, 0.2)
         yield from application.append("orders", f"{name}.{number}\n")
@@ -37,7 +44,8 @@ def orders(s: Scenario, name: str) -> Program:
 
 def books(s: Scenario, name: str) -> Program:
     """A client that writes a file, reads it, and replaces it."""
-    rng, application = s.rng(name), Application(name)
+    rng = s.rng(name)
+    application = Application(name)
     for number in count(1):
         yield from application.write("book", f"{name} writes line {number} of a long story\n" * 4)
         yield rng.uniform(0, 0.3)
@@ -49,7 +57,11 @@ def client(s: Scenario, name: str, program: Program) -> Process:
     result = yield 0.2
     while True:
         wish = program.send(result)
-        result = yield s.cluster.client(name).invoke(*wish[:2], timeout=wish[2]) if isinstance(wish, tuple) else wish
+        result = (
+            yield s.cluster.client(name).invoke(*wish[:2], timeout=wish[2])
+            if isinstance(wish, tuple)
+            else wish
+        )
 
 
 def corrupt(s: Scenario, server: str) -> None:
@@ -62,7 +74,9 @@ class Corruption(Nemesis):
     kinds = ("disk",)
 
     def describe(self) -> str:
-        return "While every chunk has all its replicas, one server may restart with a corrupted disk."
+        return (
+            "While every chunk has all its replicas, one server may restart with a corrupted disk."
+        )
 
     def run(self, a: Attack) -> Process:
         corrupt(a.s, a.rng.choice(a.nodes))  # before any other fault
@@ -75,7 +89,15 @@ def roles(servers: int) -> dict[str, str]:
 
 MODEL = SystemModel(
     clusters=(roles(5), roles(4), roles(3)),
-    faults=(Corruption(of=("ChunkServer",)), Crashes(), Partitions(), MessageLoss(), Duplicates(), Delays(), Pauses()),
+    faults=(
+        Corruption(of=("ChunkServer",)),
+        Crashes(),
+        Partitions(),
+        MessageLoss(),
+        Duplicates(),
+        Delays(),
+        Pauses(),
+    ),
     bandwidth=BANDWIDTH,
     epoch=("versions",),
     leader=lambda s: MASTER,
@@ -94,7 +116,12 @@ def disks(s: Scenario) -> None:
 
 @scenario
 def adversary(s: Scenario) -> None:
-    s.spawn(*(client(s, name, work(s, name)) for name, work in (("c1", orders), ("c2", orders), ("c3", books))))
+    s.spawn(
+        *(
+            client(s, name, work(s, name))
+            for name, work in (("c1", orders), ("c2", orders), ("c3", books))
+        )
+    )
     s.wait(0.6)
     s.attack(MODEL, 2.0)
     s.wait(HEALED + 0.5)
@@ -103,9 +130,10 @@ def adversary(s: Scenario) -> None:
 RULES = (what_is_written_stays, every_chunk_is_safe, writes_succeed_again)
 
 exercise = Exercise(
-    "A distributed file system", ("ChunkServer",),
+    "A distributed file system",
+    ("ChunkServer",),
     (
         Part("disks", "Disks corrupt data", 1, disks, RULES, roles=roles(5), bandwidth=BANDWIDTH),
         Adversary(1, MODEL, adversary, RULES, runs=200),
     ),
-)  # fmt: skip
+)

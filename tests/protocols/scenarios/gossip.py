@@ -17,8 +17,11 @@ from labkit.authoring import (
 )
 from labkit.protocols.gossip.invariants import convergence, monotonicity
 
-SPREAD = 4.0  # seconds: among eight nodes, forty rounds miss one with a probability far below one in a million
-MODEL = SystemModel(clusters=(2, 3, 5, 8), faults=(Crashes(), Partitions(), MessageLoss(), Duplicates(), Delays()))
+# seconds: among eight nodes, forty rounds miss one with a probability far below one in a million
+SPREAD = 4.0
+MODEL = SystemModel(
+    clusters=(2, 3, 5, 8), faults=(Crashes(), Partitions(), MessageLoss(), Duplicates(), Delays())
+)
 RULES = (monotonicity, convergence(SPREAD))
 
 

@@ -31,7 +31,8 @@ from labkit.protocols.lease_lock.invariants import one_holder, tokens_are_unique
 
 WITHIN = 2.0  # seconds of a stable period in which some client is served
 NODES = {"n1": "LockServer", "n2": "Storage", "n3": "Worker", "n4": "Worker", "n5": "Worker"}
-CLOCKS, CRASHES = ClockSkew(drift=0.1, jump=0.5), Crashes(downtime=(0.0, 0.5))
+CLOCKS = ClockSkew(drift=0.1, jump=0.5)
+CRASHES = Crashes(downtime=(0.0, 0.5))
 MODEL = SystemModel(
     clusters=(NODES,),
     faults=(CRASHES, Partitions(), MessageLoss(), Duplicates(), Delays(), Pauses(), CLOCKS),
@@ -59,7 +60,10 @@ def outages(s: Scenario) -> Process:
 
 
 def attacked_by(*faults: Nemesis, storage_down: float = 1.0) -> Callable[[Cluster], None]:
-    """Clients work during these faults and after them. storage_down: the share of runs that also have `outages`."""
+    """Clients work during these faults and after them.
+
+    storage_down: the share of runs that also have `outages`.
+    """
 
     @scenario
     def attack(s: Scenario) -> None:
@@ -82,12 +86,32 @@ RULES = (*SAFETY, clients_served(WITHIN, kinds=("Add",), fair=False))
 part = partial(Part, roles=NODES)
 
 exercise = Exercise(
-    "A lock with leases", ("Worker",),
+    "A lock with leases",
+    ("Worker",),
     (
-        part("pauses", "Nodes pause and crash", 1, attacked_by(Pauses(), CRASHES, Delays(), storage_down=0), RULES),
-        part("outages", "The storage is often down", 1, attacked_by(CRASHES, Duplicates(), Delays()), RULES),
-        part("slow", "The network is slow", 1, attacked_by(), SAFETY, latency=latency.Exponential(mean=0.08)),
+        part(
+            "pauses",
+            "Nodes pause and crash",
+            1,
+            attacked_by(Pauses(), CRASHES, Delays(), storage_down=0),
+            RULES,
+        ),
+        part(
+            "outages",
+            "The storage is often down",
+            1,
+            attacked_by(CRASHES, Duplicates(), Delays()),
+            RULES,
+        ),
+        part(
+            "slow",
+            "The network is slow",
+            1,
+            attacked_by(),
+            SAFETY,
+            latency=latency.Exponential(mean=0.08),
+        ),
         part("clocks", "Clocks jump and drift", 1, attacked_by(CLOCKS), RULES),
         Adversary(1, MODEL, attacked_by(*MODEL.faults, storage_down=0.3), RULES, runs=500),
     ),
-)  # fmt: skip
+)

@@ -22,7 +22,9 @@ from labkit.authoring import (
 from labkit.protocols.load_balancing import Crowd
 from labkit.protocols.load_balancing.nodes.health import Checkable, Watchful
 
-ATTACK, SERVED = 2.5, 2.5  # seconds of faults, and of a stable period until all is answered
+# seconds of faults, and of a stable period until all is answered
+ATTACK = 2.5
+SERVED = 2.5
 BEHIND = ("balancer", "s*")  # the crowd does not retry, so its link is reliable
 SERVERS = ("Checkable",)
 
@@ -41,23 +43,35 @@ class Clients(Crowd):
 
 
 class Checking(Watchful):
-    PROBE, OUTLIER, TIMEOUT = 0.25, 2, 0.5
+    PROBE = 0.25
+    OUTLIER = 2
+    TIMEOUT = 0.5
 
 
 def roles(servers: int) -> dict[str, str]:
-    return {"crowd": "Clients", "balancer": "Checking"} | {f"s{n}": Checkable.__name__ for n in range(1, servers + 1)}
+    return {"crowd": "Clients", "balancer": "Checking"} | {
+        f"s{n}": Checkable.__name__ for n in range(1, servers + 1)
+    }
 
 
 MODEL = SystemModel(
     clusters=(roles(3), roles(1), roles(2), roles(4)),
     faults=(
-        Crashes(of=SERVERS), Pauses(of=SERVERS), Partitions(of=BEHIND), MessageLoss(of=BEHIND), Duplicates(of=BEHIND),
+        Crashes(of=SERVERS),
+        Pauses(of=SERVERS),
+        Partitions(of=BEHIND),
+        MessageLoss(of=BEHIND),
+        Duplicates(of=BEHIND),
         Delays(of=BEHIND),
     ),
-)  # fmt: skip
+)
 
 one_answer = Rule("One answer", "The balancer answers a request at most once.", memory=set)
-recovery = Rule("Recovery", "Once the network is stable, all is answered, and no server is marked down.", "liveness")
+recovery = Rule(
+    "Recovery",
+    "Once the network is stable, all is answered, and no server is marked down.",
+    "liveness",
+)
 
 
 @one_answer.on_send()
@@ -71,11 +85,17 @@ def _twice(past: Past, message: Envelope) -> Finding | None:
 
 @recovery.on_stable(SERVED)
 def _stuck(past: Past) -> Finding | None:
-    crowd, balancer = past.state["crowd"], past.state["balancer"]
+    crowd = past.state["crowd"]
+    balancer = past.state["balancer"]
     if past.now < ATTACK + SERVED or not past.connected(*past.nodes):
         return None
     if crowd["served"] < crowd["asked"]:
-        return Finding(f"{crowd['served']} of {crowd['asked']} requests were served", ["balancer"], "", "unserved")
+        return Finding(
+            f"{crowd['served']} of {crowd['asked']} requests were served",
+            ["balancer"],
+            "",
+            "unserved",
+        )
     if balancer["down"] or any(balancer["open"].values()):
         text = f"the idle balancer has {balancer['open']} open, and {balancer['down']} marked down"
         return Finding(text, ["balancer"], "", "stale")
@@ -89,4 +109,8 @@ def adversary(s: Scenario) -> None:
     s.wait(SERVED + 0.5)
 
 
-exercise = Exercise("Health checks", ("Checking",), (Adversary(1, MODEL, adversary, (one_answer, recovery), runs=600),))
+exercise = Exercise(
+    "Health checks",
+    ("Checking",),
+    (Adversary(1, MODEL, adversary, (one_answer, recovery), runs=600),),
+)

@@ -38,7 +38,14 @@ def leader_of(cluster: Cluster) -> str | None:
 
 MODEL = SystemModel(
     clusters=(3, 3, 4, 5),
-    faults=(Crashes(), NodeLoss(at_most="minority"), Partitions(), MessageLoss(), Duplicates(), Delays()),
+    faults=(
+        Crashes(),
+        NodeLoss(at_most="minority"),
+        Partitions(),
+        MessageLoss(),
+        Duplicates(),
+        Delays(),
+    ),
     asynchronous=True,
     epoch=("promised", "role"),
     leader=lambda s: leader_of(s.cluster),
@@ -47,19 +54,27 @@ MODEL = SystemModel(
 
 def client(s: Scenario, name: str, pause: float, serials: Any = None) -> Process:
     """A client that retries under the same serial number, and follows the servers' redirections."""
-    rng, server = s.rng(name), s.nodes()[0]
+    rng = s.rng(name)
+    server = s.nodes()[0]
     for serial in serials or count(1):
         yield rng.uniform(0, pause)
         value = f"{name}.{serial}"
-        command = rng.choice([
-            Get(key="x"), Get(key="y"), Put(key="x", value=rng.choice([value, value, 0, ""]), serial=serial),
-            Append(key="y", value=value, serial=serial), Cas(key="x", old=None, new=value, serial=serial),
-        ])  # fmt: skip
+        command = rng.choice(
+            [
+                Get(key="x"),
+                Get(key="y"),
+                Put(key="x", value=rng.choice([value, value, 0, ""]), serial=serial),
+                Append(key="y", value=value, serial=serial),
+                Cas(key="x", old=None, new=value, serial=serial),
+            ]
+        )
         while True:
             operation = yield s.cluster.client(name).invoke(server, command, timeout=0.3)
             if operation.outcome == "ok" and not isinstance(operation.reply, Refused):
                 break
-            server = getattr(operation.reply, "leader", None) or rng.choice(s.running() or s.nodes())
+            server = getattr(operation.reply, "leader", None) or rng.choice(
+                s.running() or s.nodes()
+            )
             yield 0.02
 
 
@@ -72,7 +87,9 @@ def recover(s: Scenario, clients: list[Process]) -> None:
 
 @scenario
 def gaps(s: Scenario) -> None:
-    """Leaders fail with several commands in flight, so the next may know of a command but not of the one before."""
+    """Leaders fail with several commands in flight, so the next may know of a command but not of
+    the one before.
+    """
     clients = s.spawn(*(client(s, f"c{number}", 0.04) for number in range(1, 7)))
     s.wait(0.4)
     while s.now < 2.5:
@@ -88,12 +105,18 @@ def gaps(s: Scenario) -> None:
 
 @scenario
 def two_entries(s: Scenario) -> None:
-    """A leader is cut off with an entry that only it has accepted, and returns when another is chosen."""
+    """A leader is cut off with an entry that only it has accepted, and returns when another is
+    chosen.
+    """
     for name in ("ann", "bob"):
         old = leader_of(s.cluster)
-        leader = s.wait_until(lambda old=old: leader_of(s.cluster) not in (None, old) and leader_of(s.cluster), 2.0)  # type: ignore[misc]
+        leader = s.wait_until(
+            lambda old=old: leader_of(s.cluster) not in (None, old) and leader_of(s.cluster), 2.0
+        )  # type: ignore[misc]
         s.isolate(old or leader)
-        s.cluster.client(name).invoke(leader or "n1", Put(key="x", value=name, serial=1), timeout=0.1)
+        s.cluster.client(name).invoke(
+            leader or "n1", Put(key="x", value=name, serial=1), timeout=0.1
+        )
         s.wait_until(s.changes("log"), 0.1)
     s.crash(leader)
     s.cluster.heal()
@@ -112,10 +135,26 @@ progress = clients_served(SERVED, able=lambda past: past.majority())
 RULES = (one_command_each, at_most_once, sends_clients_on, answers_linearizable("kv"), progress)
 
 exercise = Exercise(
-    "A replicated log with Multi-Paxos", ("MultiPaxos",),
+    "A replicated log with Multi-Paxos",
+    ("MultiPaxos",),
     (
-        Part("gaps", "Leaders fail with commands in flight", 1, gaps, RULES, size=3, latency=(0.005, 0.08)),
-        Part("two entries", "A new leader hears of two accepted entries", 1, two_entries, RULES, size=3),
+        Part(
+            "gaps",
+            "Leaders fail with commands in flight",
+            1,
+            gaps,
+            RULES,
+            size=3,
+            latency=(0.005, 0.08),
+        ),
+        Part(
+            "two entries",
+            "A new leader hears of two accepted entries",
+            1,
+            two_entries,
+            RULES,
+            size=3,
+        ),
         Adversary(1, MODEL, adversary, RULES, runs=400),
     ),
-)  # fmt: skip
+)

@@ -21,7 +21,8 @@ from labkit.authoring import (
 from labkit.protocols.paxos.invariants import agreement, validity
 
 WAIT = 15.0  # seconds: a proposer's back-off grows with every attempt
-SLOW = (0.005, 0.15)  # seconds per message: as long as a proposer's first timeout, so that proposals overlap
+# seconds per message: as long as a proposer's first timeout, so that proposals overlap
+SLOW = (0.005, 0.15)
 MODEL = SystemModel(
     clusters=(3, 3, 4, 5),
     faults=(
@@ -43,7 +44,9 @@ def proposer(s: Scenario, name: str, value: str) -> Process:
     rng = s.rng(name)
     while True:
         yield rng.uniform(0, 0.3)
-        yield s.invoke(name, rng.choice(s.nodes()), "Propose", timeout=rng.choice([0.1, 0.5]), value=value)
+        yield s.invoke(
+            name, rng.choice(s.nodes()), "Propose", timeout=rng.choice([0.1, 0.5]), value=value
+        )
 
 
 def proposers(s: Scenario) -> list[Process]:
@@ -60,7 +63,8 @@ def ask_all(s: Scenario, clients: list[Process]) -> None:
 @scenario
 def reboots(s: Scenario) -> None:
     """Nodes restart all the time while three clients propose."""
-    clients, every = proposers(s), s.random.choice([0.02, 0.05, 0.1])
+    clients = proposers(s)
+    every = s.random.choice([0.02, 0.05, 0.1])
     while s.now < 2.0:
         s.wait(s.random.expovariate(1 / every))
         s.restart(s.others()[0])
@@ -69,7 +73,9 @@ def reboots(s: Scenario) -> None:
 
 @scenario
 def two_values(s: Scenario) -> None:
-    """A proposer is cut off with a value that only it has accepted, and returns when another value is chosen."""
+    """A proposer is cut off with a value that only it has accepted, and returns when another value
+    is chosen.
+    """
     first, second, _ = s.others()
     s.invoke("ann", first, "Propose", timeout=WAIT + 0.1, value="a")
     s.wait_until(s.sends("Accept"), 1.0)
@@ -89,10 +95,11 @@ def adversary(s: Scenario) -> None:
 RULES = (agreement, validity, requests_answered(WAIT))
 
 exercise = Exercise(
-    "Paxos", ("Paxos",),
+    "Paxos",
+    ("Paxos",),
     (
         Part("reboots", "Nodes restart all the time", 1, reboots, RULES, size=3, latency=SLOW),
         Part("two values", "A proposer hears of two accepted values", 1, two_values, RULES, size=3),
         Adversary(1, MODEL, adversary, RULES, runs=1000),
     ),
-)  # fmt: skip
+)

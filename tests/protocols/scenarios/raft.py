@@ -6,14 +6,31 @@ from dataclasses import dataclass, replace
 from itertools import count
 from typing import Any
 
-from labkit.authoring import Adversary, Attack, Exercise, Nemesis, Part, Process, Scenario, SystemModel, scenario
+from labkit.authoring import (
+    Adversary,
+    Attack,
+    Exercise,
+    Nemesis,
+    Part,
+    Process,
+    Scenario,
+    SystemModel,
+    scenario,
+)
 from labkit.check import answers_linearizable, by_name, clients_served
 from labkit.protocols import raft
 from labkit.protocols.raft import AddServer, ChangeMembers, RemoveServer, TransferLeadership
 from labkit.protocols.raft.invariants import leads_with_a_majority, log_stays_small, undisturbed
 from labkit.protocols.sessions import Command, Done, Get, Put
 from tests.protocols.scenarios import raft_log
-from tests.protocols.scenarios.raft_log import CLIENTS, FAST, RECOVERY, elected, store_client, until_served
+from tests.protocols.scenarios.raft_log import (
+    CLIENTS,
+    FAST,
+    RECOVERY,
+    elected,
+    store_client,
+    until_served,
+)
 
 
 class Small(raft.Raft):
@@ -34,12 +51,18 @@ def roles(name: str, size: int) -> dict[str, str]:
     return {f"n{number}": name for number in range(1, size + 1)}
 
 
-SMALL, FOUR, FIVE, LEASES = roles("Small", 3), roles("Small", 4), roles("Small", 5), roles("SmallLeases", 3)
+SMALL = roles("Small", 3)
+FOUR = roles("Small", 4)
+FIVE = roles("Small", 5)
+LEASES = roles("SmallLeases", 3)
 
 
 def leaders(s: Scenario) -> list[str]:
     """All servers that claim to lead, by increasing term."""
-    return sorted((id for id in s.nodes() if s.state(id)["role"] == "leader"), key=lambda id: s.state(id)["term"])
+    return sorted(
+        (id for id in s.nodes() if s.state(id)["role"] == "leader"),
+        key=lambda id: s.state(id)["term"],
+    )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,11 +75,14 @@ class Operator(Nemesis):
         return "An operator may add, remove and replace servers, and transfer leadership."
 
     def run(self, a: Attack) -> Process:
-        s, rng = a.s, a.rng
+        s = a.s
+        rng = a.rng
         for number in count(1):
             yield from a.moment()
-            ids, choice = s.nodes(), rng.randrange(5)
-            leader, server = rng.choice(leaders(s) or a.nodes), rng.choice(ids)
+            ids = s.nodes()
+            choice = rng.randrange(5)
+            leader = rng.choice(leaders(s) or a.nodes)
+            server = rng.choice(ids)
             request: Any = rng.choice([AddServer, RemoveServer])(server=server)
             if choice == 0 and len(ids) < len(a.nodes) + 2:
                 request = AddServer(server=f"n{len(ids) + 1}")
@@ -95,14 +121,20 @@ def loyal_reader(s: Scenario, pause: float = 0.002, timeout: float = 0.02) -> Pr
 
 @scenario
 def adversary(s: Scenario) -> None:
-    """Clients work during the faults. Then the operator makes all servers members, so that each knows the leader."""
+    """Clients work during the faults.
+
+    Then the operator makes all servers members, so that each knows the leader.
+    """
     s.spawn(*(store_client(s, name, s.random.choice([0.02, 0.1])) for name in CLIENTS[:2]))
     reader = s.spawn(loyal_reader(s, 0.05, 0.3))
     s.attack(WITHOUT_SKEW if s.nodes("SmallLeases") else MODEL, 3.0)
     s.stop(reader)
     end = s.now + RECOVERY
     while s.now < end:
-        if s.call("operator", elected(s), "ChangeMembers", timeout=0.5, members=s.nodes()).reply == Done():
+        if (
+            s.call("operator", elected(s), "ChangeMembers", timeout=0.5, members=s.nodes()).reply
+            == Done()
+        ):
             break
     until_served(s, *CLIENTS[:2])
 
@@ -121,7 +153,9 @@ def _depose_leaders(s: Scenario, drift: float) -> None:
 
 @scenario
 def old_leaders(s: Scenario) -> None:
-    """One leader after another is cut off with a reader that trusts it, while a client writes elsewhere."""
+    """One leader after another is cut off with a reader that trusts it, while a client writes
+    elsewhere.
+    """
     _depose_leaders(s, 0.0)
 
 
@@ -133,7 +167,9 @@ def drift(s: Scenario) -> None:
 
 @scenario
 def new_leaders(s: Scenario) -> None:
-    """One leader after another is cut off just after it has stored a value, and the next is asked for it at once."""
+    """One leader after another is cut off just after it has stored a value, and the next is asked
+    for it at once.
+    """
     leader = elected(s)
     for number in range(1, 5):
         s.call("writer", leader, "Put", timeout=0.2, key="x", value=number, serial=number)
@@ -174,7 +210,9 @@ def far_behind(s: Scenario) -> None:
 
 @scenario
 def diverged(s: Scenario) -> None:
-    """A leader that is cut off accepts many commands, and returns when the others have compacted their logs."""
+    """A leader that is cut off accepts many commands, and returns when the others have compacted
+    their logs.
+    """
     s.isolate(old := elected(s))
     for number in range(30):
         s.invoke(f"lost{number}", old, "Put", timeout=0.2, key="x", value=number + 1, serial=None)
@@ -210,7 +248,9 @@ def comes_back(s: Scenario) -> None:
 
 @scenario
 def two_changes(s: Scenario) -> None:
-    """The bug of 2015: two leaders each change one server of four, and neither knows of the other's change."""
+    """The bug of 2015: two leaders each change one server of four, and neither knows of the other's
+    change.
+    """
     first = elected(s)
     s.wait(0.2)
     s.cluster.add("n5", peers=[first])
@@ -225,9 +265,12 @@ def two_changes(s: Scenario) -> None:
 
 @scenario
 def joint(s: Scenario) -> None:
-    """Three servers are to be replaced by four others. The new ones have heard of it when the leader crashes, the old
-    ones have not."""
-    old, new = elected(s), ["n4", "n5", "n6", "n7"]
+    """Three servers are to be replaced by four others.
+
+    The new ones have heard of it when the leader crashes, the old ones have not.
+    """
+    old = elected(s)
+    new = ["n4", "n5", "n6", "n7"]
     for id in new:
         s.cluster.add(id, peers=[old])
     s.invoke("operator", old, "ChangeMembers", timeout=0.5, members=new)
@@ -247,27 +290,81 @@ def of_the_store(request: Any, reply: Any) -> dict[str, Any] | None:
 
 
 SAFETY: tuple[Any, ...] = (
-    *raft_log.INVARIANTS, log_stays_small(4 * Small.SNAPSHOT_AFTER + Small.TRAILING),
+    *raft_log.INVARIANTS,
+    log_stays_small(4 * Small.SNAPSHOT_AFTER + Small.TRAILING),
     answers_linearizable("kv", of_the_store),
-)  # fmt: skip
-SERVED = clients_served(RECOVERY, kinds=("Get", "Put", "Append", "Cas"), able=lambda past: bool(past.majority()))
+)
+SERVED = clients_served(
+    RECOVERY, kinds=("Get", "Put", "Append", "Cas"), able=lambda past: bool(past.majority())
+)
 PROPERTIES = (*SAFETY, SERVED)
 
 exercise = Exercise(
-    "Raft, complete", ("Raft",),
+    "Raft, complete",
+    ("Raft",),
     (
-        Part("reads", "A client reads from leaders that were replaced", 1, old_leaders,
-             (*SAFETY, leads_with_a_majority), roles=SMALL, latency=FAST),
-        Part("drift", "The same with leases, and clocks that drift", 1, drift, SAFETY, roles=LEASES, latency=FAST),
-        Part("early", "A client reads from a leader that has just been elected", 1, new_leaders, SAFETY, roles=SMALL),
-        Part("voter", "A follower restarts while its leader has a lease", 1, forgetful_voter, SAFETY, roles=LEASES,
-             latency=FAST),
-        Part("behind", "A server is so late that it needs a snapshot", 1, far_behind, PROPERTIES, roles=SMALL),
-        Part("astray", "A snapshot replaces a deposed leader's entries", 1, diverged, SAFETY, roles=SMALL),
-        Part("retry", "A command is retried after a restart from snapshots", 1, late_retry, SAFETY, roles=SMALL),
+        Part(
+            "reads",
+            "A client reads from leaders that were replaced",
+            1,
+            old_leaders,
+            (*SAFETY, leads_with_a_majority),
+            roles=SMALL,
+            latency=FAST,
+        ),
+        Part(
+            "drift",
+            "The same with leases, and clocks that drift",
+            1,
+            drift,
+            SAFETY,
+            roles=LEASES,
+            latency=FAST,
+        ),
+        Part(
+            "early",
+            "A client reads from a leader that has just been elected",
+            1,
+            new_leaders,
+            SAFETY,
+            roles=SMALL,
+        ),
+        Part(
+            "voter",
+            "A follower restarts while its leader has a lease",
+            1,
+            forgetful_voter,
+            SAFETY,
+            roles=LEASES,
+            latency=FAST,
+        ),
+        Part(
+            "behind",
+            "A server is so late that it needs a snapshot",
+            1,
+            far_behind,
+            PROPERTIES,
+            roles=SMALL,
+        ),
+        Part(
+            "astray",
+            "A snapshot replaces a deposed leader's entries",
+            1,
+            diverged,
+            SAFETY,
+            roles=SMALL,
+        ),
+        Part(
+            "retry",
+            "A command is retried after a restart from snapshots",
+            1,
+            late_retry,
+            SAFETY,
+            roles=SMALL,
+        ),
         Part("back", "A follower comes back", 1, comes_back, (*SAFETY, undisturbed), roles=FIVE),
         Part("2015", "Two leaders change one server each", 1, two_changes, SAFETY, roles=FOUR),
         Part("joint", "A change of all servers stops halfway", 1, joint, SAFETY, roles=SMALL),
         Adversary(1, MODEL, adversary, PROPERTIES, runs=200),
     ),
-)  # fmt: skip
+)

@@ -67,8 +67,11 @@ def commands(rng: random.Random, name: str) -> Iterator[Command]:
 
 
 def store_client(s: Scenario, name: str, pause: float = 0.1, patience: float = 0.4) -> Process:
-    """A client that retries with the same serial number, and follows the servers' hints to the leader."""
-    rng, server = s.rng(name), s.nodes()[0]
+    """A client that retries with the same serial number, and follows the servers' hints to the
+    leader.
+    """
+    rng = s.rng(name)
+    server = s.nodes()[0]
     for request in commands(rng, name):
         yield rng.uniform(0, 2 * pause)
         for _ in range(8):
@@ -81,7 +84,8 @@ def store_client(s: Scenario, name: str, pause: float = 0.1, patience: float = 0
 
 def until_served(s: Scenario, *names: str) -> None:
     """Run until each of these clients has had a new request served, or should have."""
-    since, clients = s.now, [s.cluster.client(name) for name in names]
+    since = s.now
+    clients = [s.cluster.client(name) for name in names]
 
     def served(client: Any) -> bool:
         answered = (one for one in client.operations if one.invoked > since and one.outcome == "ok")
@@ -107,8 +111,10 @@ def adversary(s: Scenario) -> None:
 
 @scenario
 def figure_8(s: Scenario) -> None:
-    """A leader is cut off before its entry is elsewhere, and so is the next one; the first comes back, spreads what it
-    has, and is cut off again; then the second comes back (Figure 8, with three servers)."""
+    """A leader is cut off before its entry is elsewhere, and so is the next one; the first comes
+    back, spreads what it has, and is cut off again; then the second comes back (Figure 8, with
+    three servers).
+    """
     s.isolate(first := elected(s))
     s.isolate(second := elected(s, first))
     elected(s, second)
@@ -120,8 +126,9 @@ def figure_8(s: Scenario) -> None:
 
 @scenario
 def left_behind(s: Scenario) -> None:
-    """A leader is cut off with a command that no other server has, while the others elect two leaders; then it
-    returns."""
+    """A leader is cut off with a command that no other server has, while the others elect two
+    leaders; then it returns.
+    """
 
     def leads(*excluded: str) -> str:
         leader = elected(s, *excluded)
@@ -138,7 +145,9 @@ def left_behind(s: Scenario) -> None:
 
 @scenario
 def stale_survivor(s: Scenario) -> None:
-    """One of three misses what the leader wrote; then the leader crashes, and only the other can take its place."""
+    """One of three misses what the leader wrote; then the leader crashes, and only the other can
+    take its place.
+    """
     leader = elected(s)
     s.isolate(leader, s.others(leader)[0])
     s.wait(0.02)
@@ -155,8 +164,15 @@ def quiet(s: Scenario) -> None:
 
 @scenario
 def deposed_leaders(s: Scenario) -> None:
-    """Each leader is cut off for a while, with a patient client that waits for its answer, while others go on."""
-    s.spawn(*(store_client(s, name, 0.03, patience) for name, patience in zip(CLIENTS, (1.5, 0.1, 0.1), strict=True)))
+    """Each leader is cut off for a while, with a patient client that waits for its answer, while
+    others go on.
+    """
+    s.spawn(
+        *(
+            store_client(s, name, 0.03, patience)
+            for name, patience in zip(CLIENTS, (1.5, 0.1, 0.1), strict=True)
+        )
+    )
     s.wait(0.3)
     for number in range(4):
         s.isolate(leader := elected(s))
@@ -177,9 +193,18 @@ def failovers(s: Scenario) -> None:
 
 
 INVARIANTS = (
-    election_safety, one_vote_per_term, elected_by_members, terms_only_grow, leader_append_only, log_matching,
-    leader_completeness, state_machine_safety, committed_entries_stay, at_most_once, sends_clients_on,
-)  # fmt: skip
+    election_safety,
+    one_vote_per_term,
+    elected_by_members,
+    terms_only_grow,
+    leader_append_only,
+    log_matching,
+    leader_completeness,
+    state_machine_safety,
+    committed_entries_stay,
+    at_most_once,
+    sends_clients_on,
+)
 SAFETY = (*INVARIANTS, answers_linearizable("kv"))
 PROPERTIES = (*SAFETY, clients_served(RECOVERY))
 PROMPT = (*SAFETY, leader_within(0.88))  # three rounds of the longest election timeout
@@ -195,15 +220,42 @@ class OneAtATime(RaftLog):
 SMALL_STEPS = dict.fromkeys(("n1", "n2", "n3"), "OneAtATime")
 
 exercise = Exercise(
-    "A replicated log with Raft", ("RaftLog",),
+    "A replicated log with Raft",
+    ("RaftLog",),
     (
-        Part("figure 8", "Two leaders are cut off in turn (Figure 8)", 1, figure_8, SAFETY, roles=SMALL_STEPS),
-        Part("behind", "A leader comes back with an entry that nobody else has", 1, left_behind, SAFETY,
-             roles=SMALL_STEPS, latency=(0.01, 0.06)),
-        Part("deposed", "Each leader is cut off for a while", 1, deposed_leaders, PROPERTIES, size=3),
-        Part("failovers", "One leader after the other is restarted", 1, failovers, PROPERTIES, size=3),
-        Part("stale", "Only one of the survivors can lead", 1, stale_survivor, PROMPT, size=3, latency=FAST),
+        Part(
+            "figure 8",
+            "Two leaders are cut off in turn (Figure 8)",
+            1,
+            figure_8,
+            SAFETY,
+            roles=SMALL_STEPS,
+        ),
+        Part(
+            "behind",
+            "A leader comes back with an entry that nobody else has",
+            1,
+            left_behind,
+            SAFETY,
+            roles=SMALL_STEPS,
+            latency=(0.01, 0.06),
+        ),
+        Part(
+            "deposed", "Each leader is cut off for a while", 1, deposed_leaders, PROPERTIES, size=3
+        ),
+        Part(
+            "failovers", "One leader after the other is restarted", 1, failovers, PROPERTIES, size=3
+        ),
+        Part(
+            "stale",
+            "Only one of the survivors can lead",
+            1,
+            stale_survivor,
+            PROMPT,
+            size=3,
+            latency=FAST,
+        ),
         Part("quiet", "Nothing goes wrong", 1, quiet, PROMPT, size=2, latency=FAST),
         Adversary(1, MODEL, adversary, PROPERTIES, runs=300),
     ),
-)  # fmt: skip
+)

@@ -16,7 +16,9 @@ class ChangRoberts(ring_election.ChangRoberts):
 
 NAMES = ("ChangRoberts",)
 MODEL = SystemModel(
-    clusters=tuple({f"n{place + 1}": name for place in range(size)} for name in NAMES for size in (2, 3, 5, 7)),
+    clusters=tuple(
+        {f"n{place + 1}": name for place in range(size)} for name in NAMES for size in (2, 3, 5, 7)
+    ),
     faults=(Delays(), Pauses(up_to=0.3)),
     epoch=("role",),
 )
@@ -29,4 +31,6 @@ def adversary(s: Scenario) -> None:
 
 
 RULES = (unique_leader, elected_within(WITHIN))
-exercise = Exercise("Elections in a ring", NAMES, (Adversary(1, MODEL, adversary, RULES, runs=1000),))
+exercise = Exercise(
+    "Elections in a ring", NAMES, (Adversary(1, MODEL, adversary, RULES, runs=1000),)
+)

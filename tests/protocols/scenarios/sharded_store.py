@@ -26,10 +26,16 @@ from labkit.authoring import (
 from labkit.check import clients_served
 from labkit.protocols.sessions import Append, Cas, Command, Get, Refused
 from labkit.protocols.sharded_store import SHARDS, Join, Leave, Move, Transact, shard_of
-from labkit.protocols.sharded_store.invariants import SETTLED, all_owned, one_owner, strictly_serializable
+from labkit.protocols.sharded_store.invariants import (
+    SETTLED,
+    all_owned,
+    one_owner,
+    strictly_serializable,
+)
 
 FAULTY = 2.5  # seconds in which faults occur and shards move
-PATIENCE = 8.0  # seconds: a transaction may have to wait for the locks of all ten others, one after the other
+# seconds: a transaction may have to wait for the locks of all ten others, one after the other
+PATIENCE = 8.0
 CLIENTS = ("ann", "bob", "eve")
 GUESTS = [f"guest{number}" for number in range(1, 9)]
 KEYS = [next(letter for letter in ascii_lowercase if shard_of(letter) == shard) for shard in SHARDS]
@@ -56,10 +62,14 @@ MODEL = SystemModel(
 
 
 def transaction(rng: random.Random, name: str, serial: int) -> Transact:
-    """Reads and appends, on up to three shards. Some have a compare-and-set that fails, and must have no effect."""
+    """Reads and appends, on up to three shards.
+
+    Some have a compare-and-set that fails, and must have no effect.
+    """
     keys = rng.sample(KEYS, rng.choice([1, 1, 2, 3]))
     commands: list[Command] = [
-        Get(key=key) if rng.random() < 0.4 else Append(key=key, value=f"{name}{serial}") for key in keys
+        Get(key=key) if rng.random() < 0.4 else Append(key=key, value=f"{name}{serial}")
+        for key in keys
     ]
     if rng.random() < 0.1:
         commands.append(Cas(key=rng.choice(["pi", "phi", "psi"]), old="never", new="so"))
@@ -68,9 +78,12 @@ def transaction(rng: random.Random, name: str, serial: int) -> Transact:
 
 def insist(s: Scenario, name: str, role: str, request: Message, timeout: float) -> Process:
     """Ask the nodes of a class until one answers."""
-    rng, leader = s.rng(f"{name}/{s.now}"), None
+    rng = s.rng(f"{name}/{s.now}")
+    leader = None
     while True:
-        asked = yield s.cluster.client(name).invoke(leader or rng.choice(s.nodes(role)), request, timeout=timeout)
+        asked = yield s.cluster.client(name).invoke(
+            leader or rng.choice(s.nodes(role)), request, timeout=timeout
+        )
         if asked.outcome == "ok" and not isinstance(asked.reply, Refused):
             return
         leader = asked.reply and asked.reply.leader
@@ -78,14 +91,20 @@ def insist(s: Scenario, name: str, role: str, request: Message, timeout: float) 
 
 
 def client(s: Scenario, name: str) -> Process:
-    """Run transactions while faults occur. Then read a share of the keys, which shows what is lost or still locked."""
-    rng, serials = s.rng(name), count(1)
+    """Run transactions while faults occur.
+
+    Then read a share of the keys, which shows what is lost or still locked.
+    """
+    rng = s.rng(name)
+    serials = count(1)
     while s.now < FAULTY:
         yield rng.uniform(0, 0.1)
         yield from insist(s, name, "Server", transaction(rng, name, next(serials)), 1.0)
     yield 0.5
     for key in KEYS[CLIENTS.index(name) :: len(CLIENTS)]:
-        yield from insist(s, name, "Server", Transact(commands=[Get(key=key)], serial=next(serials)), 1.0)
+        yield from insist(
+            s, name, "Server", Transact(commands=[Get(key=key)], serial=next(serials)), 1.0
+        )
 
 
 def guest(s: Scenario, name: str) -> Process:
@@ -97,20 +116,30 @@ def guest(s: Scenario, name: str) -> Process:
 
 def administrator(s: Scenario) -> Process:
     """Groups join and leave, and one shard moves back and forth, while faults occur."""
-    rng, groups = s.rng("administrator"), sorted({id[0] for id in s.nodes("Server")})
+    rng = s.rng("administrator")
+    groups = sorted({id[0] for id in s.nodes("Server")})
     shard = rng.choice(SHARDS)
     for group in "ab":
         yield from insist(s, "administrator", "Controller", Join(group=group), 0.3)
     while s.now < FAULTY - 0.2:
         yield rng.uniform(0.05, 0.4)
         group = rng.choice(groups)
-        order = rng.choice([Join(group=group), Leave(group=group), *[Move(shard=shard, to=group)] * 2])
+        order = rng.choice(
+            [Join(group=group), Leave(group=group), *[Move(shard=shard, to=group)] * 2]
+        )
         yield from insist(s, "administrator", "Controller", order, 0.3)
 
 
 def serve(s: Scenario, faults: Callable[[], None]) -> None:
-    """Clients work during the faults and afterwards. In some runs there is also time for every move to end."""
-    working = s.spawn(administrator(s), *(client(s, name) for name in CLIENTS), *(guest(s, name) for name in GUESTS))
+    """Clients work during the faults and afterwards.
+
+    In some runs there is also time for every move to end.
+    """
+    working = s.spawn(
+        administrator(s),
+        *(client(s, name) for name in CLIENTS),
+        *(guest(s, name) for name in GUESTS),
+    )
     faults()
     s.join(working, PATIENCE + 3)
     s.wait(SETTLED if s.cluster.seed % 4 == 0 else 0.0)
@@ -133,7 +162,13 @@ def everything(s: Scenario) -> None:
             if s.random.random() < 0.5:
                 s.crash(*(s.leader(among=group) for group in groups))
             else:
-                s.crash(*(id for group in groups for id in s.random.sample(group, s.random.choice([1, 2]))))
+                s.crash(
+                    *(
+                        id
+                        for group in groups
+                        for id in s.random.sample(group, s.random.choice([1, 2]))
+                    )
+                )
             s.wait(0.0, 0.4)
             s.repair()
 
@@ -149,11 +184,20 @@ SAFETY = (strictly_serializable, one_owner)
 RULES = (*SAFETY, all_owned, clients_served(PATIENCE))
 
 exercise = Exercise(
-    "A sharded store", ("Server", "Controller"),
+    "A sharded store",
+    ("Server", "Controller"),
     (
-        Part("quiet", "Shards move, and nothing else happens", 1, quiet, RULES, roles=layout("abc")),
-        Part("everything", "Shards move, messages are lost, and servers of every group crash", 1, everything, RULES,
-             roles=layout("abc")),
+        Part(
+            "quiet", "Shards move, and nothing else happens", 1, quiet, RULES, roles=layout("abc")
+        ),
+        Part(
+            "everything",
+            "Shards move, messages are lost, and servers of every group crash",
+            1,
+            everything,
+            RULES,
+            roles=layout("abc"),
+        ),
         Adversary(1, MODEL, adversary, RULES, runs=50),
     ),
-)  # fmt: skip
+)

@@ -2,12 +2,26 @@
 
 from __future__ import annotations
 
-from labkit.authoring import Adversary, Exercise, Finding, NodeLoss, Past, Rule, Scenario, SystemModel, scenario
+from labkit.authoring import (
+    Adversary,
+    Exercise,
+    Finding,
+    NodeLoss,
+    Past,
+    Rule,
+    Scenario,
+    SystemModel,
+    scenario,
+)
 from labkit.protocols.two_phase_commit.invariants import one_books_alone
 
-MODEL = SystemModel(({"n1": "Coordinator", "n2": "Participant", "n3": "Participant"},), (NodeLoss(),))
+MODEL = SystemModel(
+    ({"n1": "Coordinator", "n2": "Participant", "n3": "Participant"},), (NodeLoss(),)
+)
 
-non_blocking = Rule("Non-blocking", "A running participant that has voted decides within 1 s.", "liveness")
+non_blocking = Rule(
+    "Non-blocking", "A running participant that has voted decides within 1 s.", "liveness"
+)
 
 
 @non_blocking.on_stable(1.0)
@@ -23,6 +37,7 @@ def adversary(s: Scenario) -> None:
 
 
 exercise = Exercise(
-    "Three-phase commit", ("Coordinator", "Participant"),
+    "Three-phase commit",
+    ("Coordinator", "Participant"),
     (Adversary(1, MODEL, adversary, (one_books_alone, non_blocking), runs=2000),),
-)  # fmt: skip
+)

@@ -44,7 +44,9 @@ def client(s: Scenario, name: str) -> Process:
     rng = s.rng(name)
     for number in count(1):
         yield rng.uniform(0, 0.4)
-        yield s.invoke(name, "n1", "Transact", timeout=0.5, key=rng.choice("xy"), value=f"{name}.{number}")
+        yield s.invoke(
+            name, "n1", "Transact", timeout=0.5, key=rng.choice("xy"), value=f"{name}.{number}"
+        )
 
 
 def finish(s: Scenario, clients: list[Process]) -> None:
@@ -90,10 +92,13 @@ RULES = (
 )
 
 exercise = Exercise(
-    "Two-phase commit", ("Coordinator", "Participant"),
+    "Two-phase commit",
+    ("Coordinator", "Participant"),
     (
         Part("quiet", "No faults", 1, quiet, RULES, roles=FOUR),
-        Part("one client", "The coordinator restarts now and then", 1, one_client, RULES, roles=THREE),
+        Part(
+            "one client", "The coordinator restarts now and then", 1, one_client, RULES, roles=THREE
+        ),
         Adversary(1, MODEL, adversary, RULES, runs=800),
     ),
-)  # fmt: skip
+)

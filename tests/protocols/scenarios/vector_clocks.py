@@ -2,11 +2,22 @@
 
 from __future__ import annotations
 
-from labkit.authoring import Adversary, Delays, Duplicates, Exercise, MessageLoss, Scenario, SystemModel, scenario
+from labkit.authoring import (
+    Adversary,
+    Delays,
+    Duplicates,
+    Exercise,
+    MessageLoss,
+    Scenario,
+    SystemModel,
+    scenario,
+)
 from labkit.protocols.vector_clocks import Process
 from labkit.protocols.vector_clocks.invariants import exact_clocks
 
-MODEL = SystemModel(clusters=(2, 3, 5), faults=(MessageLoss(), Duplicates(), Delays()), asynchronous=True)
+MODEL = SystemModel(
+    clusters=(2, 3, 5), faults=(MessageLoss(), Duplicates(), Delays()), asynchronous=True
+)
 
 
 class Talker(Process):
@@ -28,4 +39,6 @@ def adversary(s: Scenario) -> None:
     s.attack(MODEL, 1.0)
 
 
-exercise = Exercise("Vector clocks", ("Talker",), (Adversary(1, MODEL, adversary, (exact_clocks,), runs=1000),))
+exercise = Exercise(
+    "Vector clocks", ("Talker",), (Adversary(1, MODEL, adversary, (exact_clocks,), runs=1000),)
+)

@@ -1,7 +1,8 @@
 """What links a program to the Google File System: the client code of sections 2.3 and 3.
 
-A client asks the master where a chunk is, and speaks to the chunk servers itself. These functions are programs of
-clients: they yield pauses and requests (receiver, message, timeout). `Files` runs them for a notebook's cell.
+A client asks the master where a chunk is, and speaks to the chunk servers itself. These functions
+are programs of clients: they yield pauses and requests (receiver, message, timeout). `Files` runs
+them for a notebook's cell.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from typing import Any
 
 from labkit import Cluster, Error, Message
 from labkit.protocols.gfs.nodes.mapreduce import COORDINATOR, Result, Run
-from labkit.protocols.gfs.nodes.messages import (  # fmt: skip
+from labkit.protocols.gfs.nodes.messages import (
     ABSENT,
     CHUNK,
     MASTER,
@@ -56,22 +57,31 @@ class Application:
     """A program that uses files. `id` is its client's."""
 
     def __init__(self, id: str):
-        self.id, self._numbers = id, count(1)
+        self.id = id
+        self._numbers = count(1)
 
     def write(self, name: str, text: str) -> Program:
-        """Create or replace the file `name` with `text`. As in a record append, no line spans two chunks."""
+        """Create or replace the file `name` with `text`.
+
+        As in a record append, no line spans two chunks.
+        """
         yield from insist(MASTER, Delete(name), Done)
         yield from insist(MASTER, Create(name), Done)
         for index, piece in enumerate(pieces(text)):
             yield from self.mutate(name, index, piece, 0)
 
     def append(self, name: str, record: str) -> Program:
-        """Append `record` to the file `name` at least once, even concurrently. Returns the chunk and the offset."""
+        """Append `record` to the file `name` at least once, even concurrently.
+
+        Returns the chunk and the offset.
+        """
         yield from insist(MASTER, Create(name), Done)
         return (yield from self.mutate(name, -1, record, None))
 
     def mutate(self, name: str, index: int, data: str, offset: int | None) -> Program:
-        """Write `data` at `offset` (None: append) in chunk `index` of `name`: Figure 2, retried until it succeeds."""
+        """Write `data` at `offset` (None: append) in chunk `index` of `name`: Figure 2, retried
+        until it succeeds.
+        """
         while True:
             chunk = yield from insist(MASTER, Locate(name, index, write=True), Chunk)
             primary, *others = chunk.servers
@@ -117,10 +127,15 @@ def pieces(text: str) -> list[str]:
 
 
 class Files:
-    """The files of `cluster`, accessed by the client `id`. Each method runs the cluster until it is done."""
+    """The files of `cluster`, accessed by the client `id`.
+
+    Each method runs the cluster until it is done.
+    """
 
     def __init__(self, cluster: Cluster, id: str = "c1"):
-        self.cluster, self.client, self.application = cluster, cluster.client(id), Application(id)
+        self.cluster = cluster
+        self.client = cluster.client(id)
+        self.application = Application(id)
 
     def run(self, program: Program) -> Any:
         """Run the cluster until this program of a client has ended; returns what it returns."""
@@ -131,7 +146,9 @@ class Files:
                 if isinstance(wish, tuple):
                     to, request, timeout = wish
                     result = self.client.invoke(to, request, timeout=timeout)
-                    self.cluster.run(until=lambda _: result.outcome != "pending", limit=2 * timeout + 1)  # noqa: B023
+                    self.cluster.run(
+                        until=lambda _: result.outcome != "pending", limit=2 * timeout + 1
+                    )  # noqa: B023
                 else:
                     self.cluster.run(wish)
                     result = None
@@ -143,7 +160,10 @@ class Files:
         self.run(self.application.write(name, text))
 
     def append(self, name: str, record: str) -> tuple[int, int]:
-        """Append `record` to the file `name`, at least once. Returns the chunk's index and the offset."""
+        """Append `record` to the file `name`, at least once.
+
+        Returns the chunk's index and the offset.
+        """
         return self.run(self.application.append(name, record))  # type: ignore[no-any-return]
 
     def read(self, name: str) -> str:
@@ -151,25 +171,34 @@ class Files:
         return self.run(self.application.read(name)).replace(PAD, "")  # type: ignore[no-any-return]
 
     def mapreduce(self, name: str, seconds: float = 30.0) -> dict[str, Any]:
-        """Run the workers' job on the file `name`. Returns the results by key. Raises TimeoutError after `seconds`."""
+        """Run the workers' job on the file `name`.
+
+        Returns the results by key. Raises TimeoutError after `seconds`.
+        """
         answer = self.run(ask(COORDINATOR, Run(name), seconds))
         if not isinstance(answer, Result):
             raise TimeoutError(f"the servers have no result after {seconds:g} s")
         return answer.found
 
     def open(self, name: str, mode: str = "r") -> io.StringIO:
-        """Open the file `name` in `mode` "r" or "w"; a write takes effect on closing. Raises ValueError otherwise."""
+        """Open the file `name` in `mode` "r" or "w"; a write takes effect on closing.
+
+        Raises ValueError otherwise.
+        """
         if mode == "r":
             return io.StringIO(self.read(name))
         if mode == "w":
             return _Written(self, name)
-        raise ValueError(f'invalid mode {mode!r}: open a file with "r" or "w", or add a record with append')
+        raise ValueError(
+            f'invalid mode {mode!r}: open a file with "r" or "w", or add a record with append'
+        )
 
 
 class _Written(io.StringIO):
     def __init__(self, files: Files, name: str):
         super().__init__()
-        self._files, self._name = files, name
+        self._files = files
+        self._name = name
 
     def close(self) -> None:
         if not self.closed:

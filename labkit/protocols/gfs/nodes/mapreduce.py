@@ -1,9 +1,9 @@
 """MapReduce: the work goes where the data is.
 
-Jeffrey Dean and Sanjay Ghemawat, "MapReduce: Simplified Data Processing on Large Clusters", OSDI 2004, section 3. Each
-chunk of a file is mapped on a server that has it (3.4, locality). What comes out stays there, in as many parts as
-there are reduce tasks, each of which fetches its part from everywhere. If a server is lost, what it had mapped is
-mapped again (3.3).
+Jeffrey Dean and Sanjay Ghemawat, "MapReduce: Simplified Data Processing on Large Clusters", OSDI
+2004, section 3. Each chunk of a file is mapped on a server that has it (3.4, locality). What comes
+out stays there, in as many parts as there are reduce tasks, each of which fetches its part from
+everywhere. If a server is lost, what it had mapped is mapped again (3.3).
 """
 
 import asyncio
@@ -102,11 +102,16 @@ class Coordinator(Machine):
     @on(Run)
     async def run(self, msg, sender):
         """Map what isn't mapped, then reduce; until every part is there."""
-        self.mapped, self.reduced = {}, {}
+        self.mapped = {}
+        self.reduced = {}
         while chunks := await self.chunks(msg.file):
-            await asyncio.gather(*(self.map(chunk) for chunk in chunks if chunk.handle not in self.mapped))
+            await asyncio.gather(
+                *(self.map(chunk) for chunk in chunks if chunk.handle not in self.mapped)
+            )
             if len(self.mapped) == len(chunks):
-                await asyncio.gather(*(self.reduce(part) for part in range(PARTS) if part not in self.reduced))
+                await asyncio.gather(
+                    *(self.reduce(part) for part in range(PARTS) if part not in self.reduced)
+                )
             if len(self.reduced) == PARTS:
                 break
         return Result({key: value for part in self.reduced.values() for key, value in part.items()})
@@ -138,4 +143,6 @@ class Coordinator(Machine):
             self.reduced = self.reduced | {part: answer.found}
         except (TimeoutError, RemoteError) as error:
             lost = error.text if isinstance(error, RemoteError) else worker
-            self.mapped = {handle: server for handle, server in self.mapped.items() if server != lost}
+            self.mapped = {
+                handle: server for handle, server in self.mapped.items() if server != lost
+            }

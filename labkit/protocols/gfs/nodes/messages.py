@@ -3,9 +3,12 @@
 from labkit import Message, Node, RemoteError
 
 CHUNK = 64  # characters
-PAD = "\0"  # stands where a replica has missed something, and at the end of a chunk that was too full
+# stands where a replica has missed something, and at the end of a chunk that was too full
+PAD = "\0"
 MASTER = "master"  # "Clients use only the canonical name of the master" (section 5.1.3)
-ABSENT, RETRY = 20, 11  # codes of errors: there is no such thing; not now
+# codes of errors: there is no such thing; not now
+ABSENT = 20
+RETRY = 11
 
 
 class Create(Message):
@@ -21,7 +24,10 @@ class Done(Message):
 
 
 class Locate(Message):
-    """Where is this chunk of the file? -1 means the last one. For writing, the one after the last is made."""
+    """Where is this chunk of the file? -1 means the last one.
+
+    For writing, the one after the last is made.
+    """
 
     name: str
     index: int
@@ -46,7 +52,9 @@ class Push(Message):
 
 
 class Write(Message):
-    """Asks the primary to write what was pushed; at this offset, or (None) at the end: a record append."""
+    """Asks the primary to write what was pushed; at this offset, or (None) at the end: a record
+    append.
+    """
 
     handle: int
     version: int

@@ -1,19 +1,20 @@
 """The Google File System: a master that knows where everything is, and chunk servers that have it.
 
-Sanjay Ghemawat, Howard Gobioff and Shun-Tak Leung, "The Google File System", SOSP 2003. Data flows from the client
-along a chain of servers, control from the primary to its secondaries (sections 3.1 to 3.3). The master clones what has
-too few replicas (4.3), collects garbage (4.4), and tells stale replicas by their version (4.5). Checksums find
-corruption on disk (5.2).
+Sanjay Ghemawat, Howard Gobioff and Shun-Tak Leung, "The Google File System", SOSP 2003. Data flows
+from the client along a chain of servers, control from the primary to its secondaries (sections 3.1
+to 3.3). The master clones what has too few replicas (4.3), collects garbage (4.4), and tells stale
+replicas by their version (4.5). Checksums find corruption on disk (5.2).
 
-Three things are smaller here. A chunk holds 64 characters instead of 64 MB, so that you can see it. A chunk server
-reports all its chunks in each heartbeat. And the master keeps its whole state on the disk, where the paper has an
-operation log.
+Three things are smaller here. A chunk holds 64 characters instead of 64 MB, so that you can see it.
+A chunk server reports all its chunks in each heartbeat. And the master keeps its whole state on the
+disk, where the paper has an operation log.
 
-One thing is stricter. A lease may arrive late, so the master can't be sure that it has ended. It is the version that
-stops an old primary: a write needs every replica of its version, and no replica is cloned before it has a newer one.
+One thing is stricter. A lease may arrive late, so the master can't be sure that it has ended. It is
+the version that stops an old primary: a write needs every replica of its version, and no replica is
+cloned before it has a newer one.
 
-It does not tolerate a master that never comes back, or a chunk whose last good replica is lost before it has been
-cloned.
+It does not tolerate a master that never comes back, or a chunk whose last good replica is lost
+before it has been cloned.
 """
 
 import asyncio
@@ -56,7 +57,8 @@ class Master(Machine):
     SILENCE = 0.35  # seconds without a heartbeat, after which a server counts as lost
 
     async def start(self):
-        # files: each name with the handles of its chunks. versions: by handle; a replica with a lower one is stale
+        # files: each name with the handles of its chunks. versions: by handle; a replica with a
+        # lower one is stale
         self.files, self.versions = self.disk.get("namespace", ({}, {}))
         self.replicas = {}  # handle: the servers that have it. They tell; it isn't kept on the disk
         self._heard = {}
@@ -89,17 +91,27 @@ class Master(Machine):
 
     @on(Delete)
     def delete(self, msg, sender):
-        """Delete a file. Each server learns that its chunks are garbage after its next heartbeat."""
+        """Delete a file.
+
+        Each server learns that its chunks are garbage after its next heartbeat.
+        """
         gone = self.files.get(msg.name, [])
         self.files = {name: chunks for name, chunks in self.files.items() if name != msg.name}
-        self.versions = {handle: version for handle, version in self.versions.items() if handle not in gone}
-        self.replicas = {handle: servers for handle, servers in self.replicas.items() if handle not in gone}
+        self.versions = {
+            handle: version for handle, version in self.versions.items() if handle not in gone
+        }
+        self.replicas = {
+            handle: servers for handle, servers in self.replicas.items() if handle not in gone
+        }
         self.save()
         return Done()
 
     @on(Locate)
     async def locate(self, msg, sender):
-        """Reply with a chunk's handle, version and servers. For a write, first ensure that it has a primary."""
+        """Reply with a chunk's handle, version and servers.
+
+        For a write, first ensure that it has a primary.
+        """
         chunks = self.files.get(msg.name)
         if chunks is None:
             return Error(ABSENT, f"there is no file {msg.name}")
@@ -151,7 +163,9 @@ class Master(Machine):
     async def grant(self, handle):
         """Give the chunk `handle` a new version, then a primary. Returns whether that succeeded."""
         members = await self.advance(handle)
-        if not members or not await self.ask(members[0], Lease(handle, self.versions[handle], members[1:], self.LEASE)):
+        if not members or not await self.ask(
+            members[0], Lease(handle, self.versions[handle], members[1:], self.LEASE)
+        ):
             return False
         self.note_lease(handle, members)
         return True
@@ -167,25 +181,38 @@ class Master(Machine):
             del self._leases[handle]
 
     async def advance(self, handle):
-        """Move up to `COPIES` replicas of the chunk `handle` to a new, unique version. Returns their servers."""
+        """Move up to `COPIES` replicas of the chunk `handle` to a new, unique version.
+
+        Returns their servers.
+        """
         old = self.versions.get(handle, 0)
         members = (self.replicas.get(handle, []) if old else self.emptiest())[: self.COPIES]
         while members and handle in self.versions:
             new = self.draw_number("version")
-            answers = await asyncio.gather(*(self.ask(server, Advance(handle, old, new)) for server in members))
-            # A silent server may have advanced too. And the message that makes an empty chunk may come again.
+            answers = await asyncio.gather(
+                *(self.ask(server, Advance(handle, old, new)) for server in members)
+            )
+            # A silent server may have advanced too. And the message that makes an empty chunk may
+            # come again.
             if all(answers) and old and handle in self.versions:
-                self.versions, self.replicas = self.versions | {handle: new}, self.replicas | {handle: members}
+                self.versions, self.replicas = (
+                    self.versions | {handle: new},
+                    self.replicas | {handle: members},
+                )
                 self.save()
                 return members
-            members, old = list(compress(members, answers)), new
+            members = list(compress(members, answers))
+            old = new
         return []
 
     # --- replicas
 
     @on(HeartBeat)
     def heard(self, msg, sender):
-        """Handle a server's report of its chunks. It may be stale for chunks that are being changed."""
+        """Handle a server's report of its chunks.
+
+        It may be stale for chunks that are being changed.
+        """
         self._heard[sender] = self.now
         garbage = {}
         for handle, version in msg.chunks.items():
@@ -216,15 +243,25 @@ class Master(Machine):
         for servers in self.replicas.values():
             for server in servers:
                 count[server] = count.get(server, 0) + 1
-        return sorted((server for server in count if self.alive(server)), key=lambda server: (count[server], server))
+        return sorted(
+            (server for server in count if self.alive(server)),
+            key=lambda server: (count[server], server),
+        )
 
     async def scan(self):
-        """Forget servers that are lost. Then repair one chunk with too few or too many replicas, the fewest first."""
+        """Forget servers that are lost.
+
+        Then repair one chunk with too few or too many replicas, the fewest first.
+        """
         for handle, servers in self.replicas.items():
             for server in servers:
                 if not self.alive(server):
                     self.forget(server, handle)
-        counts = {handle: len(servers) for handle, servers in self.replicas.items() if self.is_free(handle)}
+        counts = {
+            handle: len(servers)
+            for handle, servers in self.replicas.items()
+            if self.is_free(handle)
+        }
         wrong = [handle for handle, count in counts.items() if count not in (0, self.COPIES)]
         if wrong:
             handle = min(wrong, key=counts.get)
@@ -245,7 +282,11 @@ class Master(Machine):
                 self.remember(free[0], handle)
 
     async def seal(self, handle, server):
-        """Move the replica of `handle` on `server` to a version without a lease, which stops writes. Returns it."""
+        """Move the replica of `handle` on `server` to a version without a lease, which stops
+        writes.
+
+        Returns it.
+        """
         new = self.draw_number("version")
         return new if await self.ask(server, Advance(handle, self.versions[handle], new)) else None
 
@@ -277,13 +318,16 @@ class ChunkServer(Machine):
     # --- the disk
 
     def load(self, handle):
-        """Load the chunk `handle` from the disk, unless its checksum shows corruption (section 5.2)."""
+        """Load the chunk `handle` from the disk, unless its checksum shows corruption (section
+        5.2).
+        """
         try:
             version, text, stored = self.disk[handle]
         except OSError:
             return
         if checksum(version, text) == stored:
-            self.chunks[handle], self.versions[handle] = text, version
+            self.chunks[handle] = text
+            self.versions[handle] = version
 
     def store(self, handle, version, text):
         """Store this `version` and `text` of the chunk `handle` durably, with a checksum."""
@@ -301,8 +345,12 @@ class ChunkServer(Machine):
         for handle, version in msg.chunks.items():
             if self.versions.get(handle, version + 1) <= version:
                 del self.disk[handle]
-                self.chunks = {other: text for other, text in self.chunks.items() if other != handle}
-                self.versions = {other: version for other, version in self.versions.items() if other != handle}
+                self.chunks = {
+                    other: text for other, text in self.chunks.items() if other != handle
+                }
+                self.versions = {
+                    other: version for other, version in self.versions.items() if other != handle
+                }
 
     # --- reading and writing
 
@@ -315,11 +363,15 @@ class ChunkServer(Machine):
 
     @on(Push)
     async def push(self, msg, sender):
-        """Buffer the data, and forward it along the chain of replicas, so that each machine sends it only once."""
+        """Buffer the data, and forward it along the chain of replicas, so that each machine sends
+        it only once.
+        """
         self._pushed[msg.id] = msg.data
         if len(self._pushed) > 20:
             del self._pushed[next(iter(self._pushed))]
-        if not msg.then or await self.ask(msg.then[0], Push(msg.id, msg.data, msg.then[1:]), 0.2 * len(msg.then)):
+        if not msg.then or await self.ask(
+            msg.then[0], Push(msg.id, msg.data, msg.then[1:]), 0.2 * len(msg.then)
+        ):
             return Done()
         return Error(RETRY, f"{msg.then[0]} doesn't have the data")
 
@@ -327,14 +379,19 @@ class ChunkServer(Machine):
     async def write(self, msg, sender):
         """The primary puts all writes to a chunk in one order."""
         async with self._locks.setdefault(msg.handle, asyncio.Lock()):
-            lease, version = self._leases.get(msg.handle), self.versions.get(msg.handle)
+            lease = self._leases.get(msg.handle)
+            version = self.versions.get(msg.handle)
             data = self._pushed.pop(msg.id, None)
             if lease is None or not lease.version == version == msg.version or data is None:
-                return Error(RETRY, f"{self.id} isn't the primary of chunk {msg.handle}, or has no data")
+                return Error(
+                    RETRY, f"{self.id} isn't the primary of chunk {msg.handle}, or has no data"
+                )
             offset = len(self.chunks[msg.handle]) if msg.offset is None else msg.offset
             fits = offset + len(data) <= CHUNK
             if not fits:
-                offset, data = CHUNK, ""  # pads the chunk, here and at the secondaries
+                # pads the chunk, here and at the secondaries
+                offset = CHUNK
+                data = ""
             self.put(msg.handle, offset, data)
             self._serials[msg.handle] = serial = self._serials.get(msg.handle, 0) + 1
             order = Apply(msg.handle, version, serial, msg.id if fits else "", offset)
@@ -348,7 +405,9 @@ class ChunkServer(Machine):
 
     @on(Apply)
     def apply(self, msg, sender):
-        """Apply a write, unless its version is wrong, its data is missing, or a later write came first."""
+        """Apply a write, unless its version is wrong, its data is missing, or a later write came
+        first.
+        """
         data = self._pushed.pop(msg.id, None) if msg.id else ""
         if self.versions.get(msg.handle) != msg.version or data is None:
             return Error(RETRY, f"{self.id} cannot apply this write")

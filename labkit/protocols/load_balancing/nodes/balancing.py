@@ -1,9 +1,10 @@
 """Load balancing: customers who come at random, a balancer, and servers with a queue each.
 
-Customers arrive as a Poisson process (the time between two of them is exponential) and each brings work, exponential
-too: with one server this is the queue M/M/1 (Leonard Kleinrock, "Queueing
-Systems", volume 1, 1975, chapter 3). The work comes with the request, from the crowd's own random numbers, so that two
-policies compared under the same seed serve the same customers. How to choose a server is in `policies`.
+Customers arrive as a Poisson process (the time between two of them is exponential) and each brings
+work, exponential too: with one server this is the queue M/M/1 (Leonard Kleinrock, "Queueing
+Systems", volume 1, 1975, chapter 3). The work comes with the request, from the crowd's own random
+numbers, so that two policies compared under the same seed serve the same customers. How to choose a
+server is in `policies`.
 """
 
 from collections import deque
@@ -38,7 +39,9 @@ class Failed(Message):
 
 
 class Crowd(Node):
-    """An open-loop source of requests: they arrive at random, whether or not earlier ones have been answered."""
+    """An open-loop source of requests: they arrive at random, whether or not earlier ones have been
+    answered.
+    """
 
     RATE = 8.0  # customers a second
     WORK = 0.5  # seconds of work that one brings, on average
@@ -59,7 +62,9 @@ class Crowd(Node):
         return self.random.expovariate(1 / self.WORK)
 
     def arrive(self):
-        """Issue a request, and schedule the next arrival whether or not it is answered (an open loop)."""
+        """Issue a request, and schedule the next arrival whether or not it is answered (an open
+        loop).
+        """
         self.asked += 1
         self._since[self.asked] = self.now
         self.ask(Request(number=self.asked, work=self.work()))
@@ -95,7 +100,10 @@ class Crowd(Node):
 
 
 class Server(Node):
-    """Serves one request at a time, in order of arrival. If `ROOM` is set, at most that many may wait."""
+    """Serves one request at a time, in order of arrival.
+
+    If `ROOM` is set, at most that many may wait.
+    """
 
     ROOM = None
     drawn = {"badge": "queue"}
@@ -134,8 +142,8 @@ class Server(Node):
 class Balancer(Node):
     """Passes each request on to a server, as its policy chooses, and the answer back to who asked.
 
-    The servers are the nodes whose names begin with "s". `open` counts for each the requests that it has not answered:
-    all that a balancer knows of a server's load without asking.
+    The servers are the nodes whose names begin with "s". `open` counts for each the requests that
+    it has not answered: all that a balancer knows of a server's load without asking.
     """
 
     def start(self):
@@ -177,7 +185,10 @@ def by(policy):
 
 
 def shop(balancer=Balancer, servers=4, crowd=Crowd, server=Server):
-    """The nodes of a shop, as `Cluster(nodes=...)` takes them: a crowd, a balancer, and servers s1, s2, ... `server` is
-    the class of all, or a list with the class of each."""
+    """The nodes of a shop, as `Cluster(nodes=...)` takes them: a crowd, a balancer, and servers s1,
+    s2, ... `server` is the class of all, or a list with the class of each.
+    """
     classes = server if isinstance(server, list) else [server] * servers
-    return {"crowd": crowd, "balancer": balancer} | {f"s{n}": each for n, each in enumerate(classes, 1)}
+    return {"crowd": crowd, "balancer": balancer} | {
+        f"s{n}": each for n, each in enumerate(classes, 1)
+    }

@@ -1,9 +1,10 @@
-"""A balancer that notices when a server fails: by asking (active health checks), and by what becomes of requests
-(passive ones, also called outlier ejection).
+"""A balancer that notices when a server fails: by asking (active health checks), and by what
+becomes of requests (passive ones, also called outlier ejection).
 
-The rules are those of common balancers: HAProxy's `rise` and `fall` for active checks; Envoy's outlier detection for
-passive ones: after so many failures in a row a server is ejected, each time for longer, and never more than a part of
-all servers. Why both: Peng Huang et al., "Gray Failure: The Achilles' Heel of Cloud-Scale Systems", HotOS 2017.
+The rules are those of common balancers: HAProxy's `rise` and `fall` for active checks; Envoy's
+outlier detection for passive ones: after so many failures in a row a server is ejected, each time
+for longer, and never more than a part of all servers. Why both: Peng Huang et al., "Gray Failure:
+The Achilles' Heel of Cloud-Scale Systems", HotOS 2017.
 """
 
 from labkit import Message, on
@@ -36,11 +37,16 @@ class BlackHole(Checkable):
 
 
 class Watchful(Balancer):
-    """A balancer that uses only healthy servers, and retries on another when a request fails or times out."""
+    """A balancer that uses only healthy servers, and retries on another when a request fails or
+    times out.
+    """
 
     PROBE = None  # seconds between two active checks; None: none
-    FALL, RISE = 2, 2  # checks in a row that must fail until a server is down, and succeed until it is up
-    TIMEOUT = 1.0  # seconds for a request, until another server is asked: more than the most that any takes
+    # checks in a row that must fail until a server is down, and succeed until it is up
+    FALL = 2
+    RISE = 2
+    # seconds for a request, until another server is asked: more than the most that any takes
+    TIMEOUT = 1.0
     OUTLIER = None  # failures in a row until a server is ejected; None: never
     EJECTION = 3.0  # seconds for the first time, twice as much for the second, and so on
     AT_MOST = 0.5  # the share of the servers that may be ejected
@@ -86,7 +92,10 @@ class Watchful(Balancer):
             self.pass_on(request, without=(server,))
 
     def settle(self, number, server, well):
-        """A server has answered, failed, or run out of time. Returns the request if it was still that server's."""
+        """A server has answered, failed, or run out of time.
+
+        Returns the request if it was still that server's.
+        """
         request, asked, timer = self._waiting.get(number, (None, None, None))
         if asked != server:
             return None  # too late: another one was asked meanwhile

@@ -1,15 +1,18 @@
 """Policies of a load balancer: which server gets the next request?
 
-Each is made with the servers' names and a source of random numbers, and asked `choose(open)`, where `open` says
-how many requests each server has not answered yet.
+Each is made with the servers' names and a source of random numbers, and asked `choose(open)`, where
+`open` says how many requests each server has not answered yet.
 """
 
 
 class Random:
-    """Any server. It needs to know nothing, so many balancers can do it without speaking to each other."""
+    """Any server. It needs to know nothing, so many balancers can do it without speaking to each
+    other.
+    """
 
     def __init__(self, servers, random):
-        self.servers, self.random = list(servers), random
+        self.servers = list(servers)
+        self.random = random
 
     def choose(self, open):
         return self.random.choice(self.servers)
@@ -26,7 +29,10 @@ class RoundRobin(Random):
 
 
 class LeastConnections(Random):
-    """The server with the fewest open requests; of several, any. Also called join the shortest queue."""
+    """The server with the fewest open requests; of several, any.
+
+    Also called join the shortest queue.
+    """
 
     def choose(self, open):
         fewest = min(open[server] for server in self.servers)
@@ -34,9 +40,10 @@ class LeastConnections(Random):
 
 
 class TwoChoices(Random):
-    """The power of two choices: look at two servers drawn at random and take the one with fewer open requests (Azar,
-    Broder, Karlin and Upfal, "Balanced Allocations", 1999; Mitzenmacher, "The Power of Two Choices in Randomized Load
-    Balancing", 2001)."""
+    """The power of two choices: look at two servers drawn at random and take the one with fewer
+    open requests (Azar, Broder, Karlin and Upfal, "Balanced Allocations", 1999; Mitzenmacher, "The
+    Power of Two Choices in Randomized Load Balancing", 2001).
+    """
 
     CHOICES = 2
 

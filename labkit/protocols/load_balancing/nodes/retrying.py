@@ -1,9 +1,11 @@
-"""Customers who do not wait for ever: timeouts, retries with backoff and jitter, and a budget for retries.
+"""Customers who do not wait for ever: timeouts, retries with backoff and jitter, and a budget for
+retries.
 
-Marc Brooker, "Exponential Backoff And Jitter", AWS Architecture Blog, 2015 (full jitter); Alejandro Forero Cuervo,
-"Handling Overload", chapter 21 of "Site Reliability Engineering", O'Reilly 2016 (retry budgets); Nathan Bronson,
-Abutalib Aghayev, Aleksey Charapko and Timothy Zhu, "Metastable Failures in Distributed Systems", HotOS 2021 (what
-retries do to a system that was overloaded for a moment).
+Marc Brooker, "Exponential Backoff And Jitter", AWS Architecture Blog, 2015 (full jitter); Alejandro
+Forero Cuervo, "Handling Overload", chapter 21 of "Site Reliability Engineering", O'Reilly 2016
+(retry budgets); Nathan Bronson, Abutalib Aghayev, Aleksey Charapko and Timothy Zhu, "Metastable
+Failures in Distributed Systems", HotOS 2021 (what retries do to a system that was overloaded for a
+moment).
 """
 
 from labkit import on
@@ -11,7 +13,10 @@ from labkit.protocols.load_balancing.nodes.balancing import Busy, Crowd, Respons
 
 
 class Impatient(Crowd):
-    """Clients that retry after a timeout. `served` counts the replies that arrived while a client was still waiting."""
+    """Clients that retry after a timeout.
+
+    `served` counts the replies that arrived while a client was still waiting.
+    """
 
     PATIENCE = 1.0  # seconds to wait for an answer
     RETRIES = 3  # how often to ask again, before giving up
@@ -38,8 +43,9 @@ class Impatient(Crowd):
         self.send(self.BALANCER, request)
 
     def no_answer(self, request, attempt):
-        """Nobody answered, or nobody had time: ask again, unless that has been tried often enough, or the budget is
-        empty."""
+        """Nobody answered, or nobody had time: ask again, unless that has been tried often enough,
+        or the budget is empty.
+        """
         self._open.pop(request.number, None)
         if attempt >= self.RETRIES or not self.may_retry():
             self._since.pop(request.number, None)

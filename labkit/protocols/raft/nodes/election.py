@@ -1,8 +1,9 @@
 """Raft: leader election.
 
-Diego Ongaro and John Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)", 2014.
-Section 5.2 and Figure 2; one method for each rule. The log and its replication (5.3, and the restriction on who may be
-elected, 5.4) are not part of this file."""
+Diego Ongaro and John Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended
+Version)", 2014. Section 5.2 and Figure 2; one method for each rule. The log and its replication
+(5.3, and the restriction on who may be elected, 5.4) are not part of this file.
+"""
 
 from labkit import Message, Node, on
 
@@ -15,14 +16,18 @@ class RequestVote(Message):
 
 
 class Vote(Message):
-    """The answer: `granted` means that the candidate received this vote (Figure 2, RequestVote RPC, results)."""
+    """The answer: `granted` means that the candidate received this vote (Figure 2, RequestVote RPC,
+    results).
+    """
 
     term: int
     granted: bool
 
 
 class AppendEntries(Message):
-    """From the leader to all: with no entries it is a heartbeat (Figure 2, AppendEntries RPC, arguments)."""
+    """From the leader to all: with no entries it is a heartbeat (Figure 2, AppendEntries RPC,
+    arguments).
+    """
 
     term: int
     leader: str
@@ -38,12 +43,15 @@ class Appended(Message):
 class RaftElection(Node):
     """A server of a Raft cluster. It is a follower, a candidate or the leader of its term."""
 
-    ELECTION_TIMEOUT = (0.150, 0.300)  # seconds: drawn anew each time, so that split votes are rare (section 5.2, 9.3)
-    HEARTBEAT = 0.050  # seconds: several heartbeats fit into the shortest election timeout (section 5.6)
+    # seconds: drawn anew each time, so that split votes are rare (section 5.2, 9.3)
+    ELECTION_TIMEOUT = (0.150, 0.300)
+    # seconds: several heartbeats fit into the shortest election timeout (section 5.6)
+    HEARTBEAT = 0.050
 
     def start(self):
-        """On boot: every server starts as a follower, with the term and the vote that it had promised before (section
-        5.1, 5.2)."""
+        """On boot: every server starts as a follower, with the term and the vote that it had
+        promised before (section 5.1, 5.2).
+        """
         self.role = "follower"
         self.term = self.disk.get("term", 0)
         self.voted_for = self.disk.get("voted_for")
@@ -58,13 +66,19 @@ class RaftElection(Node):
     # --- rules for all servers
 
     def enter_term(self, term, voted_for=None):
-        """Set `term` and `voted_for`. Figure 2: both are on stable storage before any reply is sent."""
-        self.term, self.voted_for = term, voted_for
-        self.disk["term"], self.disk["voted_for"] = term, voted_for
+        """Set `term` and `voted_for`.
+
+        Figure 2: both are on stable storage before any reply is sent.
+        """
+        self.term = term
+        self.voted_for = voted_for
+        self.disk["term"] = term
+        self.disk["voted_for"] = voted_for
 
     def observe_term(self, term):
-        """Figure 2: "If RPC request or response contains term T > currentTerm: set currentTerm = T, convert to
-        follower"."""
+        """Figure 2: "If RPC request or response contains term T > currentTerm: set currentTerm = T,
+        convert to follower".
+        """
         if term > self.term:
             self.enter_term(term)
             self.become_follower()
@@ -82,8 +96,9 @@ class RaftElection(Node):
     # --- candidates
 
     def start_election(self):
-        """Section 5.2: increment the term, vote for yourself, reset the election timer, ask all others for their
-        votes."""
+        """Section 5.2: increment the term, vote for yourself, reset the election timer, ask all
+        others for their votes.
+        """
         self.enter_term(self.term + 1, voted_for=self.id)
         self.role = "candidate"
         self.votes = {self.id}
@@ -97,8 +112,9 @@ class RaftElection(Node):
 
     @on(RequestVote)
     def request_vote(self, msg, sender):
-        """Figure 2, RequestVote, receiver: grant the vote if it is still free in this term, or already this
-        candidate's."""
+        """Figure 2, RequestVote, receiver: grant the vote if it is still free in this term, or
+        already this candidate's.
+        """
         self.observe_term(msg.term)
         granted = msg.term == self.term and self.voted_for in (None, msg.candidate)
         if granted:
@@ -133,7 +149,9 @@ class RaftElection(Node):
         self.heartbeat_timer = self.every(self.HEARTBEAT, self.send_heartbeats)
 
     def send_heartbeats(self):
-        """Figure 2: "send initial empty AppendEntries RPCs (heartbeat) to each server; repeat during idle periods"."""
+        """Figure 2: "send initial empty AppendEntries RPCs (heartbeat) to each server; repeat
+        during idle periods".
+        """
         self.broadcast(AppendEntries(term=self.term, leader=self.id))
 
     @on(AppendEntries)
@@ -143,7 +161,9 @@ class RaftElection(Node):
         return Appended(term=self.term, success=followed)
 
     def follow(self, msg):
-        """Rule 1, for any request of a leader: refuse an older term; otherwise reset the election timer."""
+        """Rule 1, for any request of a leader: refuse an older term; otherwise reset the election
+        timer.
+        """
         self.observe_term(msg.term)
         if msg.term < self.term:
             return False

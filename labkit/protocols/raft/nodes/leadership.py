@@ -1,8 +1,9 @@
 """Raft: elections that do not disturb a leader that works, on top of `snapshots`.
 
-Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014: servers ask before they begin a new
-term (pre-vote, section 9.6), nobody votes who hears a leader (4.2.3), a leader without a majority steps down (6.2), and
-it can hand over to another (3.10)."""
+Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014: servers ask
+before they begin a new term (pre-vote, section 9.6), nobody votes who hears a leader (4.2.3), a
+leader without a majority steps down (6.2), and it can hand over to another (3.10).
+"""
 
 from labkit import Message, on
 from labkit.protocols.raft.nodes import log as raft_log
@@ -29,19 +30,26 @@ class RequestVote(raft_log.RequestVote):
 
 
 class TransferLeadership(Message):
-    """An administrator's request to make `to` the leader. The answer is `Done`, or `Refused` from a non-leader."""
+    """An administrator's request to make `to` the leader.
+
+    The answer is `Done`, or `Refused` from a non-leader.
+    """
 
     to: str
 
 
 class TimeoutNow(Message):
-    """From the leader to its successor: start an election, without waiting for a timeout (section 3.10)."""
+    """From the leader to its successor: start an election, without waiting for a timeout (section
+    3.10).
+    """
 
     term: int
 
 
 class RaftWithPreVote(snapshots.RaftWithSnapshots):
-    """A server that asks before it begins a new term, and believes in a leader that it has just heard from."""
+    """A server that asks before it begins a new term, and believes in a leader that it has just
+    heard from.
+    """
 
     def start(self):
         """A server may have heard from a leader just before it crashed, so it boots as if it had."""
@@ -76,8 +84,9 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
 
     @on(RequestVote)
     def request_vote(self, msg, sender):
-        """Section 4.2.3: "if a server receives a RequestVote request within the minimum election timeout of hearing
-        from a current leader, it does not update its term or grant its vote"."""
+        """Section 4.2.3: "if a server receives a RequestVote request within the minimum election
+        timeout of hearing from a current leader, it does not update its term or grant its vote".
+        """
         if self.has_leader() and not msg.permitted:
             return Vote(term=self.term, granted=False)
         return super().request_vote(msg, sender)
@@ -95,21 +104,28 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
     # --- pre-vote (section 9.6)
 
     def start_election(self):
-        """Section 9.6: "a candidate only increments its term if it first learns from a majority of the cluster that
-        they would be willing to grant the candidate their votes"."""
+        """Section 9.6: "a candidate only increments its term if it first learns from a majority of
+        the cluster that they would be willing to grant the candidate their votes".
+        """
         self.leader = None
         self.election_timer.reset(self.election_timeout())
         self._pre_votes = {self.id}
-        term, last = self.term + 1, self.last_log_index()
+        term = self.term + 1
+        last = self.last_log_index()
         self.broadcast(
-            RequestPreVote(term=term, candidate=self.id, last_log_index=last, last_log_term=self.term_at(last))
+            RequestPreVote(
+                term=term, candidate=self.id, last_log_index=last, last_log_term=self.term_at(last)
+            )
         )
         self.count_pre_votes()
 
     @on(RequestPreVote)
     def request_pre_vote(self, msg, sender):
-        """Neither the term nor the vote changes: this is a question. Section 9.6: the answer is yes "if the candidate's
-        log is sufficiently up-to-date, and the voters have not received heartbeats from a valid leader"."""
+        """Neither the term nor the vote changes: this is a question.
+
+        Section 9.6: the answer is yes "if the candidate's log is sufficiently up-to-date, and the
+        voters have not received heartbeats from a valid leader".
+        """
         granted = msg.term > self.term and not self.has_leader() and self.is_up_to_date(msg)
         return PreVote(term=msg.term if granted else self.term, granted=granted)
 
@@ -128,17 +144,24 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
             self.stand()
 
     def stand(self, permitted=False):
-        """Start the election itself (section 5.2 of the paper). permitted: the leader has asked for it."""
-        self._pre_votes, self._permitted = set(), permitted
+        """Start the election itself (section 5.2 of the paper).
+
+        permitted: the leader has asked for it.
+        """
+        self._pre_votes = set()
+        self._permitted = permitted
         super().start_election()
 
     # --- a leader without a majority steps down (section 6.2)
 
     def become_leader(self):
-        """Pre-votes for the next term may still be on their way: a leader doesn't stand against itself."""
+        """Pre-votes for the next term may still be on their way: a leader doesn't stand against
+        itself.
+        """
         super().become_leader()
         self._pre_votes = set()
-        self._heard, self._handed_over = set(), False
+        self._heard = set()
+        self._handed_over = False
         self.quorum_timer = self.every(self.ELECTION_TIMEOUT[1], self.check_quorum)
 
     def become_follower(self):
@@ -148,9 +171,11 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         super().become_follower()
 
     def check_quorum(self):
-        """Section 6.2: "a leader in Raft steps down if an election timeout elapses without a successful round of
-        heartbeats to a majority of its cluster"."""
-        heard, self._heard = self._heard, set()
+        """Section 6.2: "a leader in Raft steps down if an election timeout elapses without a
+        successful round of heartbeats to a majority of its cluster".
+        """
+        heard = self._heard
+        self._heard = set()
         if not self.is_majority(heard | {self.id}):
             self.leader = None
             self.become_follower()
@@ -188,8 +213,10 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
             self.stand(permitted=True)
 
     def end_transfer(self, done=False):
-        """End a leadership transfer, and tell the client whether it is `done`. It is aborted if it has not completed
-        "after about an election timeout"."""
+        """End a leadership transfer, and tell the client whether it is `done`.
+
+        It is aborted if it has not completed "after about an election timeout".
+        """
         if self.successor is not None:
             self.handover_timer.cancel()
             self.answer(self._handover, Done(result=done))

@@ -1,11 +1,13 @@
 """Raft: changes of the cluster's membership, on top of `leadership`.
 
-Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, chapter 4: one server at a time
-(sections 4.1 and 4.2, Figure 4.1), or any change at once by joint consensus (4.3, and section 6 of the paper).
+Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, chapter 4: one
+server at a time (sections 4.1 and 4.2, Figure 4.1), or any change at once by joint consensus (4.3,
+and section 6 of the paper).
 
-In the thesis, a leader may change the members as soon as it leads. That can lose committed entries, as Ongaro told the
-list raft-dev in 2015 ("bug in single-server membership changes"): a leader must first commit an entry of its own
-term."""
+In the thesis, a leader may change the members as soon as it leads. That can lose committed entries,
+as Ongaro told the list raft-dev in 2015 ("bug in single-server membership changes"): a leader must
+first commit an entry of its own term.
+"""
 
 from msgspec.structs import replace
 
@@ -16,8 +18,11 @@ from labkit.protocols.sessions import Done, Refused
 
 
 class AddServer(Message):
-    """An administrator's request to add a server (Figure 4.1). The answer is `Done`, with `result=False` if the change
-    failed, or `Refused` from a server that is not the leader."""
+    """An administrator's request to add a server (Figure 4.1).
+
+    The answer is `Done`, with `result=False` if the change failed, or `Refused` from a server that
+    is not the leader.
+    """
 
     server: str
 
@@ -35,14 +40,18 @@ class ChangeMembers(Message):
 
 
 class RaftWithMembership(leadership.RaftWithPreVote):
-    """A server whose cluster may change. `members` has one group of servers; during a change by joint consensus two,
-    the old and the new one, and a majority is then one of each."""
+    """A server whose cluster may change.
+
+    `members` has one group of servers; during a change by joint consensus two, the old and the new
+    one, and a majority is then one of each.
+    """
 
     ROUNDS = 10  # in which a new server may catch up
 
     def start(self):
         self.joining = []  # new servers, which do not count yet
-        self._change = self._changed = None  # the members to come, and the answer to whoever asked for them
+        # the members to come, and the answer to whoever asked for them
+        self._change = self._changed = None
         self.round_timer = None
         super().start()
 
@@ -63,8 +72,11 @@ class RaftWithMembership(leadership.RaftWithPreVote):
             self.send(peer, msg)
 
     def is_majority(self, servers):
-        """Whether `servers` are a quorum. Section 4.3: agreement "requires separate majorities from both the old and
-        new configurations". A server that is not a member does not count, not even for itself (4.2.2)."""
+        """Whether `servers` are a quorum.
+
+        Section 4.3: agreement "requires separate majorities from both the old and new
+        configurations". A server that is not a member does not count, not even for itself (4.2.2).
+        """
         return all(2 * len(set(group) & set(servers)) > len(group) for group in self.members)
 
     def load(self):
@@ -73,13 +85,17 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         self.members_index, self.members = self.configuration(self.last_log_index())
 
     def save_log(self, log):
-        """Section 4.1: "each server always uses the latest configuration found in its log", committed or not."""
+        """Section 4.1: "each server always uses the latest configuration found in its log",
+        committed or not.
+        """
         super().save_log(log)
         self.members_index, self.members = self.configuration(self.last_log_index())
 
     def configuration(self, until):
-        """The index and the members of the latest configuration up to index `until`. The initial configuration consists
-        of the servers that were started together."""
+        """The index and the members of the latest configuration up to index `until`.
+
+        The initial configuration consists of the servers that were started together.
+        """
         for index in range(until, self.discarded, -1):
             if members := self.log[self.place(index)].members:
                 return index, members
@@ -90,16 +106,25 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         return replace(super().snapshot(), members=self.configuration(self.last_applied)[1])
 
     def first_entry(self):
-        """Section 4.4: the very first entry is a configuration, from which a new server learns the members."""
+        """Section 4.4: the very first entry is a configuration, from which a new server learns the
+        members.
+        """
         return Entry(term=self.term, members=None if self.last_log_index() else self.members)
 
     def is_up_to_date(self, msg):
-        """A new server has an empty log, as all had in the beginning: it must not found a cluster of its own."""
-        return super().is_up_to_date(msg) and (self.is_member(msg.candidate) or msg.last_log_index > 0)
+        """A new server has an empty log, as all had in the beginning: it must not found a cluster
+        of its own.
+        """
+        return super().is_up_to_date(msg) and (
+            self.is_member(msg.candidate) or msg.last_log_index > 0
+        )
 
     def start_election(self):
-        """Section 4.2.2: a server that was removed "should still start new elections, as it might still be needed"
-        until that is committed. Then it keeps quiet."""
+        """Section 4.2.2: a server that was removed "should still start new elections, as it might
+        still be needed" until that is committed.
+
+        Then it keeps quiet.
+        """
         if self.members_index > self.commit_index or self.is_member(self.id):
             super().start_election()
         else:
@@ -109,8 +134,11 @@ class RaftWithMembership(leadership.RaftWithPreVote):
 
     @on(AddServer, RemoveServer, ChangeMembers)
     def change_members(self, msg, sender):
-        """One change at a time, and never to an empty cluster. A request that changes nothing is confirmed by a no-op
-        entry: the latest configuration may be uncommitted (section 4.1), or this leader deposed without knowing it."""
+        """One change at a time, and never to an empty cluster.
+
+        A request that changes nothing is confirmed by a no-op entry: the latest configuration may
+        be uncommitted (section 4.1), or this leader deposed without knowing it.
+        """
         if self.role != "leader" or self.successor is not None:
             return Refused(leader=self.successor or self.leader)
         now = self.members[-1]
@@ -128,12 +156,18 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         return self.begin_change(change)
 
     def begin_change(self, change):
-        """Begin `change`. Section 4.2.1: a new server "joins the cluster as a non-voting member" to catch up."""
-        self.joining = [server for server in change[-1] if server not in (*self.members[-1], self.id)]
+        """Begin `change`.
+
+        Section 4.2.1: a new server "joins the cluster as a non-voting member" to catch up.
+        """
+        self.joining = [
+            server for server in change[-1] if server not in (*self.members[-1], self.id)
+        ]
         self._change, self._changed, self._rounds = change, self.later(), 0
         try:
             for server in self.joining:
-                self.next_index[server], self.match_index[server] = self.last_log_index() + 1, 0
+                self.next_index[server] = self.last_log_index() + 1
+                self.match_index[server] = 0
                 self.send_heartbeat(server)
         except UnknownNode:
             self.end_catching_up()
@@ -143,16 +177,22 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         return self._changed
 
     def begin_round(self):
-        """Section 4.2.1: "Each round replicates all the log entries present in the leader's log at the start of the
-        round"."""
+        """Section 4.2.1: "Each round replicates all the log entries present in the leader's log at
+        the start of the round".
+        """
         self._rounds += 1
         self._target = self.last_log_index()
         self._progress = [self.match_index[server] for server in self.joining]
         self.round_timer = self.after(self.ELECTION_TIMEOUT[1], self.end_round)
 
     def end_round(self):
-        """It took longer than an election timeout. Give up if a new server makes no progress, or after ten rounds."""
-        if self._rounds < self.ROUNDS and self._progress != [self.match_index[server] for server in self.joining]:
+        """It took longer than an election timeout.
+
+        Give up if a new server makes no progress, or after ten rounds.
+        """
+        if self._rounds < self.ROUNDS and self._progress != [
+            self.match_index[server] for server in self.joining
+        ]:
             self.begin_round()
         else:
             self.end_catching_up()
@@ -160,7 +200,8 @@ class RaftWithMembership(leadership.RaftWithPreVote):
 
     def end_catching_up(self):
         """Stop replicating to non-voting servers."""
-        self.joining, self._change = [], None
+        self.joining = []
+        self._change = None
         if self.round_timer is not None:
             self.round_timer.cancel()
 
@@ -176,22 +217,31 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         if self._change is not None:
             if all(self.match_index[server] >= self._target for server in self.joining):
                 self.adopt(self._change)
-        elif len(self.members) == 2:  # section 4.3: both groups have agreed, and now the new one goes on alone
+        elif len(self.members) == 2:
+            # section 4.3: both groups have agreed, and now the new one goes on alone
             self.adopt(self.members[1:])
         elif self.id not in self.members[0]:  # section 4.2.2: a leader that was removed steps down
             self.leader = None
             self.become_follower()
 
     def may_change(self):
-        """Section 4.1: no change begins "until the previous change's entry has committed". And the fix of 2015: nor
-        until an entry of this leader's own term has."""
-        return self.members_index <= self.commit_index and self.term_at(self.commit_index) == self.term
+        """Section 4.1: no change begins "until the previous change's entry has committed". And the
+        fix of 2015: nor until an entry of this leader's own term has.
+        """
+        return (
+            self.members_index <= self.commit_index and self.term_at(self.commit_index) == self.term
+        )
 
     def adopt(self, members):
-        """Switch to `members`. Section 4.1: the leader "appends the new configuration as an entry in its log and
-        replicates that entry using the normal Raft mechanism"."""
+        """Switch to `members`.
+
+        Section 4.1: the leader "appends the new configuration as an entry in its log and replicates
+        that entry using the normal Raft mechanism".
+        """
         self.end_catching_up()
-        self.append_entry(Entry(term=self.term, members=members), self._changed if len(members) == 1 else None)
+        self.append_entry(
+            Entry(term=self.term, members=members), self._changed if len(members) == 1 else None
+        )
 
     def become_leader(self):
         self._change = self._changed = None
@@ -206,7 +256,11 @@ class RaftWithMembership(leadership.RaftWithPreVote):
 
     def transfer_leadership(self, msg, sender):
         """A new server must not lead before it is a member."""
-        return Done(result=False) if msg.to in self.joining else super().transfer_leadership(msg, sender)
+        return (
+            Done(result=False)
+            if msg.to in self.joining
+            else super().transfer_leadership(msg, sender)
+        )
 
     def hand_over(self):
         """A transfer fails if the successor has been removed since it began."""
@@ -215,6 +269,9 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         super().hand_over()
 
     def timeout_now(self, msg, sender):
-        """The request may arrive after this server was removed. Its election would only depose a working leader."""
+        """The request may arrive after this server was removed.
+
+        Its election would only depose a working leader.
+        """
         if self.is_member(self.id):
             super().timeout_now(msg, sender)

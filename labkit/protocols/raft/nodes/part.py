@@ -7,7 +7,10 @@ class RaftPart(RaftLog):
     """A replicated log whose commands are strings or lists. Subclass it, and override `apply`."""
 
     def propose(self, command):
-        """Append a command to the log. Returns its index, or None if this server is not the leader."""
+        """Append a command to the log.
+
+        Returns its index, or None if this server is not the leader.
+        """
         if self.role != "leader":
             return None
         self.append_entry(Entry(term=self.term, command=command))
@@ -17,4 +20,6 @@ class RaftPart(RaftLog):
         self.apply(self.last_applied, entry.command)
 
     def apply(self, index, command):
-        """Called on every server for each committed `command`, in `index` order; after a restart, from the start."""
+        """Called on every server for each committed `command`, in `index` order; after a restart,
+        from the start.
+        """

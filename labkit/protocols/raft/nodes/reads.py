@@ -1,8 +1,9 @@
 """Raft: reads that spare the log, on top of `membership`.
 
-Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, section 6.4; section 8 of the paper.
-A leader answers reads from its own store, after it has asked a majority whether it still leads: once for all reads that
-wait. With leases it doesn't even ask, but then it has to trust the clocks (`RaftWithLeases`).
+Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, section 6.4;
+section 8 of the paper. A leader answers reads from its own store, after it has asked a majority
+whether it still leads: once for all reads that wait. With leases it doesn't even ask, but then it
+has to trust the clocks (`RaftWithLeases`).
 """
 
 from typing import Any, NamedTuple
@@ -12,7 +13,9 @@ from labkit.protocols.sessions import Get, Refused, execute
 
 
 class Read(NamedTuple):
-    """A read that waits: for an answer to a message after number `asked`, and until entry `read_index` is applied."""
+    """A read that waits: for an answer to a message after number `asked`, and until entry
+    `read_index` is applied.
+    """
 
     asked: int
     read_index: int
@@ -35,7 +38,8 @@ class Raft(membership.RaftWithMembership):
 
     def become_follower(self):
         """A read changes nothing, so it can safely be refused."""
-        reads, self._reads = self._reads, []
+        reads = self._reads
+        self._reads = []
         for read in reads:
             self.answer(read.later, Refused())
         super().become_follower()
@@ -46,9 +50,12 @@ class Raft(membership.RaftWithMembership):
         return super().command(msg, sender)
 
     def read(self, query):
-        """Steps 2 and 3 for `query`: record the readIndex, and exchange heartbeats with a majority. Reads that arrive
-        meanwhile wait for the next round."""
-        index, later = max(self.commit_index, self._own_index), self.later()
+        """Steps 2 and 3 for `query`: record the readIndex, and exchange heartbeats with a majority.
+
+        Reads that arrive meanwhile wait for the next round.
+        """
+        index = max(self.commit_index, self._own_index)
+        later = self.later()
         self._reads.append(Read(self._number, index, query, later))
         if len(self._reads) == 1:
             self.send_heartbeats()
@@ -57,7 +64,8 @@ class Raft(membership.RaftWithMembership):
 
     def answer_reads(self):
         """Steps 4 and 5: once the state machine has reached the *readIndex*, it may answer."""
-        reads, self._reads = self._reads, []
+        reads = self._reads
+        self._reads = []
         for read in reads:
             if self.last_applied >= read.read_index and self.leads_since(read.asked):
                 self.answer(read.later, execute(self.store, read.query))
@@ -67,8 +75,12 @@ class Raft(membership.RaftWithMembership):
             self.send_heartbeats()
 
     def leads_since(self, number):
-        """Whether a majority has answered a message sent after message `number`, which confirms the leadership."""
-        return self.is_majority({self.id} | {peer for peer, latest in self._answered.items() if latest > number})
+        """Whether a majority has answered a message sent after message `number`, which confirms the
+        leadership.
+        """
+        return self.is_majority(
+            {self.id} | {peer for peer, latest in self._answered.items() if latest > number}
+        )
 
     def appended(self, msg, sender):
         super().appended(msg, sender)
@@ -78,10 +90,12 @@ class Raft(membership.RaftWithMembership):
 
 
 class RaftWithLeases(Raft):
-    """A server whose leader answers reads at once, as long as a majority has heard from it within an election timeout:
-    until that is over, they elect nobody else (section 6.4.1).
+    """A server whose leader answers reads at once, as long as a majority has heard from it within
+    an election timeout: until that is over, they elect nobody else (section 6.4.1).
 
-    This is safe only if no clock gains on another by more than `DRIFT`, and no clock is set while the servers run."""
+    This is safe only if no clock gains on another by more than `DRIFT`, and no clock is set while
+    the servers run.
+    """
 
     DRIFT = 1.25
 
@@ -96,8 +110,9 @@ class RaftWithLeases(Raft):
         return super().read(query)
 
     def has_lease(self):
-        """Section 6.4.1: it lasts until "start + election timeout / clock drift bound", and ends when leadership is
-        handed over."""
+        """Section 6.4.1: it lasts until "start + election timeout / clock drift bound", and ends
+        when leadership is handed over.
+        """
         start = self.now - self.ELECTION_TIMEOUT[0] / self.DRIFT
         hearing = {peer for peer, sent in self._heard_at.items() if sent > start}
         return not self._handed_over and self.is_majority({self.id} | hearing)
@@ -113,5 +128,7 @@ class RaftWithLeases(Raft):
 
     def appended(self, msg, sender):
         if self.is_current(msg) and msg.number in self._sent_at:
-            self._heard_at[sender] = max(self._sent_at[msg.number], self._heard_at.get(sender, float("-inf")))
+            self._heard_at[sender] = max(
+                self._sent_at[msg.number], self._heard_at.get(sender, float("-inf"))
+            )
         super().appended(msg, sender)

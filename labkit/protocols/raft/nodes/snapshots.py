@@ -1,8 +1,10 @@
 """Raft: log compaction, on top of the replicated log in `log`.
 
-Section 7 of the paper; Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014, chapter 5,
-section 5.1 and Figure 5.3. Each server takes snapshots of its own state machine, covering just the committed entries.
-A snapshot travels in one message, not in the chunks of Figure 5.3."""
+Section 7 of the paper; Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis,
+Stanford 2014, chapter 5, section 5.1 and Figure 5.3. Each server takes snapshots of its own state
+machine, covering just the committed entries. A snapshot travels in one message, not in the chunks
+of Figure 5.3.
+"""
 
 from labkit import Message, on
 from labkit.protocols.raft.nodes import log as raft_log
@@ -11,7 +13,9 @@ from labkit.protocols.sessions import Answer
 
 
 class Snapshot(Message):
-    """The state machine after the entry `last_index`: the store, and the sessions of its clients (section 5.1)."""
+    """The state machine after the entry `last_index`: the store, and the sessions of its clients
+    (section 5.1).
+    """
 
     last_index: int = 0
     last_term: int = 0
@@ -21,7 +25,10 @@ class Snapshot(Message):
 
 
 class InstallSnapshot(Message):
-    """To a follower that lacks entries which the leader has discarded (Figure 5.3). The answer is an `Appended`."""
+    """To a follower that lacks entries which the leader has discarded (Figure 5.3).
+
+    The answer is an `Appended`.
+    """
 
     term: int
     leader: str
@@ -36,8 +43,10 @@ class RaftWithSnapshots(raft_log.RaftLog):
     TRAILING = 16  # entries that stay in the log all the same, for followers that are a little late
 
     def load(self):
-        """On boot, the state machine is that of the snapshot. The log may be older than the snapshot: a crash can come
-        between the two writes."""
+        """On boot, the state machine is that of the snapshot.
+
+        The log may be older than the snapshot: a crash can come between the two writes.
+        """
         self.discarded, self.discarded_term, self.log = self.disk.get("log", (0, 0, []))
         self._snapshot = self.disk.get("snapshot", Snapshot())
         self.restore()
@@ -59,7 +68,10 @@ class RaftWithSnapshots(raft_log.RaftLog):
         self.disk["log"] = self.discarded, self.discarded_term, log
 
     def matches(self, index, term):
-        """Rule 2 for `index` and `term`. Discarded entries always match, because they were committed."""
+        """Rule 2 for `index` and `term`.
+
+        Discarded entries always match, because they were committed.
+        """
         return index < self.discarded or super().matches(index, term)
 
     def store_entries(self, prev, entries):
@@ -74,44 +86,66 @@ class RaftWithSnapshots(raft_log.RaftLog):
             self.take_snapshot()
 
     def take_snapshot(self):
-        """Section 5.1: "Once the state machine completes writing a snapshot, the log can be truncated"."""
+        """Section 5.1: "Once the state machine completes writing a snapshot, the log can be
+        truncated".
+        """
         self.save_snapshot(self.snapshot())
         self.discard_log(max(self.discarded, self.last_applied - self.TRAILING))
 
     def snapshot(self):
-        """The state machine as it is now. (It never changes a value in place, so a copy of the dicts is enough.)"""
+        """The state machine as it is now. (It never changes a value in place, so a copy of the
+        dicts is enough.)
+        """
         last = self.last_applied
         return Snapshot(
-            last_index=last, last_term=self.term_at(last), store=dict(self.store), sessions=dict(self.sessions)
+            last_index=last,
+            last_term=self.term_at(last),
+            store=dict(self.store),
+            sessions=dict(self.sessions),
         )
 
     def save_snapshot(self, snapshot):
-        """Write `snapshot` to stable storage, which must happen before the entries that it covers are discarded."""
+        """Write `snapshot` to stable storage, which must happen before the entries that it covers
+        are discarded.
+        """
         self._snapshot = self.disk["snapshot"] = snapshot
         self.snapshot_index = snapshot.last_index
 
     def discard_log(self, index):
         """Drop the entries up to this index."""
-        term, rest = self.term_at(index), self.log[self.place(index) + 1 :]
-        self.discarded, self.discarded_term = index, term
+        term = self.term_at(index)
+        rest = self.log[self.place(index) + 1 :]
+        self.discarded = index
+        self.discarded_term = term
         self.save_log(rest)
 
     # --- sending and receiving them (Figure 5.3)
 
     def replicate(self, peer):
-        """Send `peer` entries or a snapshot. Section 5.1: "Leaders resort to sending a snapshot only when they have
-        already discarded the next log entry needed"."""
+        """Send `peer` entries or a snapshot.
+
+        Section 5.1: "Leaders resort to sending a snapshot only when they have already discarded the
+        next log entry needed".
+        """
         if self.next_index[peer] > self.discarded:
             return super().replicate(peer)
         if peer in self._unanswered:
             return False
         self._number += 1
         self._unanswered[peer] = self._number
-        self.send(peer, InstallSnapshot(term=self.term, leader=self.id, snapshot=self._snapshot, number=self._number))
+        self.send(
+            peer,
+            InstallSnapshot(
+                term=self.term, leader=self.id, snapshot=self._snapshot, number=self._number
+            ),
+        )
         return True
 
     def send_entries(self, peer, entries):
-        """Send `entries` to `peer`, never referring to a discarded entry. A follower that is further behind refuses."""
+        """Send `entries` to `peer`, never referring to a discarded entry.
+
+        A follower that is further behind refuses.
+        """
         self.next_index[peer] = max(self.next_index[peer], self.discarded + 1)
         super().send_entries(peer, entries)
 
@@ -129,11 +163,14 @@ class RaftWithSnapshots(raft_log.RaftLog):
         return Appended(term=self.term, success=True, match_index=last, number=msg.number)
 
     def restore(self):
-        """Rules 7 and 8: "Discard the entire log", if it does not contain the snapshot's last entry, and "Reset state
-        machine using snapshot contents"."""
+        """Rules 7 and 8: "Discard the entire log", if it does not contain the snapshot's last
+        entry, and "Reset state machine using snapshot contents".
+        """
         snapshot = self._snapshot
         if not self.matches(snapshot.last_index, snapshot.last_term):
-            self.discarded, self.discarded_term = snapshot.last_index, snapshot.last_term
+            self.discarded = snapshot.last_index
+            self.discarded_term = snapshot.last_term
             self.save_log([])
-        self.store, self.sessions = dict(snapshot.store), dict(snapshot.sessions)
+        self.store = dict(snapshot.store)
+        self.sessions = dict(snapshot.sessions)
         self.snapshot_index = self.commit_index = self.last_applied = snapshot.last_index

@@ -67,14 +67,17 @@ class Controller(Replica):
 
     @on(Query)
     def query(self, msg, sender):
-        """Any server of the controller may answer: it does no harm if a group hears of a configuration late."""
+        """Any server of the controller may answer: it does no harm if a group hears of a
+        configuration late.
+        """
         known = self.configurations
         return known[-1 if msg.number is None else min(msg.number, len(known) - 1)]
 
     def apply(self, command):
         """Create the next configuration if `command` changes anything. Commands are idempotent."""
         now = self.configurations[-1]
-        groups, owners = now.groups, now.owners
+        groups = now.groups
+        owners = now.owners
         match command:
             case Join(group):
                 groups = sorted({*groups, group})
@@ -95,9 +98,7 @@ def balanced(owners, groups):
     shares = {group: [shard for shard in owners if owners[shard] == group] for group in groups}
     homeless = [shard for shard in SHARDS if owners.get(shard) not in groups]
     while homeless or max(map(len, shares.values())) > min(map(len, shares.values())) + 1:
-        poorest, richest = (
-            min(groups, key=lambda group: len(shares[group])),
-            max(groups, key=lambda group: len(shares[group])),
-        )
+        poorest = min(groups, key=lambda group: len(shares[group]))
+        richest = max(groups, key=lambda group: len(shares[group]))
         shares[poorest].append((homeless or shares[richest]).pop())
     return {shard: group for group in groups for shard in shares[group]}

@@ -1,4 +1,6 @@
-"""A group of servers that keep a common log: a state machine replicated by Raft, for any state machine."""
+"""A group of servers that keep a common log: a state machine replicated by Raft, for any state
+machine.
+"""
 
 from functools import cache
 from string import digits
@@ -19,7 +21,10 @@ def group_of(id):
 
 
 class Log(Raft):
-    """The Raft in a server. It leaves the state machine to that server, and keeps commands and snapshots as text."""
+    """The Raft in a server.
+
+    It leaves the state machine to that server, and keeps commands and snapshots as text.
+    """
 
     SNAPSHOT_AFTER = 16
     TRAILING = 4
@@ -28,7 +33,9 @@ class Log(Raft):
         return self.server.apply(decoder(self.server.COMMANDS).decode(entry.command))
 
     def snapshot(self):
-        return replace(super().snapshot(), store={"state": json.encode(self.server.state()).decode()})
+        return replace(
+            super().snapshot(), store={"state": json.encode(self.server.state()).decode()}
+        )
 
     def restore(self):
         super().restore()
@@ -36,8 +43,12 @@ class Log(Raft):
 
 
 class Replica(Node):
-    """A server of a group. `COMMANDS` are what its state machine takes, `apply(command)` applies one and returns the
-    answer; `state()` is all that it knows, and `restore(state)` goes back to that, given as JSON; at first to "{}"."""
+    """A server of a group.
+
+    `COMMANDS` are what its state machine takes, `apply(command)` applies one and returns the
+    answer; `state()` is all that it knows, and `restore(state)` goes back to that, given as JSON;
+    at first to "{}".
+    """
 
     drawn = {"role": "raft.role"}
 
@@ -53,4 +64,6 @@ class Replica(Node):
         """Append a command to the group's log. The answer comes when it is applied."""
         if self.raft.role != "leader":
             return Refused(leader=self.raft.leader)
-        return self.raft.append_entry(Entry(term=self.raft.term, command=json.encode(command).decode()))
+        return self.raft.append_entry(
+            Entry(term=self.raft.term, command=json.encode(command).decode())
+        )

@@ -1,9 +1,10 @@
 """A store that is sharded, replicated and transactional. Clients may ask any server.
 
-Groups of servers own the shards, and each group replicates its own by Raft (`state_machine`). One more group, the shard
-controller, says who owns what (`controller`). Transactions over several shards use two-phase commit, whose participants
-are groups too, as in James Corbett and others, "Spanner: Google's Globally-Distributed Database", OSDI 2012, section
-2.1. This file has what the servers do on their own: they coordinate transactions, and move shards.
+Groups of servers own the shards, and each group replicates its own by Raft (`state_machine`). One
+more group, the shard controller, says who owns what (`controller`). Transactions over several
+shards use two-phase commit, whose participants are groups too, as in James Corbett and others,
+"Spanner: Google's Globally-Distributed Database", OSDI 2012, section 2.1. This file has what the
+servers do on their own: they coordinate transactions, and move shards.
 
 Limitations: a shard whose group has no majority waits, and with it the transactions that need it.
 """
@@ -13,7 +14,14 @@ from contextlib import suppress
 
 from labkit import Message, on
 from labkit.protocols.sessions import Answer, Command, Refused
-from labkit.protocols.sharded_store.nodes.controller import Configuration, Controller, Join, Leave, Move, Query
+from labkit.protocols.sharded_store.nodes.controller import (
+    Configuration,
+    Controller,
+    Join,
+    Leave,
+    Move,
+    Query,
+)
 from labkit.protocols.sharded_store.nodes.state_machine import (
     Decision,
     Install,
@@ -24,14 +32,27 @@ from labkit.protocols.sharded_store.nodes.state_machine import (
     shard_of,
 )
 
-__all__ = ["Configuration", "Controller", "Join", "Leave", "Move", "Outcome", "Query", "Server", "Transact", "shard_of"]
+__all__ = [
+    "Configuration",
+    "Controller",
+    "Join",
+    "Leave",
+    "Move",
+    "Outcome",
+    "Query",
+    "Server",
+    "Transact",
+    "shard_of",
+]
 
 CONTROLLER = "ctl"  # the name of its group
 
 
 class Transact(Message):
-    """A client's transaction: all of its commands take effect, or none. `serial` numbers the client's transactions; a
-    retry has the same number."""
+    """A client's transaction: all of its commands take effect, or none.
+
+    `serial` numbers the client's transactions; a retry has the same number.
+    """
 
     commands: list[Command]
     serial: int
@@ -55,7 +76,9 @@ class Server(Owner):
         self.every(0.25, self.work)
 
     async def ask(self, to, msg):
-        """Send `msg` to the group `to`, or to the owner of the shard `to`, and retry until its leader answers."""
+        """Send `msg` to the group `to`, or to the owner of the shard `to`, and retry until its
+        leader answers.
+        """
         while True:
             group = self.config.owners.get(to, to)
             server = self._leaders.get(group) or self.random.choice(self._servers[group])
@@ -80,7 +103,9 @@ class Server(Owner):
         """Coordinate the transaction of `client`. Any server can be the coordinator."""
         if not self.config.number:
             return Refused()
-        return await self.coordinate(Transaction(client=client, serial=msg.serial, commands=msg.commands))
+        return await self.coordinate(
+            Transaction(client=client, serial=msg.serial, commands=msg.commands)
+        )
 
     async def coordinate(self, transaction):
         """Try to commit `transaction` for one second. After that, `work` completes it."""
@@ -89,9 +114,14 @@ class Server(Owner):
                 return await self.commit(transaction)
 
     async def commit(self, transaction):
-        """Two-phase commit of `transaction`. Keys are locked in shard order, which prevents deadlock. Votes are logged
-        and never change, so any number of coordinators reach the same decision."""
-        shards, asked, answers = transaction.shards(), [], {}
+        """Two-phase commit of `transaction`.
+
+        Keys are locked in shard order, which prevents deadlock. Votes are logged and never change,
+        so any number of coordinators reach the same decision.
+        """
+        shards = transaction.shards()
+        asked = []
+        answers = {}
         for shard in shards:
             asked.append(shard)
             vote = await self.ask(shard, Prepare(shard=shard, transaction=transaction))
@@ -99,15 +129,22 @@ class Server(Owner):
             if not vote.yes:
                 break
         if len(shards) > 1:
-            first, *others = [Decision(shard=shard, transaction=transaction, commit=vote.yes) for shard in asked]
+            first, *others = [
+                Decision(shard=shard, transaction=transaction, commit=vote.yes) for shard in asked
+            ]
             await gather(*(self.ask(decision.shard, decision) for decision in others))
             await self.ask(first.shard, first)
-        return Outcome(committed=vote.yes, answers=[answers[place] for place in sorted(answers)] if vote.yes else [])
+        return Outcome(
+            committed=vote.yes,
+            answers=[answers[place] for place in sorted(answers)] if vote.yes else [],
+        )
 
     # --- what a leader does by itself
 
     async def work(self):
-        """The leader's background tasks: reconfigure, hand over shards, and complete abandoned transactions."""
+        """The leader's background tasks: reconfigure, hand over shards, and complete abandoned
+        transactions.
+        """
         if self.raft.role == "leader":
             moves = [self.hand_over(shard, self.config) for shard in self.leaving()]
             await gather(self.reconfigure(), *moves, *map(self.coordinate, self.abandoned()))
@@ -116,26 +153,37 @@ class Server(Owner):
         """Ask for the newest configuration; for the first one, if there was none yet."""
         with suppress(TimeoutError):
             server = self.random.choice(self._servers[CONTROLLER])
-            config = await self.call(server, Query(number=None if self.config.number else 1), timeout=0.15)
+            config = await self.call(
+                server, Query(number=None if self.config.number else 1), timeout=0.15
+            )
             if config.number > self.config.number:
                 self.propose(config)
 
     async def hand_over(self, shard, config):
-        """Send `shard` to its owner in `config`, and delete it only after the owner has acknowledged it."""
+        """Send `shard` to its owner in `config`, and delete it only after the owner has
+        acknowledged it.
+        """
         with suppress(TimeoutError):
             async with timeout(1.0):
                 content = self._shards[shard]
-                await self.ask(config.owners[shard], Install(number=config.number, shard=shard, content=content))
+                await self.ask(
+                    config.owners[shard],
+                    Install(number=config.number, shard=shard, content=content),
+                )
                 self.propose(Remove(number=config.number, shard=shard))
 
     def abandoned(self):
-        """Transactions whose coordinator has crashed or given up. Their first shard is the first to promise, and the
-        last to hear the decision. So its owner is the one to notice."""
+        """Transactions whose coordinator has crashed or given up.
+
+        Their first shard is the first to promise, and the last to hear the decision. So its owner
+        is the one to notice.
+        """
         here = [
             transaction
             for number, shard in self._shards.items()
             for transaction in shard.prepared.values()
             if transaction.shards()[0] == number
         ]
-        before, self._pending = self._pending, here
+        before = self._pending
+        self._pending = here
         return [transaction for transaction in here if transaction in before]

@@ -1,7 +1,10 @@
-"""What a group of servers replicates: its shards, and its part in transactions. All of this is deterministic.
+"""What a group of servers replicates: its shards, and its part in transactions.
 
-A shard moves as a whole, with the locks on its keys and the votes on its clients' latest transactions: so what was done
-once isn't done again by the next owner. It goes from hand to hand like a token, and nobody takes it over twice.
+All of this is deterministic.
+
+A shard moves as a whole, with the locks on its keys and the votes on its clients' latest
+transactions: so what was done once isn't done again by the next owner. It goes from hand to hand
+like a token, and nobody takes it over twice.
 """
 
 from typing import Any
@@ -43,7 +46,10 @@ class Prepare(Message):
 
 
 class Vote(Message):
-    """The answer. A yes is a promise. `answers`: those to the commands on this shard, by their places."""
+    """The answer. A yes is a promise.
+
+    `answers`: those to the commands on this shard, by their places.
+    """
 
     serial: int
     yes: bool
@@ -90,7 +96,10 @@ class State(Message):
 
 
 class Owner(Replica):
-    """A server of a group that owns shards. It answers for those that it `owns`, by the configuration `config`."""
+    """A server of a group that owns shards.
+
+    It answers for those that it `owns`, by the configuration `config`.
+    """
 
     COMMANDS = Configuration | Install | Remove | Prepare | Decision
 
@@ -101,7 +110,9 @@ class Owner(Replica):
     def restore(self, state):
         """Restore the configuration and the shards from the JSON `state` of a snapshot."""
         known = json.decode(state, type=State)
-        self.config, self._shards, self._taken = known.config, dict(known.shards), dict(known.taken)
+        self.config = known.config
+        self._shards = dict(known.shards)
+        self._taken = dict(known.taken)
         self.owns = sorted(self._shards.keys() - self.leaving())
 
     def leaving(self):
@@ -147,11 +158,17 @@ class Owner(Replica):
     # --- transactions
 
     def prepare(self, number, transaction):
-        """Vote once on `transaction` for shard `number`. A yes vote keeps its keys locked until the decision."""
-        shard, client, serial = self._shards[number], transaction.client, transaction.serial
+        """Vote once on `transaction` for shard `number`.
+
+        A yes vote keeps its keys locked until the decision.
+        """
+        shard = self._shards[number]
+        client = transaction.client
+        serial = transaction.serial
         vote = shard.votes.get(client)
         if vote is not None and serial <= vote.serial:
-            return vote if serial == vote.serial else Vote(serial=serial, yes=False)  # nobody waits for it any more
+            # nobody waits for it any more
+            return vote if serial == vote.serial else Vote(serial=serial, yes=False)
         if any(transaction.keys() & other.keys() for other in shard.prepared.values()):
             return Refused(leader=self.id)
         data, answers = self.execute(number, transaction)
@@ -165,16 +182,24 @@ class Owner(Replica):
         return vote
 
     def decide(self, number, transaction, commit):
-        """Apply `transaction` to shard `number` if `commit` is true, and unlock its keys in either case."""
+        """Apply `transaction` to shard `number` if `commit` is true, and unlock its keys in either
+        case.
+        """
         shard = self._shards[number]
         if shard.prepared.get(transaction.client) == transaction:
             data = self.execute(number, transaction)[0] if commit else shard.data
-            prepared = {client: other for client, other in shard.prepared.items() if other != transaction}
+            prepared = {
+                client: other for client, other in shard.prepared.items() if other != transaction
+            }
             self._shards[number] = replace(shard, data=data, prepared=prepared)
         return Done()
 
     def execute(self, number, transaction):
         """The data that shard `number` would hold after its part of `transaction`, and the answers."""
         data = dict(self._shards[number].data)
-        parts = [(place, each) for place, each in enumerate(transaction.commands) if shard_of(each.key) == number]
+        parts = [
+            (place, each)
+            for place, each in enumerate(transaction.commands)
+            if shard_of(each.key) == number
+        ]
         return data, {place: execute(data, command) for place, command in parts}
