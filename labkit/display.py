@@ -1,11 +1,14 @@
-"""Static notebook output: the light and dark colours, the style sheet, and the `Displayable` base
-class.
-"""
+"""Static notebook output: colours, the style sheet, HTML templates and the `Displayable` class."""
 
 from __future__ import annotations
 
 import importlib
-from typing import Any
+from functools import cache
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from jinja2 import Template
+    from markupsafe import Markup
 
 # Each colour: its variable, its value on a light page and on a dark one. After Okabe and Ito,
 # "Color Universal Design".
@@ -70,16 +73,51 @@ body[data-jp-theme-light="false"] .labkit-report[class][class] tr.fault td{color
 STYLE = " ".join(_STYLE.split())
 
 
-def ink(**colours: str) -> str:
-    """SVG attributes for theme colours, as in `ink(fill="page", stroke="blue")`.
+def markup(template: str, /, **values: Any) -> Markup:
+    """Fill in a Jinja template of HTML or SVG, escaping every value.
 
-    Without CSS, the light ones apply.
+    Args:
+        template: The template. It must be a constant, never built from a learner's values. Its
+            lines are stripped and joined without a separator, so it can be indented freely, but a
+            line must not end where a space matters.
+        **values: The template's variables. A result of this function is not escaped again.
+
+    Returns:
+        The text, marked as safe.
+
+    Raises:
+        jinja2.UndefinedError: The template uses a variable that is not among the values.
+
+    Example:
+        >>> from labkit.display import markup
+        >>> print(markup("<b>{{ name }}</b>", name="<n1>"))
+        <b>&lt;n1&gt;</b>
     """
-    attributes = " ".join(f'{name}="{COLOURS[colour][1]}"' for name, colour in colours.items())
-    style = ";".join(
-        f"{name}:var(--{COLOURS[c][0]},{COLOURS[c][1]})" for name, c in colours.items()
-    )
-    return f'{attributes} style="{style}"'
+    from markupsafe import Markup
+
+    return Markup(_compile(template).render(values))
+
+
+@cache
+def _compile(template: str) -> Template:
+    import jinja2  # here, so that `import labkit` stays fast
+
+    joined = "".join(line.strip() for line in template.splitlines())
+    return jinja2.Template(joined, autoescape=True, undefined=jinja2.StrictUndefined)
+
+
+def ink(**colours: str) -> str:
+    """Return SVG attributes for theme colours, as in `ink(fill="page", stroke="blue")`.
+
+    Where the style sheet is missing, the light colours apply.
+    """
+    attributes = []
+    styles = []
+    for attribute, colour in colours.items():
+        variable, light, _ = COLOURS[colour]
+        attributes.append(f'{attribute}="{light}"')
+        styles.append(f"{attribute}:var(--{variable},{light})")
+    return f'{" ".join(attributes)} style="{";".join(styles)}"'
 
 
 def renderer(module: str) -> Any:
