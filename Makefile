@@ -1,6 +1,6 @@
 # labkit's commands: `make` lists them. Everything is installed into .venv, nothing outside this folder.
 .DEFAULT_GOAL := help
-.PHONY: help lab install dev test test-all lint types tests audit bench bench-view notebooks check-notebooks clean
+.PHONY: help lab install dev test test-all lint types frontend tests audit bench bench-view notebooks check-notebooks clean
 
 VENV := .venv
 RUN := $(VENV)/bin/python -m
@@ -20,6 +20,14 @@ KERNELS := 6.31.0 7.1.0 7.4.0
 deno = if [ -x $(VENV)/bin/deno ]; then DENO_DIR=$(VENV)/deno DENO_NO_UPDATE_CHECK=1 $(VENV)/bin/deno $(1); \
   elif [ -n "$(CI)" ]; then echo "deno is not in $(VENV), and continuous integration must check the frontend: is there a wheel of it for this machine?" >&2; exit 1; \
   else echo "Skipped: deno is not in $(VENV) (PyPI has no wheel of it for this machine). The frontend's JavaScript was not checked."; fi
+
+# esbuild bundles the frontend. The bundles are committed, so that installing labkit needs no Node.js. The version is exact, because another would give other bytes.
+ESBUILD_VERSION := 0.28.2
+ESBUILD_HOME := $(VENV)/esbuild-$(ESBUILD_VERSION)
+ESBUILD := $(ESBUILD_HOME)/node_modules/.bin/esbuild
+BUNDLES := labkit/view/bundles
+bundle = { [ -x $(ESBUILD) ] || npm install --silent --no-save --ignore-scripts --prefix $(ESBUILD_HOME) esbuild@$(ESBUILD_VERSION); } \
+  && sh labkit/view/frontend/bundle.sh $(ESBUILD) $(1)
 
 help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1\t\2/p' Makefile | awk -F '\t' '{printf "  make %-16s %s\n", $$1, $$2}'
@@ -47,6 +55,16 @@ lint: $(DEV) ## Check format and lint
 	@$(VENV)/bin/lint-imports --no-cache
 	@echo "Checking the frontend's format and lint (deno)."
 	@$(call deno,fmt --check --quiet && $(VENV)/bin/deno lint --quiet)
+	@echo "Checking that the frontend's bundles are current (esbuild)."
+	@if command -v npm >/dev/null; then \
+	  $(call bundle,$(VENV)/bundles) || exit 1; \
+	  diff -rq $(VENV)/bundles $(BUNDLES) || { echo "The bundles are out of date. Run: make frontend" >&2; exit 1; }; \
+	elif [ -n "$(CI)" ]; then echo "npm is not installed, and continuous integration must check the bundles." >&2; exit 1; \
+	else echo "Skipped: npm is not installed. The frontend's bundles were not checked."; fi
+
+frontend: | $(VENV)/bin/python ## Rebuild labkit/view/bundles/ after a change in labkit/view/frontend/; needs npm
+	@command -v npm >/dev/null || { echo "Bundling the frontend needs npm. Install Node.js." >&2; exit 1; }
+	@$(call bundle,$(BUNDLES))
 
 types: $(DEV) ## Check types
 	@echo "Checking types (mypy)."

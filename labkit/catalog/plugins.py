@@ -10,8 +10,6 @@ import importlib
 from pathlib import Path
 from types import ModuleType
 
-import msgspec
-
 from labkit.catalog.course import CourseError
 from labkit.catalog.importer import find_course, import_file
 
@@ -44,14 +42,7 @@ def caption_modules() -> tuple[list[ModuleType], list[str]]:
     for owner in course.entries if course else ():
         if (owner.folder / "captions.py").is_file():
             try:
-                module = import_file(owner, "captions")
-                msgspec.convert(getattr(module, "ZH", {}), dict[str, str])
-                modules.append(module)
+                modules.append(import_file(owner, "captions"))
             except CourseError as error:
                 problems.append(str(error))
-            except msgspec.ValidationError:
-                problems.append(
-                    f"{owner.folder / 'captions.py'}: ZH must be a dict from English to Chinese "
-                    "templates."
-                )
     return [*modules, *protocol_modules("captions")], problems

@@ -3,8 +3,7 @@
 Both play a trace with the same frontend.
 """
 
-from labkit.view.languages import language
 from labkit.view.live import show
 from labkit.view.replay import Replay
 
-__all__ = ["Replay", "language", "show"]
+__all__ = ["Replay", "show"]

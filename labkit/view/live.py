@@ -22,7 +22,6 @@ from labkit.errors import LabkitError
 from labkit.view import assets
 from labkit.view.director import Director, Focus
 from labkit.view.kernel import main_loop, shell
-from labkit.view.languages import LANGUAGES, chosen_language
 from labkit.view.layout import READ, Place, positions
 from labkit.view.replay import Replay
 from labkit.view.runs import Branches
@@ -49,7 +48,6 @@ class LiveView(anywidget.AnyWidget):
     header = traitlets.Dict().tag(sync=True)
     speed = traitlets.Float(None, allow_none=True).tag(sync=True)
     views = traitlets.List(traitlets.Unicode()).tag(sync=True)
-    language = traitlets.Unicode("").tag(sync=True)
 
     def __init__(
         self,
@@ -59,7 +57,6 @@ class LiveView(anywidget.AnyWidget):
         speed: float | None,
         views: Iterable[str] | None = None,
         at: float | None = None,
-        language: str | None = None,
         layout: str = "full",
         focus: Focus | None = None,
     ):
@@ -82,7 +79,6 @@ class LiveView(anywidget.AnyWidget):
         self._runs = Branches(cluster)
         self._shown = 0  # the run that was looked at last
         self._bookmarks: list[dict[str, Any]] = []
-        self._spoken = ""  # the language of the page, which its recording speaks too
         self._directors: dict[int, Director] = {}  # by run
         header = cluster.trace.header()
         header.pop("marks", None)
@@ -98,7 +94,6 @@ class LiveView(anywidget.AnyWidget):
             header=header,
             speed=speed,
             views=chosen(views),
-            language=chosen_language(language),
         )
         self._unwatch = [cluster.watch(lambda: self._grown(0))]
         self.on_msg(self._heard)
@@ -126,10 +121,7 @@ class LiveView(anywidget.AnyWidget):
         kept_events |= {"story": story | {"captions": captions}, "positions": self._positions()}
         kept_events["title"] = self.header["title"]
         layout = self.header["layout"]
-        language = self.language or self._spoken
-        replay = Replay(
-            kept_events, speed=self.speed, at=at, views=self.views, language=language, layout=layout
-        )
+        replay = Replay(kept_events, speed=self.speed, at=at, views=self.views, layout=layout)
         missing = replay.document.get("left_out", {"events": 0})["events"]
         kept = [
             mark | {"count": mark["count"] - missing}
@@ -162,9 +154,7 @@ class LiveView(anywidget.AnyWidget):
                     "views": self.views,
                     "layout": self.header["layout"],
                 }
-                replay = Replay(
-                    later, at=opens, language=self.language or None, **options, **vars(self._focus)
-                )
+                replay = Replay(later, at=opens, **options, **vars(self._focus))
         replay.live = None
         return replay
 
@@ -188,7 +178,6 @@ class LiveView(anywidget.AnyWidget):
         if not 0 <= run < len(self._runs):
             return  # of a page that was open before the kernel was restarted
         if kind == "hello":
-            self._spoken = spoken if (spoken := message.get("language")) in LANGUAGES else ""
             now = self._runs[run].cluster.now
             more: dict[str, Any] = {
                 "open_at": now if self._open_at is None else self._open_at,
@@ -374,7 +363,6 @@ def show(
     *views: str,
     speed: float | None = None,
     at: float | None = None,
-    language: str | None = None,
     layout: str = "full",
     **focus: Any,
 ) -> None:
@@ -383,13 +371,12 @@ def show(
     views: the names of the views to open, in order, as in `show(cluster, "cluster", "logs")`; by
     default "cluster". speed: a constant rate, in virtual seconds per real second. By default,
     playback slows down where something happens. at: the virtual time at which the view opens; by
-    default `start`, or else now. language: "en" or "zh"; by default that set by
-    `labkit.view.language`, or else the page's. layout: "full", "compact" or "minimal", as for
+    default `start`, or else now. layout: "full", "compact" or "minimal", as for
     `Replay`. focus: title, watch, says, start, end and outcome; see `labkit.view.director.Focus`.
     The animation stops and states its outcome when nothing more can happen; if `outcome` is given,
     also at the cluster's current time.
 
-    Raises LabkitError for an unknown view or language, and for a time that the run has not reached.
+    Raises LabkitError for an unknown view, and for a time that the run has not reached.
     """
     shown = chosen(views)
     about = Focus(**focus)
@@ -414,7 +401,6 @@ def show(
         views=shown,
         speed=pace,
         at=opens,
-        language=language,
         layout=layout,
         focus=about,
     )

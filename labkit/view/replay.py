@@ -18,7 +18,6 @@ from labkit.view.director import Focus, say, story
 from labkit.view.evidence import evidence as verdict_evidence
 from labkit.view.evidence import violation
 from labkit.view.fallback import NOTICE
-from labkit.view.languages import chosen_language
 from labkit.view.layout import positions
 from labkit.view.poster import poster, poster_svg
 from labkit.view.scene import Scene, moment
@@ -58,12 +57,11 @@ class Replay:
     the names of the views to open, in order, such as `["cluster", "logs"]`; by default those that a
     document names under "views", or else "cluster". evidence: a checker's verdict on this trace's
     history, from which the view "history" shows the linearization points or the operation that
-    cannot be linearized. language: "en" or "zh"; by default that set by `labkit.view.language`, or
-    else the page's. layout: "full", "compact" (a small picture of the cluster alone) or "minimal"
+    cannot be linearized. layout: "full", "compact" (a small picture of the cluster alone) or "minimal"
     (no controls but Play). focus: title, watch, says, start, end and outcome; see
     `labkit.view.director.Focus`.
 
-    Raises LabkitError for an unknown view or language, or a verdict on another run.
+    Raises LabkitError for an unknown view, or a verdict on another run.
     """
 
     def __init__(
@@ -75,12 +73,10 @@ class Replay:
         speed: float | None = None,
         views: Iterable[str] | None = None,
         evidence: Any = None,
-        language: str | None = None,
         layout: str = "full",
         **focus: Any,
     ):
         self.layout = chosen_layout(layout)
-        self.language = chosen_language(language)
         document = dict(
             trace if isinstance(trace, dict) else getattr(trace, "trace", trace).document()
         )
@@ -175,18 +171,18 @@ class Replay:
 
     def _page(self, *, still: bool) -> str:
         body = ""
-        player = assets.packed("replay.js", translated=self.language not in ("", "en"))
+        player = assets.packed_player()
         if still:
             head = f'<h1 class="lk-heading">{escape(self._name())}</h1>'
             body = f'<main>{head}<div id="labkit-poster">{poster(self.document, self.moment)}</div></main>'
         style = f":root{{color-scheme:light dark}}{STYLE}" if still else ""
         return (
-            f'<!DOCTYPE html><html lang="{self.language or "en"}"><head><meta charset="utf-8">'
+            '<!DOCTYPE html><html lang="en"><head><meta charset="utf-8">'
             '<meta name="viewport" content="width=device-width">'
             f"<title>{escape(self._name())}</title><style>{style}</style></head>"
             f'<body>{body}<script type="text/plain" id="labkit-run">{self._packed()}</script>'
             f'<script type="text/plain" id="labkit-player">{player}</script>'
-            f'<script type="module">{assets.script("loader.js", translated=False)}</script></body></html>'
+            f'<script type="module">{assets.script("loader.js")}</script></body></html>'
         )
 
     def _packed(self) -> str:
@@ -216,7 +212,6 @@ class Replay:
             "speed": self.speed,
             "views": self.views,
             "run": self.live,
-            "language": self.language,
         }
         return assets.pack(json.dumps(whole, separators=(",", ":")))
 

@@ -1,27 +1,63 @@
-"""The views by name: which there are, which are shown when nothing is asked for, and how much room
-each takes.
-"""
+"""The names of the views and layouts, and the height that each needs in a saved page."""
 
 from __future__ import annotations
 
 import difflib
-import re
 from collections.abc import Iterable
-from functools import cache
+from dataclasses import dataclass
 from typing import Any
 
 from labkit.errors import LabkitError
-from labkit.view import assets
 
-GAP = 8  # pixels between two views
-FRAME = 140  # pixels of the header, of Play and the chapters, and of the buttons below them
-CAPTION = 115  # pixels of the sentence where there is no picture beside it
-LEGEND = 26  # pixels of the signs of messages, below other views than the cluster
-COMPACT = {"compact": 400, "minimal": 320}  # pixels of a whole page with one of the small layouts
+
+@dataclass(frozen=True)
+class ViewHeight:
+    """The height of a view in pixels, which grows with the numbers of nodes and clients."""
+
+    base: int
+    per_node: int = 0
+    per_client: int = 0
+    maximum: int | None = None
+
+    def pixels(self, nodes: int, clients: int) -> int:
+        """Return the height for a run with this many nodes and clients."""
+        pixels = self.base + self.per_node * nodes + self.per_client * clients
+        if self.maximum is None:
+            return pixels
+        return min(pixels, self.maximum)
+
+
+# One entry for each view in frontend/views.js. A replay's iframe is sandboxed and cannot resize
+# itself, so its height must be estimated before the page is shown.
+VIEW_HEIGHTS = {
+    "ballots": ViewHeight(base=138, per_node=33, maximum=570),
+    "cluster": ViewHeight(base=500),
+    "commit": ViewHeight(base=218, per_node=59, maximum=900),
+    "convergence": ViewHeight(base=270, per_node=14, maximum=530),
+    "elections": ViewHeight(base=138, per_node=33, maximum=570),
+    "gossip": ViewHeight(base=390, per_node=4, maximum=590),
+    "history": ViewHeight(base=120, per_client=40, maximum=600),
+    "load": ViewHeight(base=100, per_node=29, maximum=570),
+    "logs": ViewHeight(base=110, per_node=33, maximum=540),
+    "rates": ViewHeight(base=460),
+    "ring": ViewHeight(base=560),
+    "spacetime": ViewHeight(base=60, per_node=25, per_client=25, maximum=260),
+    "table": ViewHeight(base=60, per_node=26, maximum=450),
+}
+DEFAULT_VIEWS = ("cluster",)
+
+# Heights of the rest of the page, in pixels.
+GAP_HEIGHT = 8  # between two views
+CONTROLS_HEIGHT = 140  # the header, the timeline and the row of buttons together
+CAPTION_HEIGHT = 115  # the caption, when there is no cluster picture for it to stand beside
+LEGEND_HEIGHT = 26  # the legend of message symbols, which is hidden if only the cluster is shown
+
+# The height of the whole page, in pixels, for each of the small layouts.
+COMPACT = {"compact": 400, "minimal": 320}
 
 
 def chosen_layout(layout: str) -> str:
-    """The name of a layout. Raises LabkitError if there is no such layout."""
+    """Return the name of a layout unchanged, or raise LabkitError if there is no such layout."""
     if layout not in ("full", *COMPACT):
         raise LabkitError(
             f"there is no layout {layout!r}; the layouts are full, {', '.join(COMPACT)}"
@@ -30,62 +66,43 @@ def chosen_layout(layout: str) -> str:
 
 
 def names() -> tuple[str, ...]:
-    """The views there are."""
-    return assets.views()
+    """Return the names of all views, in the order of the menu."""
+    return tuple(VIEW_HEIGHTS)
 
 
-@cache
-def usual() -> tuple[str, ...]:
-    """The views that are shown by default."""
-    listed = re.search(r"USUAL = \[(.*?)\]", assets.source("views.js"))
-    assert listed is not None
-    return tuple(re.findall(r"\w+", listed[1]))
+def chosen(requested: Iterable[str] | None) -> list[str]:
+    """Return the requested views as a list, or the default views if none is requested.
 
-
-def chosen(asked: Iterable[str] | None) -> list[str]:
-    """The views to show, in the order asked for; the usual ones if none is.
-
-    Raises LabkitError for a name that no view has, and for one asked for twice.
+    Raises:
+        LabkitError: A name is unknown or occurs twice.
     """
-    if isinstance(asked, str):
-        asked = (asked,)
-    views = list(asked or usual())
-    for place, name in enumerate(views):
+    if isinstance(requested, str):
+        requested = (requested,)
+    views = list(requested or DEFAULT_VIEWS)
+
+    for index, name in enumerate(views):
         if name not in names():
-            near = difflib.get_close_matches(str(name), names(), n=1)
-            guess = f" Did you mean {near[0]!r}?" if near else ""
+            similar = difflib.get_close_matches(str(name), names(), n=1)
+            suggestion = f" Did you mean {similar[0]!r}?" if similar else ""
             raise LabkitError(
-                f"there is no view {name!r}.{guess} The views are {', '.join(names())}"
+                f"there is no view {name!r}.{suggestion} The views are {', '.join(names())}"
             )
-        if name in views[:place]:
+        if name in views[:index]:
             raise LabkitError(f"the view {name!r} is requested twice; each view is shown once")
     return views
 
 
-@cache
-def _room(name: str) -> dict[str, int]:
-    """The pixels that a view takes, as its file says."""
-    said = re.search(r"^  height: \{(.*)\},$", assets.source(f"views/{name}.js"), re.MULTILINE)
-    assert said is not None, f"views/{name}.js does not declare its height on a line of its own"
-    return {key: int(value) for key, value in re.findall(r"(\w+): (\d+)", said[1])}
-
-
 def height(views: list[str], document: dict[str, Any]) -> int:
-    """The pixels that a page with these views needs for this run, about."""
+    """Estimate the height in pixels of a page that shows a run with these views."""
     events = document["events"]
     clients = {
         node for kind, node in zip(events["kind"], events["node"], strict=True) if kind == "invoke"
     }
-    rooms = []
-    for room in map(_room, views):
-        wanted = (
-            room["base"]
-            + room.get("node", 0) * len(document["nodes"])
-            + room.get("client", 0) * len(clients)
-        )
-        rooms.append(min(wanted, room.get("most", wanted)))
+    node_count = len(document["nodes"])
+
+    heights = [VIEW_HEIGHTS[name].pixels(node_count, len(clients)) for name in views]
     if "cluster" not in views:
-        rooms.append(CAPTION)
+        heights.append(CAPTION_HEIGHT)
     if views != ["cluster"]:
-        rooms.append(LEGEND)
-    return FRAME + sum(rooms) + GAP * (len(rooms) - 1)
+        heights.append(LEGEND_HEIGHT)
+    return CONTROLS_HEIGHT + sum(heights) + GAP_HEIGHT * (len(heights) - 1)

@@ -4,15 +4,58 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from playwright.sync_api import Page
+from playwright.sync_api import Page, Route
 
 from labkit.view import assets
 from labkit.view.director import story
 from labkit.view.layout import positions
 from tests.harness.browser import drawn
+from tests.harness.frontend import FRONTEND
 from tests.view.runs import eventful_run
 
 HARNESS = Path(__file__).with_name("harness.js").read_text(encoding="utf-8")
+
+# No server listens here: `serve_sources` intercepts the requests.
+SOURCES_URL = "http://localhost/frontend/"
+
+
+def import_bundle(page: Page, name: str, variable: str) -> None:
+    """Import a bundle as anywidget does, and store its default export in a global variable."""
+    page.evaluate(
+        """async ([code, variable]) => {
+          const url = URL.createObjectURL(new Blob([code], { type: "text/javascript" }));
+          window[variable] = (await import(url)).default;
+        }""",
+        [assets.script(name), variable],
+    )
+
+
+def serve_module(route: Route, code: str) -> None:
+    """Answer an intercepted request with JavaScript that any page may import."""
+    headers = {"Access-Control-Allow-Origin": "*"}
+    route.fulfill(body=code, content_type="text/javascript; charset=utf-8", headers=headers)
+
+
+def serve_sources(page: Page) -> None:
+    """Let the page import the frontend's unbundled modules from `SOURCES_URL`."""
+
+    def serve(route: Route) -> None:
+        path = FRONTEND / route.request.url.removeprefix(SOURCES_URL)
+        serve_module(route, path.read_text(encoding="utf-8"))
+
+    page.route(f"{SOURCES_URL}**", serve)
+
+
+def import_sources(page: Page, names: list[str], variable: str) -> None:
+    """Import unbundled modules, and store all their exports in one global variable."""
+    serve_sources(page)
+    page.evaluate(
+        """async ([urls, variable]) => {
+          const modules = await Promise.all(urls.map((url) => import(url)));
+          window[variable] = Object.assign({}, ...modules);
+        }""",
+        [[SOURCES_URL + name for name in names], variable],
+    )
 
 
 def open_widget(
@@ -20,7 +63,6 @@ def open_widget(
     document: dict[str, Any] | None = None,
     *,
     waitFor: str = ".lk-node",
-    lang: str = "en",
     **options: Any,
 ) -> Page:
     """Put the live view on a page; `window.view` is what it was made with, `window.view.model.said`
@@ -33,14 +75,10 @@ def open_widget(
     }
     if options.get("fork"):
         options["fork"] = options["fork"] | {"story": story(document | options["fork"])}
-    page.set_content(
-        f"<!DOCTYPE html><html lang='{lang}'><style>{assets.style()}</style><body></body>"
-    )
+    page.set_content(f"<!DOCTYPE html><html lang='en'><style>{assets.style()}</style><body></body>")
     page.evaluate("css => { window.labkitStyle = css; }", assets.style())
-    joined = assets.script("widget.js").replace("export default {", "window.labkitWidget = {")
-    page.add_script_tag(content=joined, type="module")
+    import_bundle(page, "widget.js", "labkitWidget")
     page.add_script_tag(content=HARNESS)
-    page.wait_for_function("window.labkitWidget")
     page.evaluate("([run, options]) => { window.view = mount(run, options); }", [document, options])
     page.wait_for_selector(waitFor)
     page.wait_for_function("view.model.said.length")

@@ -1,9 +1,9 @@
 /* A kernel that is only a list of events: it reveals a recorded run as far as it is asked to, and keeps what it was told. */
 window.FakeModel = class {
-  constructor(document, { known = -1, openAt = 0, speed = null, fork = null, stay = false, views, language = "", slow = 0 } = {}) {
+  constructor(document, { known = -1, openAt = 0, speed = null, fork = null, stay = false, views, slow = 0 } = {}) {
     this.slow = slow; /* virtual seconds in one answer, at most: a cluster that is busy */
     const { events, story, ...header } = document;
-    this.values = { header: { ...header, run: "test" }, speed, language, _css: window.labkitStyle, views: views ?? ["cluster", "table", "spacetime"] };
+    this.values = { header: { ...header, run: "test" }, speed, _css: window.labkitStyle, views: views ?? ["cluster", "table", "spacetime"] };
     this.stories = [story];
     this.runs = [{ run: 0, parent: null, at: 0, count: 0, what: "" }];
     this.docs = [events];

@@ -44,7 +44,7 @@ def pages_of_their_own(page: Page, folder):
     yield ".lk-banner"
     tour.compare_recorded_runs(page, folder)
     yield ".lk-versus"
-    page.goto(Replay(eventful_run(), at=0.5, language="zh").save(folder / "zh.html").as_uri())
+    page.goto(Replay(eventful_run(), at=0.5).save(folder / "midway.html").as_uri())
     yield ".lk-node"
 
 

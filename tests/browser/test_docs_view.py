@@ -8,21 +8,27 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay, assets
+from tests.browser.conftest import SOURCES_URL, serve_module, serve_sources
 from tests.view.runs import eventful_run
 
 pytestmark = pytest.mark.slow
 
 DOCS = Path(__file__).parents[2] / "docs" / "views.md"
 
+PLAYER_WITH_EXAMPLE = f"""
+import {{ VIEWS }} from "{SOURCES_URL}views.js";
+import {{ sentView }} from "{SOURCES_URL}views/sent.js";
+VIEWS.set(sentView.name, sentView);
+import("{SOURCES_URL}replay.js");
+"""
+
 
 def test_the_example_is_a_view(page: Page, tmp_path, monkeypatch):
     (example,) = re.findall(r"```js\n(.*?)```", DOCS.read_text(encoding="utf-8"), re.DOTALL)
-    joined = assets.script("replay.js")
-    added = joined.replace("\nreplay();", f"\n{assets.scoped('views/sent.js', example)}\nreplay();")
-    assert added != joined
-    monkeypatch.setattr(
-        assets, "packed", lambda entry, **_: assets.pack(json.dumps([assets.style(), added]))
-    )
+    serve_sources(page)
+    page.route(f"{SOURCES_URL}views/sent.js", lambda route: serve_module(route, example))
+    player = assets.pack(json.dumps([assets.style(), PLAYER_WITH_EXAMPLE]))
+    monkeypatch.setattr(assets, "packed_player", lambda: player)
     Replay(eventful_run(), at=0.8).save(tmp_path / "run.html")
     page.goto((tmp_path / "run.html").as_uri())
     page.click(".lk-menu-holder > button")

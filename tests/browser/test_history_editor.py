@@ -5,8 +5,8 @@ kernel would.
 import pytest
 from playwright.sync_api import Page, expect
 
-from labkit.view import assets
 from labkit.view.history_editor import HistoryEditor
+from tests.browser.conftest import import_bundle
 
 pytestmark = pytest.mark.slow
 
@@ -30,11 +30,7 @@ def editor(page: Page) -> Page:
         return {"verdicts": kernel.verdicts, "wrong": kernel.wrong}
 
     page.expose_function("judge", judge)
-    page.add_script_tag(
-        content=assets.script("history_editor.js").replace("export default {", "window.editor = {"),
-        type="module",
-    )
-    page.wait_for_function("window.editor")
+    import_bundle(page, "history_editor.js", "editor")
     page.evaluate(
         HOST, {name: getattr(kernel, name) for name in ("text", "verdicts", "wrong", "_css")}
     )

@@ -10,10 +10,10 @@ from playwright.sync_api import Page, expect
 
 from labkit import Cluster
 from labkit.protocols.raft import RaftLog
-from labkit.view import Replay, assets
+from labkit.view import Replay
 from labkit.view.layout import positions
 from labkit.view.views import names
-from tests.browser.conftest import open_widget
+from tests.browser.conftest import import_sources, open_widget
 from tests.harness.browser import drawn
 from tests.view.runs import eventful_run
 
@@ -284,11 +284,7 @@ def test_a_silent_kernel_gives_its_place_to_the_recording(page: Page):
 
 
 def test_the_scene_is_a_pure_function_of_trace_and_time(seen: Page):
-    seen.add_script_tag(
-        type="module",
-        content=assets.script("scene.js") + ";window.tools = {Trace: $trace.Trace, scene};",
-    )
-    seen.wait_for_function("window.tools")
+    import_sources(seen, ["trace.js", "scene.js"], "tools")
     pure = """run => {
       const {Trace, scene} = window.tools;
       const plain = (_, value) => value instanceof Map || value instanceof Set ? [...value] : value;

@@ -5,8 +5,8 @@ keeps up with a run.
 import pytest
 from playwright.sync_api import Page, expect
 
-from labkit.view import Replay, assets
-from tests.browser.conftest import open_widget
+from labkit.view import Replay
+from tests.browser.conftest import import_sources, open_widget
 from tests.harness.browser import drawn
 from tests.view.protocol_runs import rival_ballots
 from tests.view.runs import big_run, eventful_run
@@ -59,12 +59,8 @@ def test_past_future_and_vector_clock_are_those_of_the_definition(page: Page, ru
     document = run()
     seqs, past = happened_before(document)
     node = document["events"]["node"]
-    joined = assets.script("widget.js").replace("export default {", "window.labkitWidget = {")
     page.set_content("<!DOCTYPE html><body></body>")
-    page.add_script_tag(
-        content=f"{joined}\nwindow.light = {{ ...$trace, ...$causality }};", type="module"
-    )
-    page.wait_for_function("window.light")
+    import_sources(page, ["trace.js", "causality.js"], "light")
     chosen = seqs[:: max(1, len(seqs) // 40)]
     found = page.evaluate(
         """([{ events, ...header }, seqs, chosen]) => {

@@ -194,10 +194,9 @@ def test_what_if_a_message_is_lost_plays_both_runs(page: Page):
 
 
 @pytest.mark.parametrize("size", [(1440, 700), (390, 760)])
-@pytest.mark.parametrize("language", ["en", "zh"])
-def test_everything_is_in_one_screen_and_nothing_overlaps(page: Page, tmp_path, size, language):
+def test_everything_is_in_one_screen_and_nothing_overlaps(page: Page, tmp_path, size):
     page.set_viewport_size({"width": size[0], "height": size[1]})
-    page.goto(Replay(raft_run().trace, language=language).save(tmp_path / "raft.html").as_uri())
+    page.goto(Replay(raft_run().trace).save(tmp_path / "raft.html").as_uri())
     page.locator(".lk-timeline").focus()
     for _ in range(12):
         page.keyboard.press("n")

@@ -8,6 +8,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay, views
+from tests.browser import tour
 from tests.browser.conftest import open_widget
 from tests.view.runs import eventful_run
 
@@ -73,3 +74,11 @@ def test_every_view_is_named_and_tells_what_it_shows(page: Page):
     expect(page.locator("[data-view=cluster] .lk-said")).to_have_text(
         re.compile(r"5 nodes, 0 crashed, \d+ messages? in flight")
     )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("walk", [tour.beginnings, tour.steps])
+def test_walking_through_the_views_and_step_units_raises_no_error(page: Page, walk):
+    """The `page` fixture fails the test if the page reports an error."""
+    page.set_viewport_size({"width": 1100, "height": 1000})
+    assert list(walk(page))

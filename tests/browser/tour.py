@@ -165,9 +165,9 @@ def steps(page: Page, **options: Any) -> Iterator[str]:
             yield f"{key} by unit {unit}"
 
 
-def compare_recorded_runs(page: Page, folder, language: str | None = None) -> None:
+def compare_recorded_runs(page: Page, folder) -> None:
     """Open a saved page at a fork in which n1 crashes, and compare that with the first run."""
     runs = grown_tree()
     document = runs[1].cluster.trace.document() | runs.recorded(1, 10_000)
-    page.goto(Replay(document, at=0.7, language=language).save(folder / "tree.html").as_uri())
+    page.goto(Replay(document, at=0.7).save(folder / "tree.html").as_uri())
     page.locator(".lk-run").first.locator("button:not(.lk-run-button)").click()

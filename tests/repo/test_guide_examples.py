@@ -12,7 +12,7 @@ import pytest
 import labkit
 from labkit.check import History, linearizable
 from labkit.protocols.raft import RaftLog
-from labkit.view import Replay, language
+from labkit.view import Replay
 from tests.harness.suites import REPOSITORY
 
 
@@ -37,11 +37,8 @@ def test_the_examples_run_on_a_cluster(
         "trace": cluster.trace,
     }
     names |= {one.__name__: one for one in (labkit.Node, History, linearizable, Replay)}
-    try:
-        for example in examples(guide):
-            exec(example, names)
-    finally:
-        language(None)
+    for example in examples(guide):
+        exec(example, names)
 
 
 @pytest.mark.slow

@@ -9,7 +9,7 @@ import pytest
 
 from labkit import Cluster, Node
 from labkit.protocols.raft import RaftElection
-from labkit.view import Replay, assets
+from labkit.view import Replay
 from labkit.view.director import CaptionWarning, narrators, story, transcript
 from tests.view.story_runs import run
 from tests.view.test_live import view_of
@@ -51,16 +51,6 @@ def test_a_course_brings_its_own_narrator(tmp_path, monkeypatch):
     )
 
 
-def test_its_translations_reach_the_player_although_one_was_built_before(tmp_path, monkeypatch):
-    before = assets.packed("replay.js")
-    assert "持有令牌" not in assets.script("widget.js")
-    use_captions(tmp_path, monkeypatch, EXAMPLE + 'ZH["{} of {}."] = "/* ours */"\n')
-    assert "持有令牌" in assets.script("widget.js") and assets.packed("replay.js") != before
-    assert '"{} of {}.": "/* ours */"' in assets.script("widget.js"), (
-        "it overrides a protocol's translation"
-    )
-
-
 def test_the_narrator_that_needs_more_attributes_takes_precedence():
     text = transcript(run("primary and backup", 1).trace)
     assert "forwards the request to" in text and "executes it:" not in text
@@ -90,7 +80,7 @@ def test_a_failing_narrator_is_reported_once_and_default_captions_take_over(
 
 @pytest.mark.parametrize(
     ("source", "reported"),
-    [("def tell(:", "captions.py, line 1: SyntaxError"), ("ZH = {'a': 1}", "ZH must be a dict")],
+    [("def tell(:", "captions.py, line 1: SyntaxError")],
 )
 def test_a_file_that_cannot_be_used_is_reported_and_the_protocols_still_speak(
     tmp_path, monkeypatch, source, reported
@@ -98,7 +88,7 @@ def test_a_file_that_cannot_be_used_is_reported_and_the_protocols_still_speak(
     use_captions(tmp_path, monkeypatch, source)
     trace = played(RaftElection).trace
     with pytest.warns(CaptionWarning, match=reported):
-        assert "stands for election." in transcript(trace) and Replay(trace, language="zh").html()
+        assert "stands for election." in transcript(trace) and Replay(trace).html()
 
 
 def test_a_broken_course_file_is_reported(tmp_path, monkeypatch):

@@ -1,15 +1,14 @@
 """A node class may say how it is drawn; what it says travels with the trace."""
 
-import re
-
 import pytest
 
 from labkit import Cluster, Node
 from labkit.cluster.membership import DRAWN
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
-from labkit.view import Replay, assets
+from labkit.view import Replay
 from labkit.view.scene import moment
+from tests.harness.frontend import needs_node, run_with_frontend
 
 
 class Keeper(Node):
@@ -26,14 +25,14 @@ def drawing(value):
     return type("Odd", (Node,), {"drawn": value})
 
 
-def test_the_signs_are_those_that_the_frontend_knows():
-    names = re.search(r"const NAMES = \{(.*?)\};", assets.source("gather.js"), re.DOTALL)
-    assert set(DRAWN) == {
-        "label",
-        "badge",
-        "part",
-        *re.findall(r"^  (\w+):", names[1], re.MULTILINE),
-    }
+@needs_node
+def test_python_and_the_frontend_know_the_same_keys_of_drawn(tmp_path):
+    script = """
+    import { CONVENTIONAL_NAMES } from "./frontend/gather.js";
+    console.log(...Object.keys(CONVENTIONAL_NAMES));
+    """
+    frontend_keys = run_with_frontend(script, tmp_path).split()
+    assert set(DRAWN) == {"label", "badge", "part", *frontend_keys}
 
 
 def test_what_a_class_says_travels_with_the_trace(tmp_path):

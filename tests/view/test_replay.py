@@ -3,17 +3,16 @@
 import base64
 import json
 import re
-import shutil
-import subprocess
 import zlib
 from html.parser import HTMLParser
 
 import pytest
 
 from labkit import Cluster
-from labkit.view import Replay, assets
+from labkit.view import Replay
 from labkit.view.layout import positions
 from labkit.view.scene import moment
+from tests.harness.frontend import needs_node, run_with_frontend
 from tests.view.election import Raft
 from tests.view.runs import big_run, eventful_run
 
@@ -138,8 +137,10 @@ def test_a_ring_of_links_is_drawn_as_a_ring_in_its_own_order():
 
 SCENE = """
 import { readFileSync } from "node:fs";
+import { scene } from "./frontend/scene.js";
+import { Trace } from "./frontend/trace.js";
 const document = JSON.parse(readFileSync(process.argv[2]));
-const trace = new $trace.Trace(document);
+const trace = new Trace(document);
 trace.append(document.events, document.now);
 console.log(JSON.stringify(JSON.parse(process.argv[3]).map((time) => {
   const shown = scene(trace, time);
@@ -152,16 +153,12 @@ console.log(JSON.stringify(JSON.parse(process.argv[3]).map((time) => {
 """
 
 
-@pytest.mark.skipif(shutil.which("node") is None, reason="node is not installed")
+@needs_node
 def test_the_still_and_the_player_tell_the_same_moment(tmp_path):
     document = eventful_run()
     (tmp_path / "run.json").write_text(json.dumps(document))
-    (tmp_path / "scene.mjs").write_text(assets.script("scene.js") + SCENE)
     times = [0.0, 0.16, 0.5, 0.91, 1.2, 1.35, 1.7, 2.1, document["now"]]
-    command = ["node", "scene.mjs", "run.json", json.dumps(times)]
-    told = json.loads(
-        subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True).stdout
-    )
+    told = json.loads(run_with_frontend(SCENE, tmp_path, "run.json", json.dumps(times)))
     for time, scene in zip(times, told, strict=True):
         still = moment(document, time=time)
         assert (scene["count"], scene["groups"], scene["flying"]) == (

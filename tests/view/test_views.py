@@ -20,7 +20,7 @@ def test_every_module_of_a_view_is_in_the_menu():
         path.stem for path in (Path(assets.__file__).parent / "frontend" / "views").glob("*.js")
     }
     assert set(views.names()) == files
-    assert set(views.usual()) <= files
+    assert set(views.DEFAULT_VIEWS) <= files
 
 
 def test_an_unknown_name_is_told_with_the_nearest_one_and_all_of_them():
@@ -38,7 +38,7 @@ def test_a_replay_carries_its_views_in_order():
         "spacetime",
         "table",
     ]
-    assert unpack(Replay(eventful_run()).html())["views"] == list(views.usual())
+    assert unpack(Replay(eventful_run()).html())["views"] == list(views.DEFAULT_VIEWS)
 
 
 def test_a_trace_saved_as_a_page_plays_the_views_asked_for(tmp_path):

@@ -31,11 +31,20 @@ async function stored() {
 
 /** Saves the open documents, and downloads all work. @param {any} app */
 export async function exportWork(app) {
-  await Promise.all(documents(app).filter((context) => context.model.dirty).map((context) => context.save()));
+  await Promise.all(
+    documents(app).filter((context) => context.model.dirty).map((context) => context.save()),
+  );
   const files = new Map();
   for (const { path, format, content } of await stored()) {
-    if (format === "base64") files.set(path, Uint8Array.from(atob(content), (letter) => letter.charCodeAt(0)));
-    else files.set(path, new TextEncoder().encode(format === "json" ? JSON.stringify(content, null, 1) : content));
+    if (format === "base64") {
+      files.set(
+        path,
+        Uint8Array.from(atob(content), (letter) => letter.charCodeAt(0)),
+      );
+    } else {files.set(
+        path,
+        new TextEncoder().encode(format === "json" ? JSON.stringify(content, null, 1) : content),
+      );}
   }
   if (!files.size) throw new Error("you have not changed anything yet");
   const link = document.createElement("a");
@@ -46,9 +55,13 @@ export async function exportWork(app) {
 
 /** A file as a model of the contents API. @param {string} path @param {Uint8Array} bytes */
 function model(path, bytes) {
-  if (path.split("/").some((part) => ["", ".", ".."].includes(part))) throw new Error(`${path} is outside the course`);
+  if (path.split("/").some((part) => ["", ".", ".."].includes(part))) {
+    throw new Error(`${path} is outside the course`);
+  }
   const text = () => new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-  if (path.endsWith(".ipynb")) return { path, type: "notebook", format: "json", content: JSON.parse(text()) };
+  if (path.endsWith(".ipynb")) {
+    return { path, type: "notebook", format: "json", content: JSON.parse(text()) };
+  }
   try {
     return { path, type: "file", format: "text", content: text() };
   } catch {
@@ -61,7 +74,8 @@ function model(path, bytes) {
  * @param {any} app @param {File} file @returns {Promise<number>} how many files were written */
 export async function importWork(app, file) {
   const models = [...await unzip(file)].map(([path, bytes]) => model(path, bytes));
-  const question = `Import ${models.length} files from ${file.name}? They replace your files of the same names.`;
+  const question =
+    `Import ${models.length} files from ${file.name}? They replace your files of the same names.`;
   if (!confirm(question)) return 0;
   const { contents } = app.serviceManager;
   for (const one of models) {
@@ -73,7 +87,9 @@ export async function importWork(app, file) {
       );
     }
     await contents.save(one.path, one);
-    await Promise.all(documents(app).filter(({ path }) => path === one.path).map((context) => context.revert()));
+    await Promise.all(
+      documents(app).filter(({ path }) => path === one.path).map((context) => context.revert()),
+    );
   }
   return models.length;
 }

@@ -21,8 +21,16 @@ function showWaiting() {
   const panel = element(
     "aside",
     { id: "labkit-waiting" },
-    element("p", { role: "status" }, text, element("button", { onclick: () => panel.remove() }, "Hide")),
-    element("iframe", { src: `${BOOK}_media/film.html`, title: "Meanwhile: five Raft servers elect a leader" }),
+    element(
+      "p",
+      { role: "status" },
+      text,
+      element("button", { onclick: () => panel.remove() }, "Hide"),
+    ),
+    element("iframe", {
+      src: `${BOOK}_media/film.html`,
+      title: "Meanwhile: five Raft servers elect a leader",
+    }),
   );
   document.body.append(panel);
   return panel;
@@ -39,17 +47,29 @@ function addButtons(app) {
       const count = await importWork(app, file);
       if (count) notify(`Imported ${count} files.`, "success");
     } catch (error) {
-      notify(`${file.name} was not imported: ${error.message}. Choose a file from Export work.`, "error");
+      notify(
+        `${file.name} was not imported: ${error.message}. Choose a file from Export work.`,
+        "error",
+      );
     }
     chooser.value = "";
   };
-  const save = () => exportWork(app).catch((error) => notify(`Nothing was exported: ${error.message}.`, "error"));
+  const save = () =>
+    exportWork(app).catch((error) => notify(`Nothing was exported: ${error.message}.`, "error"));
   document.getElementById("jp-top-panel").append(element(
     "nav",
     { id: "labkit-buttons" },
     element("a", { href: `${BOOK}notebooks/index.html`, target: "_blank" }, "Book"),
-    element("button", { onclick: save, title: "Download your notebooks and progress as one file" }, "Export work"),
-    element("button", { onclick: () => chooser.click(), title: "Continue from an exported file" }, "Import work"),
+    element(
+      "button",
+      { onclick: save, title: "Download your notebooks and progress as one file" },
+      "Export work",
+    ),
+    element(
+      "button",
+      { onclick: () => chooser.click(), title: "Continue from an exported file" },
+      "Import work",
+    ),
     chooser,
   ));
 }
@@ -57,7 +77,9 @@ function addButtons(app) {
 /** Opens a link to a guide in the book, where JupyterLite would show its source. @param {MouseEvent} event */
 function openGuide(event) {
   const link = event.target instanceof Element ? event.target.closest("a") : null;
-  const guide = /^(?:lite\/files\/)(.*)\.md(?:\?[^#]*)?(#.*)?$/.exec(link?.href.replace(BOOK, "") ?? "");
+  const guide = /^(?:lite\/files\/)(.*)\.md(?:\?[^#]*)?(#.*)?$/.exec(
+    link?.href.replace(BOOK, "") ?? "",
+  );
   if (!guide) return;
   event.preventDefault();
   event.stopPropagation();

@@ -13,8 +13,10 @@ function crc32(bytes) {
   return ~crc;
 }
 
-const u16 = (/** @type {number[]} */ ...values) => values.flatMap((value) => [value & 255, (value >>> 8) & 255]);
-const u32 = (/** @type {number[]} */ ...values) => values.flatMap((value) => u16(value, value >>> 16));
+const u16 = (/** @type {number[]} */ ...values) =>
+  values.flatMap((value) => [value & 255, (value >>> 8) & 255]);
+const u32 = (/** @type {number[]} */ ...values) =>
+  values.flatMap((value) => u16(value, value >>> 16));
 
 /** @param {Map<string, Uint8Array<ArrayBuffer>>} files by path @returns {Blob} */
 export function zip(files) {
@@ -29,10 +31,22 @@ export function zip(files) {
     const sizes = u32(crc32(bytes), bytes.length, bytes.length);
     const header = [...u16(20, UTF8, 0, time, date), ...sizes, ...u16(name.length, 0)];
     parts.push(Uint8Array.from([...u32(LOCAL), ...header, ...name]), bytes);
-    directory.push(...u32(CENTRAL), ...u16(20), ...header, ...u16(0, 0, 0), ...u32(0, offset), ...name);
+    directory.push(
+      ...u32(CENTRAL),
+      ...u16(20),
+      ...header,
+      ...u16(0, 0, 0),
+      ...u32(0, offset),
+      ...name,
+    );
     offset += 30 + name.length + bytes.length;
   }
-  const end = [...u32(END), ...u16(0, 0, files.size, files.size), ...u32(directory.length, offset), ...u16(0)];
+  const end = [
+    ...u32(END),
+    ...u16(0, 0, files.size, files.size),
+    ...u32(directory.length, offset),
+    ...u16(0),
+  ];
   return new Blob([...parts, Uint8Array.from([...directory, ...end])], { type: "application/zip" });
 }
 
@@ -45,12 +59,18 @@ export async function unzip(blob) {
   while (end >= 0 && long(end) !== END) end -= 1;
   if (end < 0) throw new Error("it is not a zip file");
   const files = new Map();
-  for (let at = long(end + 16); long(at) === CENTRAL; at += 46 + short(at + 28) + short(at + 30) + short(at + 32)) {
+  for (
+    let at = long(end + 16);
+    long(at) === CENTRAL;
+    at += 46 + short(at + 28) + short(at + 30) + short(at + 32)
+  ) {
     const path = await blob.slice(at + 46, at + 46 + short(at + 28)).text();
     const local = long(at + 42);
     const start = local + 30 + short(local + 26) + short(local + 28);
     const stored = blob.slice(start, start + long(at + 20)).stream();
-    const stream = short(at + 10) ? stored.pipeThrough(new DecompressionStream("deflate-raw")) : stored;
+    const stream = short(at + 10)
+      ? stored.pipeThrough(new DecompressionStream("deflate-raw"))
+      : stored;
     const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
     if (crc32(bytes) >>> 0 !== long(at + 16)) throw new Error(`${path} is damaged`);
     if (!path.endsWith("/")) files.set(path, bytes);

@@ -1,4 +1,4 @@
-"""Phrases: a template and its values, kept apart so that the frontend can translate the template."""
+"""Phrases: a template and its values, kept apart until they are shown."""
 
 from __future__ import annotations
 

@@ -2,7 +2,8 @@
 import { html } from "./dom.js";
 
 const PATIENCE = 4000; /* milliseconds without a reply before the learner is told */
-const NO_REPLY = "The kernel has not replied. If it is busy, please wait. If it was restarted, run this cell again.";
+const NO_REPLY =
+  "The kernel has not replied. If it is busy, please wait. If it was restarted, run this cell again.";
 
 class Panel {
   /** @param {any} model @param {HTMLElement} root */
@@ -13,7 +14,7 @@ class Panel {
     this.cards = html("div", { "aria-live": "polite" });
     this.controls = html("div");
     this.status = html("p", { role: "status" });
-    root.append(html("style", { translate: "no" }, model.get("_css")), this.cards, this.controls, this.status);
+    root.append(html("style", {}, model.get("_css")), this.cards, this.controls, this.status);
   }
 
   /** Cards that have not changed stay in place, so that their animations keep playing. */
@@ -47,7 +48,7 @@ class Panel {
       node.addEventListener("click", () => give(node.getAttribute("data-node")));
     }
     const buttons = options.map((option) =>
-      html("button", { type: "button", translate: "no", onclick: () => give(option) }, option)
+      html("button", { type: "button", onclick: () => give(option) }, option)
     );
     const answers = html("div", { class: "answers" }, options.length ? buttons : numberField(give));
     return html("div", { class: "labkit-question" }, asked, figure, answers);
@@ -55,7 +56,9 @@ class Panel {
 
   /** @param {Object<string, any>} message */
   send(message) {
-    this.controls.querySelectorAll("button, input").forEach((control) => control.setAttribute("disabled", ""));
+    this.controls.querySelectorAll("button, input").forEach((control) =>
+      control.setAttribute("disabled", "")
+    );
     clearTimeout(this.timer);
     this.timer = setTimeout(() => (this.status.textContent = NO_REPLY), PATIENCE);
     try {
@@ -95,7 +98,12 @@ function store(notebook, { marker, data }) {
 
 /** A field for a number, and its button. @param {(answer: string) => void} give */
 function numberField(give) {
-  const field = html("input", { type: "number", step: "any", required: true, "aria-label": "Your prediction" });
+  const field = html("input", {
+    type: "number",
+    step: "any",
+    required: true,
+    "aria-label": "Your prediction",
+  });
   const send = () => field.reportValidity() && give(String(field.valueAsNumber));
   field.addEventListener("keydown", (event) => event.key === "Enter" && send());
   return [field, html("button", { type: "button", onclick: send }, "Submit")];

@@ -1,5 +1,5 @@
 /* The marks of a time axis, at round numbers. */
-import { seconds } from "./words.js";
+import { formatSeconds } from "./words.js";
 
 const DIGITS_AT_MOST = 5;
 
@@ -14,6 +14,6 @@ export function ticks(from, to, room) {
   const first = Math.max(0, Math.ceil(from / step));
   return Array.from(
     { length: Math.max(0, Math.floor(to / step + 1e-9) - first + 1) },
-    (_, k) => ({ time: (first + k) * step, text: seconds((first + k) * step, digits) }),
+    (_, k) => ({ time: (first + k) * step, text: formatSeconds((first + k) * step, digits) }),
   );
 }

@@ -1,6 +1,6 @@
 /* The violation: a line above the picture that leads to it, and what it is about. */
-import { html, refill } from "./dom.js";
-import { seconds } from "./words.js";
+import { html, setChildren } from "./dom.js";
+import { formatSeconds } from "./words.js";
 
 /** The nodes and clients that a sentence names. @param {import("./trace.js").Trace} trace @param {string} sentence */
 function namedIn(trace, sentence) {
@@ -10,15 +10,17 @@ function namedIn(trace, sentence) {
 
 /** The nodes and messages that the violation or the outcome of this moment is about.
  * @param {import("./trace.js").Trace} trace
- * @param {import("./scene.js").Scene} shown */
-export function marked(trace, shown) {
+ * @param {import("./types.d.ts").Scene} shown */
+export function findMarked(trace, shown) {
   /** @type {{nodes: Set<string>, flights: Set<number>}} */
   const about = { nodes: new Set(), flights: new Set() };
   const [template, headline] = trace.film.outcomeAt(shown.time)?.phrases[0] ?? [];
   if (template === "{}") about.nodes = new Set(namedIn(trace, headline));
   if (!shown.mark) return about;
   const { seq, label, nodes = [] } = shown.mark;
-  about.nodes = new Set([namedIn(trace, label), nodes, [trace.node[seq], trace.peer[seq]]].find((ids) => ids.length));
+  about.nodes = new Set(
+    [namedIn(trace, label), nodes, [trace.node[seq], trace.peer[seq]]].find((ids) => ids.length),
+  );
   for (let i = shown.step[0]; i < shown.count; i += 1) {
     if (!about.nodes.has(trace.node[i])) continue;
     if (trace.kind[i] === "send") about.flights.add(i);
@@ -35,7 +37,7 @@ export class Banner {
     this.element = html("div", { class: "lk-banner", role: "status", hidden: true });
   }
 
-  /** @param {import("./scene.js").Scene} shown */
+  /** @param {import("./types.d.ts").Scene} shown */
   draw(shown) {
     const mark = [shown.mark, ...this.trace.marks].find((one) => one?.kind === "violation");
     this.element.hidden = !mark;
@@ -45,13 +47,15 @@ export class Banner {
     if (key === this.key) return;
     this.key = key;
     this.element.classList.toggle("lk-here", here);
-    refill(
+    setChildren(
       this.element,
-      html("b", {}, here ? "Violated here" : `Violated at ${seconds(mark.time)}`),
-      html("span", { translate: "no" }, mark.label),
-      here
-        ? null
-        : html("button", { type: "button", class: "lk-button lk-tiny", onclick: () => this.onshow(mark.seq) }, "Show"),
+      html("b", {}, here ? "Violated here" : `Violated at ${formatSeconds(mark.time)}`),
+      html("span", {}, mark.label),
+      here ? null : html("button", {
+        type: "button",
+        class: "lk-button lk-tiny",
+        onclick: () => this.onshow(mark.seq),
+      }, "Show"),
     );
   }
 }

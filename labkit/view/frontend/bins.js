@@ -38,7 +38,10 @@ export class Levels extends Bins {
   constructor() {
     super(
       () => ({ most: -1, last: -1 }),
-      (one, next) => ({ most: Math.max(one.most, next.most), last: next.last < 0 ? one.last : next.last }),
+      (one, next) => ({
+        most: Math.max(one.most, next.most),
+        last: next.last < 0 ? one.last : next.last,
+      }),
     );
     this.most = 0;
   }
@@ -67,5 +70,7 @@ export class Levels extends Bins {
 /** Percentiles by the nearest rank. @param {ArrayLike<number>} sorted ascending @param {number[]} percents @returns
  * {number[]} */
 export function percentiles(sorted, percents) {
-  return percents.map((percent) => sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)]);
+  return percents.map((percent) =>
+    sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)]
+  );
 }

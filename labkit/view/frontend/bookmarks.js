@@ -1,8 +1,7 @@
 /* Moments with a name: kept in the view, shown on the timeline, saved with the recording. And a link to a moment. */
-import { button, html, refill } from "./dom.js";
-import { t } from "./language.js";
+import { button, html, setChildren } from "./dom.js";
 import { closePopover, copyRow, popover } from "./popover.js";
-import { clip, seconds, sentence } from "./words.js";
+import { clip, describeStep, formatSeconds } from "./words.js";
 
 /** @typedef {{name: string, time: number, count: number, run?: number}} Bookmark */
 
@@ -11,9 +10,10 @@ import { clip, seconds, sentence } from "./words.js";
 export function shortTime(trace, time, count) {
   for (let digits = 3; digits < 12; digits += 1) {
     const unit = 10 ** digits;
-    const found = [Math.round(time * unit) / unit, digits > 4 ? Math.ceil(time * unit) / unit : Infinity].find((near) =>
-      near <= trace.now && trace.countAt(near) === count
-    );
+    const found = [
+      Math.round(time * unit) / unit,
+      digits > 4 ? Math.ceil(time * unit) / unit : Infinity,
+    ].find((near) => near <= trace.now && trace.countAt(near) === count);
     if (found !== undefined) return found;
   }
   return time;
@@ -36,7 +36,12 @@ export class Bookmarks {
   /** @param {string} name */
   add(name) {
     const { time, count, runNumber } = this.player;
-    this.list.push({ name: name.trim() || seconds(time), time, count, ...(runNumber ? { run: runNumber } : {}) });
+    this.list.push({
+      name: name.trim() || formatSeconds(time),
+      time,
+      count,
+      ...(runNumber ? { run: runNumber } : {}),
+    });
     this._changed();
   }
 
@@ -64,7 +69,9 @@ export class Bookmarks {
     const list = this.here;
     const next = direction > 0
       ? list.find((one) => one.count > count || (one.count === count && one.time > time + 1e-9))
-      : list.findLast((one) => one.count < count || (one.count === count && one.time < time - 1e-9));
+      : list.findLast((one) =>
+        one.count < count || (one.count === count && one.time < time - 1e-9)
+      );
     if (next) this.go(next);
     else {this.player.tell(
         list.length
@@ -89,7 +96,10 @@ export class Bookmarks {
   open() {
     const { player } = this;
     player.pause();
-    const words = clip(t(sentence(player.trace, player.trace.stepAt(player.count))) || seconds(player.time), 60);
+    const words = clip(
+      describeStep(player.trace, player.trace.stepAt(player.count)) || formatSeconds(player.time),
+      60,
+    );
     const name = html("input", {
       class: "lk-input lk-wide",
       "aria-label": "Name of this moment",
@@ -106,14 +116,14 @@ export class Bookmarks {
     });
     const list = html("ul", { class: "lk-bookmarks" });
     const fill = () =>
-      refill(
+      setChildren(
         list,
         this.here.map((one) =>
           html(
             "li",
             {},
             button({
-              text: `${seconds(one.time)}  ${one.name}`,
+              text: `${formatSeconds(one.time)}  ${one.name}`,
               kind: "lk-chip",
               title: "Go to this moment",
               onclick: () => {
@@ -143,7 +153,12 @@ export class Bookmarks {
         "div",
         { class: "lk-row" },
         name,
-        button({ text: "Save", title: "Bookmark this moment (Enter)", kind: "lk-primary", onclick: keep }),
+        button({
+          text: "Save",
+          title: "Bookmark this moment (Enter)",
+          kind: "lk-primary",
+          onclick: keep,
+        }),
       ),
       list,
       html("h4", {}, "Link to this moment"),

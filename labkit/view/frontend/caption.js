@@ -2,9 +2,9 @@
 import { causesOf, eventOf, TOGETHER } from "./causes.js";
 import { lightUp, relation } from "./causality.js";
 import { isGap } from "./film.js";
-import { button, html, refill, setText } from "./dom.js";
-import { label, say, t } from "./language.js";
-import { seconds } from "./words.js";
+import { button, html, setChildren, setText } from "./dom.js";
+import { formatPhrase } from "./words.js";
+import { formatSeconds } from "./words.js";
 
 const LONG = 70; /* letters of a sentence that is set in smaller type */
 
@@ -28,7 +28,7 @@ export class CaptionPanel {
       onclick: () => player.lose(this._message()),
     });
     this.more = html("ol", { class: "lk-causes-list", hidden: true });
-    this.problems = html("p", { class: "lk-problems", role: "alert", translate: "no", hidden: true });
+    this.problems = html("p", { class: "lk-problems", role: "alert", hidden: true });
     this.element = html(
       "div",
       { class: "lk-caption" },
@@ -42,15 +42,23 @@ export class CaptionPanel {
   }
 
   /** What is told at the cursor: a violation there, or else the latest caption. @returns
-   * {import("./film.js").Caption | undefined} */
+   * {import("./types.d.ts").Caption | undefined} */
   get caption() {
     const { film, time, scene } = this.player;
     if (scene?.mark?.kind !== "violation") return film.toldAt(time);
     const { label, nodes } = scene.mark;
     if (this.violation?.words[1] !== label || this.violation.from !== time) {
-      this.violation = { kind: "violation", words: ["{}", label], nodes, from: time, to: time, seconds: 0, weight: 3 };
+      this.violation = {
+        kind: "violation",
+        words: ["{}", label],
+        nodes,
+        from: time,
+        to: time,
+        seconds: 0,
+        weight: 3,
+      };
     }
-    return /** @type {import("./film.js").Caption} */ (this.violation);
+    return /** @type {import("./types.d.ts").Caption} */ (this.violation);
   }
 
   /** The message that brings about what is told next, or else the first to arrive of those that the story is about;
@@ -59,10 +67,17 @@ export class CaptionPanel {
   _message() {
     const { trace, count, film } = this.player;
     const told = [...trace.world(count).flying].filter((seq) => film.labels.has(trace.id[seq]));
-    const arrives = (seq) => (trace.match[seq] >= 0 ? trace.time[trace.match[seq]] : trace.due[seq] ?? Infinity);
-    const next = film.captions.slice(film.indexAt(this.player.time) + 1).find((caption) => !isGap(caption));
-    const brings = told.find((seq) => next && Math.abs(arrives(seq) - (next.at ?? next.from)) < TOGETHER);
-    return brings ?? told.reduce((first, seq) => (first < 0 || arrives(seq) < arrives(first) ? seq : first), -1);
+    const arrives = (
+      seq,
+    ) => (trace.match[seq] >= 0 ? trace.time[trace.match[seq]] : trace.due[seq] ?? Infinity);
+    const next = film.captions.slice(film.indexAt(this.player.time) + 1).find((caption) =>
+      !isGap(caption)
+    );
+    const brings = told.find((seq) =>
+      next && Math.abs(arrives(seq) - (next.at ?? next.from)) < TOGETHER
+    );
+    return brings ??
+      told.reduce((first, seq) => (first < 0 || arrives(seq) < arrives(first) ? seq : first), -1);
   }
 
   draw() {
@@ -75,13 +90,17 @@ export class CaptionPanel {
     const key = [film.version, film.indexAt(time), message, waiting, Boolean(outcome)].join();
     if (key === this.key && caption === this.told) return;
     this.key = key;
-    setText(this.when, outcome ? t("Outcome") : violated ? "" : this._when(here));
+    setText(this.when, outcome ? "Outcome" : violated ? "" : this._when(here));
     this.element.classList.toggle("lk-violated", violated);
     this.element.classList.toggle("lk-outcome", Boolean(outcome));
-    const [words, ...details] = outcome?.phrases.map(say) ?? this._sentences(caption, here);
+    const [words, ...details] = outcome?.phrases.map(formatPhrase) ??
+      this._sentences(caption, here);
     const why = details.join(" ");
     this.words.classList.toggle("lk-long", words.length > LONG);
-    setText(this.words, words.replaceAll(" = ", "\u00a0=\u00a0")); /* no line breaks within "x = 7" */
+    setText(
+      this.words,
+      words.replaceAll(" = ", "\u00a0=\u00a0"),
+    ); /* no line breaks within "x = 7" */
     setText(this.why, waiting ? "The animation is waiting for the simulation to catch up." : why);
     this.because.hidden = !caption || Boolean(outcome) || eventOf(trace, caption) < 0;
     this.problems.hidden = !film.problems.length;
@@ -90,7 +109,7 @@ export class CaptionPanel {
     if (message >= 0) {
       setText(
         this.lost.lastChild,
-        `What if ${trace.node[message]}'s “${label(film.labels.get(trace.id[message]))}” is lost?`,
+        `What if ${trace.node[message]}'s “${film.labels.get(trace.id[message])}” is lost?`,
       );
     }
     if (this.told !== caption) {
@@ -100,40 +119,47 @@ export class CaptionPanel {
     this.told = caption;
   }
 
-  /** The headline and its reason. @param {import("./film.js").Caption | undefined} caption
-   * @param {import("./film.js").Caption | undefined} here */
+  /** The headline and its reason. @param {import("./types.d.ts").Caption | undefined} caption
+   * @param {import("./types.d.ts").Caption | undefined} here */
   _sentences(caption, here) {
     const { film, port, trace } = this.player;
-    if (caption) return [say(caption.words), say(caption.why ?? [])];
+    if (caption) return [formatPhrase(caption.words), formatPhrase(caption.why ?? [])];
     if (here && trace.title.endsWith("?")) return [trace.title];
-    if (here) return [film.start ? trace.title : say(["The run begins."])];
+    if (here) return [film.start ? trace.title : formatPhrase(["The run begins."])];
     const hint = port ? "Press play to run the cluster." : "This trace is empty.";
     return ["Nothing has happened yet", hint];
   }
 
   /** The line above the sentence: that nothing new happens, or the chapter.
-   * @param {import("./film.js").Caption | undefined} here */
+   * @param {import("./types.d.ts").Caption | undefined} here */
   _when(here) {
     const { film, time } = this.player;
     if (!here || (!this.caption && time <= film.start)) return "";
-    if (isGap(here)) return here === this.caption ? "" : say(here.words);
+    if (isGap(here)) return here === this.caption ? "" : formatPhrase(here.words);
     if (here !== this.caption) return "";
-    const name = say(film.chapters(time).findLast(({ from }) => from <= time)?.name ?? [""]);
-    return [name, `${name}.`, `${name}。`].includes(say(here.words)) ? "" : name;
+    const name = formatPhrase(
+      film.chapters(time).findLast(({ from }) => from <= time)?.name ?? [""],
+    );
+    return [name, `${name}.`].includes(formatPhrase(here.words)) ? "" : name;
   }
 
-  /** Lists what led to this. @param {import("./causes.js").Cause[]} causes  the latest first; none: not any more */
+  /** Lists what led to this. @param {import("./types.d.ts").Cause[]} causes  the latest first; none: not any more */
   explain(causes) {
     if (!causes.length && this.more.hidden) return;
     this.more.hidden = !causes.length;
-    refill(
+    setChildren(
       this.more,
       [...causes].reverse().map(({ seq, words }) =>
         html(
           "li",
           {},
-          button({ text: words, kind: "lk-plain", title: "Go to this moment", onclick: () => this.player.goTo(seq) }),
-          html("small", {}, seconds(this.player.trace.time[seq])),
+          button({
+            text: words,
+            kind: "lk-plain",
+            title: "Go to this moment",
+            onclick: () => this.player.goTo(seq),
+          }),
+          html("small", {}, formatSeconds(this.player.trace.time[seq])),
         )
       ),
     );
@@ -148,14 +174,14 @@ export class CaptionPanel {
       return event > seq && relation(trace, light, event) === "future";
     });
     this.more.hidden = false;
-    refill(
+    setChildren(
       this.more,
       html(
         "li",
         { class: "lk-note" },
         "A recording cannot be changed. These later events may depend on this message:",
       ),
-      came.slice(0, 4).map((caption) => html("li", {}, say(caption.words))),
+      came.slice(0, 4).map((caption) => html("li", {}, formatPhrase(caption.words))),
     );
   }
 

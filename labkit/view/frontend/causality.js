@@ -48,7 +48,8 @@ function sendingOf(trace, seq) {
   const data = JSON.stringify(trace.data[seq]);
   for (let i = seq - 1; i >= 0; i -= 1) {
     if (
-      trace.kind[i] === "send" && trace.node[i] === trace.node[seq] && trace.peer[i] === trace.peer[seq] &&
+      trace.kind[i] === "send" && trace.node[i] === trace.node[seq] &&
+      trace.peer[i] === trace.peer[seq] &&
       JSON.stringify(trace.data[i]) === data
     ) return i;
   }
@@ -59,7 +60,8 @@ function sendingOf(trace, seq) {
  * seq */
 export function isEvent(trace, seq) {
   const kind = trace.kind[seq];
-  return trace.node[seq] != null && !NO_EVENTS.has(kind) && !(kind === "state" && !Object.keys(trace.data[seq]).length);
+  return trace.node[seq] != null && !NO_EVENTS.has(kind) &&
+    !(kind === "state" && !Object.keys(trace.data[seq]).length);
 }
 
 /** Of each node the last event that happened before one, or is it. @param {import("./trace.js").Trace} trace @param
@@ -70,7 +72,9 @@ export function pastOf(trace, seq) {
   const last = new Map([[node[seq], seq]]);
   for (let i = upperBound(arrivals, seq) - 1; i >= 0; i -= 1) {
     const [arrival, send] = [arrivals[i], sendings[i]];
-    if (arrival <= last.get(node[arrival]) && !(send <= last.get(node[send]))) last.set(node[send], send);
+    if (arrival <= last.get(node[arrival]) && !(send <= last.get(node[send]))) {
+      last.set(node[send], send);
+    }
   }
   return last;
 }
@@ -83,7 +87,9 @@ export function futureOf(trace, seq) {
   const first = new Map([[node[seq], seq]]);
   for (let i = upperBound(arrivals, seq); i < arrivals.length; i += 1) {
     const [arrival, send] = [arrivals[i], sendings[i]];
-    if (send >= first.get(node[send]) && !(arrival >= first.get(node[arrival]))) first.set(node[arrival], arrival);
+    if (send >= first.get(node[send]) && !(arrival >= first.get(node[arrival]))) {
+      first.set(node[arrival], arrival);
+    }
   }
   return first;
 }

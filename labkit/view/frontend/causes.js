@@ -1,21 +1,26 @@
 /* Why something happened: the chain of causes that leads to it, from step to step and from node to node. */
-import { clause } from "./words.js";
+import { describeEvent } from "./words.js";
 
 const LINKS_AT_MOST = 6;
 
 /** @typedef {{seq: number, node: string, send: number, words: string}} Cause `send`: the message that brought it, or
  * -1 */
 
-export const TOGETHER = 1e-4; /* seconds: the director tells what happens at one instant one after the other */
+export const TOGETHER =
+  1e-4; /* seconds: the director tells what happens at one instant one after the other */
 
 /** The event that a caption tells of: the last change then, at its main node if it has one. @param
  * {import("./trace.js").Trace} trace
- * @param {import("./film.js").Caption} caption @returns {number} -1 if there is none */
+ * @param {import("./types.d.ts").Caption} caption @returns {number} -1 if there is none */
 export function eventOf(trace, { at, from, nodes = [] }) {
   const time = at ?? from;
   let best = -1;
   let least = Infinity;
-  for (let seq = trace.countAt(time + 1e-9) - 1; seq >= 0 && trace.time[seq] >= time - TOGETHER; seq -= 1) {
+  for (
+    let seq = trace.countAt(time + 1e-9) - 1;
+    seq >= 0 && trace.time[seq] >= time - TOGETHER;
+    seq -= 1
+  ) {
     const place = nodes.indexOf(trace.node[seq]);
     const rank = 2 * place + Number(trace.kind[seq] !== "state");
     if (place >= 0 && rank < least) [best, least] = [seq, rank];
@@ -36,7 +41,10 @@ export function momentOf(trace, seq) {
   ) {
     const caption = film.captions[i];
     const moment = caption.at ?? caption.from;
-    if (moment >= time && moment < time + TOGETHER && trace.stepEnd(eventOf(trace, caption)) === trace.stepEnd(seq)) {
+    if (
+      moment >= time && moment < time + TOGETHER &&
+      trace.stepEnd(eventOf(trace, caption)) === trace.stepEnd(seq)
+    ) {
       return moment;
     }
   }
@@ -54,7 +62,7 @@ export function causesOf(trace, seq) {
   while (at >= 0 && chain.length < LINKS_AT_MOST) {
     const [first] = trace.stepAt(trace.stepEnd(at));
     const send = trace.kind[first] === "deliver" ? trace.match[first] : -1;
-    chain.push({ seq: first, node: trace.node[first], send, words: clause(trace, first) });
+    chain.push({ seq: first, node: trace.node[first], send, words: describeEvent(trace, first) });
     at = send;
   }
   return chain;

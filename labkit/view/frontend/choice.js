@@ -1,5 +1,5 @@
 /* What a view is about, where the reader chooses: an attribute, a rumour. */
-import { html, refill, set } from "./dom.js";
+import { html, setAttribute, setChildren } from "./dom.js";
 
 /** A labelled list to choose from. */
 export class Choice {
@@ -25,11 +25,11 @@ export class Choice {
     const key = JSON.stringify(options);
     if (key !== this.key) {
       this.key = key;
-      refill(this.list, options.map(({ value, text }) => html("option", { value }, text)));
+      setChildren(this.list, options.map(({ value, text }) => html("option", { value }, text)));
     }
     const value = options.some((option) => option.value === this.chosen) ? this.chosen : usual;
     if (this.list.value !== value) this.list.value = value;
-    set(this.list, "data-value", value);
+    setAttribute(this.list, "data-value", value);
     return value;
   }
 }

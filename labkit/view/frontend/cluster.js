@@ -1,6 +1,6 @@
 /* The picture of the cluster at one moment: nodes, links, messages in flight, partition. SVG, reusing its elements. */
 import { coloured } from "./colours.js";
-import { set, setText, svg } from "./dom.js";
+import { setAttribute, setText, svg } from "./dom.js";
 import { votesAt } from "./film.js";
 import { Flights } from "./flights.js";
 import { Labels } from "./labels.js";
@@ -9,8 +9,10 @@ import { NodeShape } from "./nodes.js";
 import { shortName } from "./words.js";
 
 const LINKS_DRAWN_AT_MOST = 130;
-const APART = 7; /* pixels from the middle of a link to an arrow of causes, so that both directions are seen */
-const KNOWN_AFTER = 40; /* messages: then it is known who talks to whom, and links between others are not drawn */
+const APART =
+  7; /* pixels from the middle of a link to an arrow of causes, so that both directions are seen */
+const KNOWN_AFTER =
+  40; /* messages: then it is known who talks to whom, and links between others are not drawn */
 
 /** @typedef {{type: "node" | "message" | "link", id: string | number}} Selection a link's id: "n1>n2", or "*>*" for
  * all */
@@ -21,11 +23,11 @@ const KNOWN_AFTER = 40; /* messages: then it is known who talks to whom, and lin
  * @property {Set<string>} ticked  nodes chosen for one side of a partition
  * @property {Set<string>} markedNodes
  * @property {Set<number>} markedFlights  seqs of sends
- * @property {boolean} still  draw each flight as an arrow that does not move
- * @property {Map<string, import("./glyphs.js").Glyph>} glyphs
- * @property {import("./film.js").Caption | undefined} caption  what is told now
+ * @property {boolean} reducedMotion  draw each flight as an arrow that does not move
+ * @property {Map<string, import("./types.d.ts").Glyph>} glyphs
+ * @property {import("./types.d.ts").Caption | undefined} caption  what is told now
  * @property {import("./film.js").Film} film
- * @property {import("./causes.js").Cause[]} causes  what led to it, if the reader asked
+ * @property {import("./types.d.ts").Cause[]} causes  what led to it, if the reader asked
  */
 
 export class Picture {
@@ -48,7 +50,9 @@ export class Picture {
       { class: "lk-picture", role: "group", "aria-label": "The cluster" },
       Object.values(above),
     );
-    this.shapes = new Map(trace.nodes.map((id) => [id, new NodeShape(id, { onopen: handlers.onnode })]));
+    this.shapes = new Map(
+      trace.nodes.map((id) => [id, new NodeShape(id, { onopen: handlers.onnode })]),
+    );
     this.layers.nodes.append(...[...this.shapes.values()].map((shape) => shape.body));
     this.layers.bubbles.append(...[...this.shapes.values()].map((shape) => shape.bubble));
     this.flights = new Flights(handlers.palette);
@@ -63,7 +67,9 @@ export class Picture {
   /** @param {number} width @param {number} height */
   resize(width, height) {
     this.size = { width, height };
-    for (const layer of [this.ground, this.element]) set(layer, "viewBox", `0 0 ${width} ${height}`);
+    for (const layer of [this.ground, this.element]) {
+      setAttribute(layer, "viewBox", `0 0 ${width} ${height}`);
+    }
     this.flights.resize(width, height);
     this._place();
   }
@@ -73,7 +79,12 @@ export class Picture {
     if (!width) return;
     this.clientCount = this.trace.clients.length;
     this.positions = this.trace.positions;
-    const { places, clientPlaces, r, gap } = place(this.trace.positions, width, height, this.clientCount);
+    const { places, clientPlaces, r, gap } = place(
+      this.trace.positions,
+      width,
+      height,
+      this.clientCount,
+    );
     this.r = r;
     this.gap = gap;
     this.at = new Map(this.trace.nodes.map((id, i) => [id, places[i]]));
@@ -90,8 +101,8 @@ export class Picture {
         "g",
         { class: "lk-client", transform: `translate(${x} ${y})` },
         svg("rect", { x: -27, y: -15, width: 54, height: 30, rx: 7 }),
-        svg("text", { dy: "0.35em", translate: "no" }, shortName(id, 7)),
-        svg("text", { class: "lk-state", x: roomy ? -27 : 32, y: roomy ? 28 : 0, dy: "0.35em", translate: "no" }),
+        svg("text", { dy: "0.35em" }, shortName(id, 7)),
+        svg("text", { class: "lk-state", x: roomy ? -27 : 32, y: roomy ? 28 : 0, dy: "0.35em" }),
       );
     }));
     const ids = this.trace.nodes;
@@ -121,7 +132,9 @@ export class Picture {
     const { x, y } = this.at.get(id);
     let room = 140;
     for (const [other, at] of this.at) {
-      if (other !== id && Math.abs(at.y - y) < 2 * this.r + 44) room = Math.min(room, Math.abs(at.x - x) / 2 - 2);
+      if (other !== id && Math.abs(at.y - y) < 2 * this.r + 44) {
+        room = Math.min(room, Math.abs(at.x - x) / 2 - 2);
+      }
     }
     return Math.max(this.r, room);
   }
@@ -129,20 +142,27 @@ export class Picture {
   /** How far down a node may reach with what it carries. @param {string} id @param {number} room pixels of its width */
   _roomBelow(id, room) {
     const { x, y } = this.at.get(id);
-    const below = [...this.at.values()].filter((at) => at.y > y && Math.abs(at.x - x) < room / 2 + this.r);
+    const below = [...this.at.values()].filter((at) =>
+      at.y > y && Math.abs(at.x - x) < room / 2 + this.r
+    );
     return Math.min(this.size.height - 2, ...below.map((at) => at.y - this.r - 24)) - y;
   }
 
-  /** @param {import("./scene.js").Scene} scene @param {Emphasis} emphasis */
+  /** @param {import("./types.d.ts").Scene} scene @param {Emphasis} emphasis */
   draw(scene, emphasis) {
     if (!this.size.width) return;
-    if (this.trace.clients.length !== this.clientCount || this.trace.positions !== this.positions) this._place();
+    if (this.trace.clients.length !== this.clientCount || this.trace.positions !== this.positions) {
+      this._place();
+    }
     const crossing = this._hulls(scene);
     const votes = votesAt(emphasis.caption, scene.time);
     const voted = new Map(
-      Object.entries(votes).flatMap(([id, { from }]) => from.filter((one) => one !== id).map((one) => [one, id])),
+      Object.entries(votes).flatMap(([id, { from }]) =>
+        from.filter((one) => one !== id).map((one) => [one, id])
+      ),
     );
-    const violated = scene.mark?.kind === "violation"; /* then only the nodes that it is about stand out */
+    const violated =
+      scene.mark?.kind === "violation"; /* then only the nodes that it is about stand out */
     const lit = new Set(emphasis.causes.map(({ node }) => node));
     const absent = new Set(scene.nodes.filter(({ record }) => !record.member).map(({ id }) => id));
     for (const node of scene.nodes) {
@@ -155,9 +175,9 @@ export class Picture {
         state: node.up && !violated ? coloured(emphasis.film, node.id, scene.time, node) : {},
         lit: lit.has(node.id),
         selected: emphasis.selected?.type === "node" && emphasis.selected.id === node.id,
-        ticked: emphasis.ticked.has(node.id),
+        ticked: emphasis.partitionSide.has(node.id),
         pending: emphasis.pending.get(node.id),
-        marked: emphasis.markedNodes.has(node.id),
+        marked: emphasis.marked.nodes.has(node.id),
         side: crossing && node.group >= 0 ? String.fromCharCode(65 + node.group) : "",
       });
     }
@@ -175,41 +195,47 @@ export class Picture {
     const busy = new Set(
       this._told(scene, emphasis).flatMap(({ from, to }) => [`${from}>${to}`, `${to}>${from}`]),
     );
-    const { sends, talked } = this.trace;
-    const silent = (a, b) => sends.length > KNOWN_AFTER && !talked.has(`${a}>${b}`) && !talked.has(`${b}>${a}`);
+    const { sends, usedLinks } = this.trace;
+    const silent = (a, b) =>
+      sends.length > KNOWN_AFTER && !usedLinks.has(`${a}>${b}`) && !usedLinks.has(`${b}>${a}`);
     for (const { a, b, element } of this.links) {
       element.style.display = absent.has(a) || absent.has(b) ? "none" : "";
       const severed = side.get(a) !== side.get(b) || scene.links.get(`${a}>${b}`)?.cut ||
         scene.links.get(`${b}>${a}`)?.cut;
-      const settings = scene.links.get(`${a}>${b}`) ?? scene.links.get(`${b}>${a}`) ?? scene.links.get("*>*");
+      const settings = scene.links.get(`${a}>${b}`) ?? scene.links.get(`${b}>${a}`) ??
+        scene.links.get("*>*");
       const troubled = settings &&
-        ["loss", "latency", "duplicate", "reorder", "corrupt", "clog", "bandwidth"].some((name) => settings[name]);
+        ["loss", "latency", "duplicate", "reorder", "corrupt", "clog", "bandwidth"].some((name) =>
+          settings[name]
+        );
       const chosen = emphasis.selected?.type === "link" &&
         (emphasis.selected.id === `${a}>${b}` || emphasis.selected.id === `${b}>${a}` ||
           emphasis.selected.id === "*>*");
-      set(
+      setAttribute(
         element,
         "class",
         `lk-link ${busy.has(`${a}>${b}`) ? "lk-busy" : silent(a, b) ? "lk-silent" : ""} ${
           troubled ? "lk-troubled" : ""
-        } ${chosen ? "lk-chosen" : ""} ${severed ? "lk-severed" : down.has(a) || down.has(b) ? "lk-idle" : ""}`,
+        } ${chosen ? "lk-chosen" : ""} ${
+          severed ? "lk-severed" : down.has(a) || down.has(b) ? "lk-idle" : ""
+        }`,
       );
     }
     this._flights(scene, emphasis);
   }
 
-  /** @param {import("./scene.js").Scene} scene @param {Emphasis} emphasis */
-  _clients({ time }, { film, markedNodes }) {
+  /** @param {import("./types.d.ts").Scene} scene @param {Emphasis} emphasis */
+  _clients({ time }, { film, marked }) {
     this.trace.clients.forEach((id, i) => {
       const { text = "", colour } = coloured(film, id, time);
       const shape = this.layers.clients.children[i];
-      set(shape, "class", markedNodes.has(id) ? "lk-client lk-marked" : "lk-client");
-      set(shape, "data-colour", colour ?? "");
+      setAttribute(shape, "class", marked.nodes.has(id) ? "lk-client lk-marked" : "lk-client");
+      setAttribute(shape, "data-colour", colour ?? "");
       setText(shape.lastChild, text);
     });
   }
 
-  /** Encloses each side of a partition. @param {import("./scene.js").Scene} scene @returns {boolean} whether
+  /** Encloses each side of a partition. @param {import("./types.d.ts").Scene} scene @returns {boolean} whether
    * enclosures overlap */
   _hulls(scene) {
     const key = JSON.stringify(scene.groups);
@@ -219,40 +245,60 @@ export class Picture {
     const groups = (scene.groups ?? []).map((group) => group.filter((id) => this.at.has(id)));
     const shapes = groups.filter((group) => group.length).map((group, i) => {
       const points = group.map((id) => this.at.get(id));
-      this.crossing ||= groups.some((other, j) => j !== i && other.some((id) => within(this.at.get(id), points)));
-      return svg("path", { class: `lk-hull lk-hull-${i % 4}`, d: enclose(points, this.r + (this.gap > 70 ? 17 : 8)) });
+      this.crossing ||= groups.some((other, j) =>
+        j !== i && other.some((id) => within(this.at.get(id), points))
+      );
+      return svg("path", {
+        class: `lk-hull lk-hull-${i % 4}`,
+        d: enclose(points, this.r + (this.gap > 70 ? 17 : 8)),
+      });
     });
     this.layers.hulls.replaceChildren(...shapes);
     return this.crossing;
   }
 
-  /** The messages in flight that the story is about. @param {import("./scene.js").Scene} scene @param {Emphasis}
+  /** The messages in flight that the story is about. @param {import("./types.d.ts").Scene} scene @param {Emphasis}
    * emphasis */
   _told({ flights }, { film }) {
     return flights.filter(({ seq }) => film.labels.has(this.trace.id[seq]));
   }
 
-  /** @param {import("./scene.js").Scene} scene @param {Emphasis} emphasis */
+  /** @param {import("./types.d.ts").Scene} scene @param {Emphasis} emphasis */
   _flights(scene, emphasis) {
     const words = new Map(
-      this._told(scene, emphasis).map(({ seq }) => [seq, emphasis.film.labels.get(this.trace.id[seq])]),
+      this._told(scene, emphasis).map((
+        { seq },
+      ) => [seq, emphasis.film.labels.get(this.trace.id[seq])]),
     );
     const labelled = this.gap > 2.4 * this.r
-      ? this.labels.draw(scene.flights, words, this.at, this.r, emphasis.glyphs, this.size, emphasis.still)
+      ? this.labels.draw(
+        scene.flights,
+        words,
+        this.at,
+        this.r,
+        emphasis.glyphs,
+        this.size,
+        emphasis.reducedMotion,
+      )
       : new Set();
-    this.flights.draw(scene.flights, this.at, this.r, { ...emphasis, matter: words, labelled });
+    this.flights.draw(scene.flights, this.at, this.r, {
+      ...emphasis,
+      markedFlights: emphasis.marked.flights,
+      matter: words,
+      labelled,
+    });
     this._causes(emphasis.causes);
   }
 
   /** The messages that led to what is told, as numbered arrows, the first cause first. @param
-   * {import("./causes.js").Cause[]} causes */
+   * {import("./types.d.ts").Cause[]} causes */
   _causes(causes) {
     const key = `${causes.map(({ seq }) => seq)} ${this.size.width} ${this.size.height}`;
     if (key === this.causesKey) return;
     this.causesKey = key;
-    const arrows = [...causes].reverse().map(({ send }, i) => ({ send, number: i + 1 })).filter(({ send }) =>
-      send >= 0
-    );
+    const arrows = [...causes].reverse().map(({ send }, i) => ({ send, number: i + 1 })).filter((
+      { send },
+    ) => send >= 0);
     this.layers.causes.replaceChildren(...arrows.flatMap(({ send, number }) => {
       const [from, to] = [this.at.get(this.trace.node[send]), this.at.get(this.trace.peer[send])];
       if (!from || !to) return [];
@@ -261,7 +307,9 @@ export class Picture {
         `${(x1 + (x2 - x1) * part - back * ux - (side + APART) * uy).toFixed(1)} ${
           (y1 + (y2 - y1) * part - back * uy + (side + APART) * ux).toFixed(1)
         }`;
-      const arrow = `M${point(0, 0, 0)}L${point(1, 0, 0)}M${point(1, 11, 6)}L${point(1, 0, 0)}L${point(1, 11, -6)}`;
+      const arrow = `M${point(0, 0, 0)}L${point(1, 0, 0)}M${point(1, 11, 6)}L${point(1, 0, 0)}L${
+        point(1, 11, -6)
+      }`;
       return [
         svg("path", { class: "lk-cause", d: arrow }),
         svg(
@@ -315,9 +363,13 @@ export class Picture {
       }
       const to = this._point(event);
       if (Math.hypot(to.x - from.x, to.y - from.y) < 24) return;
-      if (!this.element.hasPointerCapture(event.pointerId)) this.element.setPointerCapture(event.pointerId);
+      if (!this.element.hasPointerCapture(event.pointerId)) {
+        this.element.setPointerCapture(event.pointerId);
+      }
       const nodes = this.trace.nodes.map((id) => ({ id, ...this.at.get(id) }));
-      const left = nodes.filter(({ x, y }) => (to.x - from.x) * (y - from.y) - (to.y - from.y) * (x - from.x) > 0).map((
+      const left = nodes.filter(({ x, y }) =>
+        (to.x - from.x) * (y - from.y) - (to.y - from.y) * (x - from.x) > 0
+      ).map((
         { id },
       ) => id);
       const right = this.trace.nodes.filter((id) => !left.includes(id));

@@ -7,7 +7,7 @@ const COLOURS = ["green", "amber", "pink", "blue", "violet"];
 
 /** What the `watch` function says of a node or a client; without one, the colour of the node's main attribute.
  * @param {import("./film.js").Film} film @param {string} id @param {number} time
- * @param {import("./scene.js").SceneNode} [node] @returns {State} */
+ * @param {import("./types.d.ts").SceneNode} [node] @returns {State} */
 export function coloured({ watched, carries }, id, time, node) {
   if (watched) {
     const rows = watched[id] ?? [];
@@ -19,5 +19,9 @@ export function coloured({ watched, carries }, id, time, node) {
   const value = node.attributes[of];
   if (typeof value === "boolean") return { colour: value ? COLOURS[0] : null };
   if (value === undefined || JSON.stringify(value) === JSON.stringify(values[0])) return {};
-  return { colour: typeof value === "string" && values.includes(value) ? COLOURS[values.indexOf(value) - 1] : "green" };
+  return {
+    colour: typeof value === "string" && values.includes(value)
+      ? COLOURS[values.indexOf(value) - 1]
+      : "green",
+  };
 }

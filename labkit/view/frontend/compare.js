@@ -1,8 +1,8 @@
 /* Two runs side by side on one time cursor, from where they first differ. */
-import { marked } from "./banner.js";
-import { button, html, refill } from "./dom.js";
+import { findMarked } from "./banner.js";
+import { button, html, setChildren } from "./dom.js";
 import { scene } from "./scene.js";
-import { clause, seconds } from "./words.js";
+import { describeEvent, formatSeconds } from "./words.js";
 
 const COLUMNS_COMPARED = ["time", "kind", "node", "peer", "id"];
 
@@ -11,19 +11,25 @@ const COLUMNS_COMPARED = ["time", "kind", "node", "peer", "id"];
 export function firstDifference(a, b, from = 0) {
   const shorter = Math.min(a.length, b.length);
   for (let seq = from; seq < shorter; seq += 1) {
-    if (COLUMNS_COMPARED.some((name) => (a[name][seq] ?? null) !== (b[name][seq] ?? null))) return seq;
-    if (a.data[seq] !== b.data[seq] && JSON.stringify(a.data[seq]) !== JSON.stringify(b.data[seq])) return seq;
+    if (COLUMNS_COMPARED.some((name) => (a[name][seq] ?? null) !== (b[name][seq] ?? null))) {
+      return seq;
+    }
+    if (
+      a.data[seq] !== b.data[seq] && JSON.stringify(a.data[seq]) !== JSON.stringify(b.data[seq])
+    ) return seq;
   }
   return shorter;
 }
 
 /** An event of one run in words. @param {import("./trace.js").Trace} trace @param {number} seq */
 function eventWords(trace, seq) {
-  if (seq >= trace.length) return `the run ends at ${seconds(trace.now)}`;
-  const text = clause(trace, seq) || trace.kind[seq];
+  if (seq >= trace.length) return `the run ends at ${formatSeconds(trace.now)}`;
+  const text = describeEvent(trace, seq) || trace.kind[seq];
   return `${
-    /^(sends|notes|writes|takes)/.test(text) || trace.kind[seq] === "state" ? `${trace.node[seq]} ` : ""
-  }${text}, at ${seconds(trace.time[seq])}`;
+    /^(sends|notes|writes|takes)/.test(text) || trace.kind[seq] === "state"
+      ? `${trace.node[seq]} `
+      : ""
+  }${text}, at ${formatSeconds(trace.time[seq])}`;
 }
 
 export class Comparison {
@@ -47,7 +53,7 @@ export class Comparison {
     this.player.frame.compare(other, { own, name }, (seq) => this._goTo(seq));
   }
 
-  /** What there is to see of the other run at the cursor. @param {import("./views.js").Emphasis} emphasis as for this
+  /** What there is to see of the other run at the cursor. @param {import("./types.d.ts").Emphasis} emphasis as for this
    * one */
   moment(emphasis) {
     const { player, other } = this;
@@ -65,7 +71,8 @@ export class Comparison {
       noted: 1.3 * rate,
     });
     const { selected } = emphasis;
-    const same = selected?.type === "node" || (selected?.type === "message" && Number(selected.id) < this.differs);
+    const same = selected?.type === "node" ||
+      (selected?.type === "message" && Number(selected.id) < this.differs);
     return {
       scene: shown,
       over: time > other.now + 1e-9,
@@ -73,8 +80,8 @@ export class Comparison {
         ...emphasis,
         selected: same ? selected : null,
         pending: new Map(),
-        ticked: new Set(),
-        marked: marked(other, shown),
+        partitionSide: new Set(),
+        marked: findMarked(other, shown),
         film: other.film,
         caption: other.film.captions[other.film.indexAt(time)],
         causes: [],
@@ -93,15 +100,26 @@ export class Comparison {
     const { trace } = player;
     const same = differs >= trace.length && differs >= other.length;
     const at = Math.min(trace.time[differs] ?? Infinity, other.time[differs] ?? Infinity);
-    refill(
+    setChildren(
       this.words,
-      html("b", {}, same ? "No difference" : `The runs differ from event ${differs + 1} on, at ${seconds(at)}`),
-      same
-        ? html("span", {}, "both runs are the same so far")
-        : html("span", {}, `left: ${eventWords(trace, differs)} · right: ${eventWords(other, differs)}`),
-      same
-        ? null
-        : button({ text: "Show", title: "Go to the first difference", kind: "lk-tiny", onclick: () => this.show() }),
+      html(
+        "b",
+        {},
+        same
+          ? "No difference"
+          : `The runs differ from event ${differs + 1} on, at ${formatSeconds(at)}`,
+      ),
+      same ? html("span", {}, "both runs are the same so far") : html(
+        "span",
+        {},
+        `left: ${eventWords(trace, differs)} · right: ${eventWords(other, differs)}`,
+      ),
+      same ? null : button({
+        text: "Show",
+        title: "Go to the first difference",
+        kind: "lk-tiny",
+        onclick: () => this.show(),
+      }),
       button({
         text: "End comparison",
         title: "Show only one run",
@@ -114,7 +132,8 @@ export class Comparison {
   /** To the first difference, which one run may not have. */
   show() {
     const { player, other, differs } = this;
-    const own = differs < player.trace.length && player.trace.time[differs] <= (other.time[differs] ?? Infinity);
+    const own = differs < player.trace.length &&
+      player.trace.time[differs] <= (other.time[differs] ?? Infinity);
     if (own) player.goTo(differs);
     else this._goTo(differs);
   }

@@ -1,5 +1,5 @@
 /* The buttons and the keys: play, steps, jumps, speed, and the faults that can be done by hand. */
-import { button, html, icon, refill, set } from "./dom.js";
+import { button, html, icon, setAttribute, setChildren } from "./dom.js";
 import { HELP, showKeys } from "./keys.js";
 import { copyRow, popover } from "./popover.js";
 import { Stepper } from "./stepper.js";
@@ -30,7 +30,13 @@ export class Controls {
     });
     this.element = html(
       "div",
-      { class: "lk-controls", role: "toolbar", "aria-label": "Step through", title: HELP, hidden: true },
+      {
+        class: "lk-controls",
+        role: "toolbar",
+        "aria-label": "Step through",
+        title: HELP,
+        hidden: true,
+      },
       button({ icon: "previous", title: "Previous caption (P)", onclick: () => player.jump(-1) }),
       button({ icon: "back", title: "Step back (←)", onclick: () => player.step(-1) }),
       button({ icon: "forward", title: "Step forward (→)", onclick: () => player.step(1) }),
@@ -44,9 +50,18 @@ export class Controls {
       }),
       button({ text: "?", title: "Keys (?)", label: "Keys", onclick: () => showKeys(player.root) }),
     );
-    this.door = button({ text: "Step through", kind: "lk-plain", onclick: () => this.open(this.element.hidden) });
-    set(this.door, "aria-expanded", "false");
-    this.faultRow = html("div", { class: "lk-fault-row", role: "toolbar", "aria-label": "Faults", hidden: !port });
+    this.door = button({
+      text: "Step through",
+      kind: "lk-plain",
+      onclick: () => this.open(this.element.hidden),
+    });
+    setAttribute(this.door, "aria-expanded", "false");
+    this.faultRow = html("div", {
+      class: "lk-fault-row",
+      role: "toolbar",
+      "aria-label": "Faults",
+      hidden: !port,
+    });
     this.rowKey = "";
   }
 
@@ -54,7 +69,9 @@ export class Controls {
   _pace() {
     const { player } = this;
     const option = (value, text) => html("option", { value }, text);
-    const speeds = [...new Set([...SPEEDS, ...(player.speed === null ? [] : [player.speed])])].sort((a, b) => a - b);
+    const speeds = [...new Set([...SPEEDS, ...(player.speed === null ? [] : [player.speed])])].sort(
+      (a, b) => a - b,
+    );
     const select = html(
       "select",
       {
@@ -66,10 +83,12 @@ export class Controls {
       html(
         "optgroup",
         { label: "Slower at important events" },
-        HASTES.map((haste) =>
+        HASTES.map((paceFactor) =>
           option(
-            `film ${haste}`,
-            haste === 1 ? "slower at important events" : `slower at important events, ${haste}×`,
+            `film ${paceFactor}`,
+            paceFactor === 1
+              ? "slower at important events"
+              : `slower at important events, ${paceFactor}×`,
           )
         ),
       ),
@@ -79,7 +98,7 @@ export class Controls {
         speeds.map((speed) => option(`even ${speed}`, `constant speed, ${speed}×`)),
       ),
     );
-    select.value = player.speed === null ? `film ${player.haste}` : `even ${player.speed}`;
+    select.value = player.speed === null ? `film ${player.paceFactor}` : `even ${player.speed}`;
     return select;
   }
 
@@ -97,7 +116,7 @@ export class Controls {
   /** @param {boolean} open */
   open(open) {
     this.element.hidden = !open;
-    set(this.door, "aria-expanded", String(open));
+    setAttribute(this.door, "aria-expanded", String(open));
     this.player.refresh();
   }
 
@@ -106,12 +125,12 @@ export class Controls {
     const playing = player.playing ? "pause" : "play";
     if (this.shown !== playing) {
       this.shown = playing;
-      refill(this.playButton, icon(playing));
-      set(this.playButton, "title", player.playing ? "Pause (Space)" : "Play (Space)");
-      set(this.playButton, "aria-label", player.playing ? "Pause" : "Play");
+      setChildren(this.playButton, icon(playing));
+      setAttribute(this.playButton, "title", player.playing ? "Pause (Space)" : "Play (Space)");
+      setAttribute(this.playButton, "aria-label", player.playing ? "Pause" : "Play");
     }
     if (this.stepping) this.stepper.draw(player.unit);
-    set(this.now, "aria-pressed", String(player.atNow || player.asking));
+    setAttribute(this.now, "aria-pressed", String(player.atNow || player.asking));
     if (player.port) this._faults();
   }
 
@@ -120,29 +139,34 @@ export class Controls {
     const past = player.inPast();
     const split = player.scene?.groups ||
       [...(player.scene?.links.values() ?? [])].some((link) => link.cut || link.loss);
-    const ticked = [...player.ticked];
-    const key = `${past} ${Boolean(split)} ${player.splitting} ${ticked} ${player.port.faultCount} ${
+    const partitionSide = [...player.partitionSide];
+    const key = `${past} ${
+      Boolean(split)
+    } ${player.splitting} ${partitionSide} ${player.port.faultCount} ${
       player.pending.has("partition")
     }`;
     if (key === this.rowKey) return;
     this.rowKey = key;
-    const held = /** @type {HTMLElement | null} */ (this.faultRow.querySelector(":focus"))?.dataset.name;
+    const held = /** @type {HTMLElement | null} */ (this.faultRow.querySelector(":focus"))?.dataset
+      .name;
     const made = (name, options) => {
       const one = button(options);
       one.dataset.name = name;
       return one;
     };
-    const others = player.trace.nodes.filter((id) => !player.ticked.has(id));
-    refill(
+    const others = player.trace.nodes.filter((id) => !player.partitionSide.has(id));
+    setChildren(
       this.faultRow,
       ...(player.splitting
         ? [
           html(
             "span",
             { class: "lk-hint" },
-            ticked.length ? groupWords([ticked, others]) : "Click the nodes on one side",
+            partitionSide.length
+              ? groupWords([partitionSide, others])
+              : "Click the nodes on one side",
           ),
-          ticked.length && others.length
+          partitionSide.length && others.length
             ? made("apply", {
               text: "Split",
               kind: "lk-primary",
@@ -160,7 +184,8 @@ export class Controls {
           made("split", {
             icon: "split",
             text: "Partition",
-            title: "Partition the network: select the nodes on one side, or draw a line between them",
+            title:
+              "Partition the network: select the nodes on one side, or draw a line between them",
             onclick: () => {
               player.splitting = true;
               player.refresh();
@@ -183,27 +208,36 @@ export class Controls {
       player.port.faultCount
         ? made("copy", {
           icon: "copy",
-          text: `${player.port.faultCount} fault${player.port.faultCount === 1 ? "" : "s"} as Python`,
+          text: `${player.port.faultCount} fault${
+            player.port.faultCount === 1 ? "" : "s"
+          } as Python`,
           title: "The faults injected into this run, as Python code",
           onclick: () => this._python(),
         })
         : null,
       past
-        ? html("small", { class: "lk-forks" }, "You are in the past: any fault that you inject forks a new run")
+        ? html(
+          "small",
+          { class: "lk-forks" },
+          "You are in the past: any fault that you inject forks a new run",
+        )
         : null,
     );
-    if (held) (this.faultRow.querySelector(`[data-name="${held}"]`) ?? this.faultRow.querySelector("button"))?.focus();
+    if (held) {
+      (this.faultRow.querySelector(`[data-name="${held}"]`) ??
+        this.faultRow.querySelector("button"))?.focus();
+    }
   }
 
   _split() {
-    const { ticked, trace } = this.player;
-    const sides = [[...ticked], trace.nodes.filter((id) => !ticked.has(id))];
+    const { partitionSide, trace } = this.player;
+    const sides = [[...partitionSide], trace.nodes.filter((id) => !partitionSide.has(id))];
     if (sides.every((side) => side.length)) this.player.fault("partition", sides);
   }
 
   _stopSplitting() {
     this.player.splitting = false;
-    this.player.ticked.clear();
+    this.player.partitionSide.clear();
     this.player.refresh();
   }
 
@@ -233,8 +267,9 @@ export class Controls {
   /** To the buttons of what was chosen, else to those below the picture. */
   toFaults() {
     const { inspector } = this.player;
-    (inspector.element.querySelector(".lk-row button") ?? this.faultRow.querySelector("button"))?.focus({
-      preventScroll: true,
-    });
+    (inspector.element.querySelector(".lk-row button") ?? this.faultRow.querySelector("button"))
+      ?.focus({
+        preventScroll: true,
+      });
   }
 }

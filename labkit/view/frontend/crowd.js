@@ -1,9 +1,15 @@
 /* Many nodes at one moment: a dot for each, in rows, and a line for some of the messages between them. On a canvas. */
-import { html, set, setText } from "./dom.js";
+import { html, setAttribute, setText } from "./dom.js";
 import { plural } from "./words.js";
 
 const MESSAGE_LINES_AT_MOST = 250;
-const COLORS_OF_LOOKS = { leader: "blue", candidate: "amber", member: "ink", down: "fault", new: "line" };
+const COLORS_OF_LOOKS = {
+  leader: "blue",
+  candidate: "amber",
+  member: "ink",
+  down: "fault",
+  new: "line",
+};
 const SHADES = 6;
 
 /** How a number of a value's rank among all values is shown: from pale to full. @param {any} value */
@@ -28,7 +34,9 @@ export class Crowd {
     this.trace = trace;
     this.handlers = handlers;
     this.canvas = html("canvas", { role: "img" });
-    this.layer = document.createElement("canvas"); /* the dots alone: few of them change from one frame to the next */
+    this.layer = document.createElement(
+      "canvas",
+    ); /* the dots alone: few of them change from one frame to the next */
     this.said = html("span", {});
     const list = `lk-nodes-${Math.random().toString(36).slice(2)}`;
     this.finder = html("input", {
@@ -94,7 +102,9 @@ export class Crowd {
     const box = this.canvas.getBoundingClientRect();
     const column = Math.floor((event.clientX - box.left - this.left) / this.cell);
     const row = Math.floor((event.clientY - box.top - this.top) / this.cell);
-    return column >= 0 && column < this.columns && row >= 0 ? this.trace.nodes[row * this.columns + column] : undefined;
+    return column >= 0 && column < this.columns && row >= 0
+      ? this.trace.nodes[row * this.columns + column]
+      : undefined;
   }
 
   _click(event) {
@@ -113,21 +123,26 @@ export class Crowd {
     const before = this.color.value;
     this.color.replaceChildren(
       html("option", { value: "" }, "role"),
-      ...names.map((name) => html("option", { value: name, translate: "no" }, name)),
+      ...names.map((name) => html("option", { value: name }, name)),
     );
     this.color.value = names.includes(before) ? before : names[0] ?? "";
   }
 
-  /** @param {import("./scene.js").Scene} scene @param
-   * {{selected: any, glyphs: Map<string, import("./glyphs.js").Glyph>, ticked: Set<string>}} emphasis */
-  draw(scene, { selected, glyphs, ticked }) {
+  /** @param {import("./types.d.ts").Scene} scene @param
+   * {{selected: any, glyphs: Map<string, import("./types.d.ts").Glyph>, partitionSide: Set<string>}} emphasis */
+  draw(scene, { selected, glyphs, partitionSide }) {
     if (!this.width) return;
     this._options(scene);
     const ink = this.handlers.palette();
     const name = this.color.value;
-    const values = name ? scene.nodes.map((node) => (node.up ? comparable(node.attributes[name]) : null)) : [];
+    const values = name
+      ? scene.nodes.map((node) => (node.up ? comparable(node.attributes[name]) : null))
+      : [];
     const [least, most] = values.reduce(
-      ([low, high], value) => (value === null ? [low, high] : [Math.min(low, value), Math.max(high, value)]),
+      (
+        [low, high],
+        value,
+      ) => (value === null ? [low, high] : [Math.min(low, value), Math.max(high, value)]),
       [Infinity, -Infinity],
     );
     const r = Math.max(1.2, Math.min(9, this.cell * 0.38));
@@ -159,7 +174,7 @@ export class Crowd {
       ctx.arc(x, y, r + 3, 0, 7);
       ctx.stroke();
     };
-    for (const id of ticked) ring(id, ink.fault);
+    for (const id of partitionSide) ring(id, ink.fault);
     if (selected?.type === "node") ring(selected.id, ink.text);
     const span = name && most > least
       ? `: pale ${least}, full ${most}`
@@ -170,7 +185,7 @@ export class Crowd {
       scene.counts.crashed ? `; × crashed: ${scene.counts.crashed}` : ""
     }`;
     setText(this.said, words);
-    set(this.canvas, "aria-label", words);
+    setAttribute(this.canvas, "aria-label", words);
   }
 
   /** Draws the dots that look different than before. @param {Object<string, string>} ink @param {number} r @param

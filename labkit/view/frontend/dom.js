@@ -1,72 +1,114 @@
-/* Small tools for making elements. Whatever takes the focus keeps JupyterLab's shortcuts away. */
+/* Helpers that create and update elements. */
 
-import { t } from "./language.js";
+/** @import { Attributes, Child } from "./types.d.ts" */
 
-const SVG = "http://www.w3.org/2000/svg";
+const SVG_NAMESPACE = "http://www.w3.org/2000/svg";
 
-const SPOKEN = new Set([
-  "title",
-  "aria-label",
-  "aria-valuetext",
-  "placeholder",
-  "label",
-]); /* attributes that are words */
-
-/** @param {Element} element @param {Object<string, any>} attributes @param {any[]} children */
-function fill(element, attributes, children) {
-  for (const [name, value] of Object.entries(attributes)) {
-    if (value == null || value === false) continue;
-    if (name.startsWith("on")) element.addEventListener(name.slice(2), value);
-    else element.setAttribute(name, value === true ? "" : SPOKEN.has(name) ? t(String(value)) : String(value));
-  }
-  if ("tabindex" in attributes || /^(button|select|input)$/i.test(element.tagName)) {
-    element.setAttribute("data-lm-suppress-shortcuts", "true");
-  }
-  element.append(...visible(children, attributes.translate === "no"));
+/**
+ * Create an HTML element.
+ * @template {keyof HTMLElementTagNameMap} Tag
+ * @param {Tag} tag
+ * @param {Attributes} [attributes]
+ * @param {...Child} children
+ * @returns {HTMLElementTagNameMap[Tag]}
+ */
+export function html(tag, attributes = {}, ...children) {
+  const element = document.createElement(tag);
+  populate(element, attributes, children);
   return element;
 }
 
-/** What of these is put on the page: texts in the reader's language, unless they are code. @param {any[]} children
- * @param {boolean} [code] */
-function visible(children, code = false) {
-  return children.flat(Infinity).filter((child) => child != null && child !== false).map((
-    child,
-  ) => (typeof child === "string" && !code ? t(child) : child));
-}
-
-/** @param {string} tag @param {Object<string, any>} [attributes] @param {...any} children @returns {any} */
-export function html(tag, attributes = {}, ...children) {
-  return fill(document.createElement(tag), attributes, children);
-}
-
-/** @param {string} tag @param {Object<string, any>} [attributes] @param {...any} children @returns {any} */
+/**
+ * Create an SVG element.
+ * @template {keyof SVGElementTagNameMap} Tag
+ * @param {Tag} tag
+ * @param {Attributes} [attributes]
+ * @param {...Child} children
+ * @returns {SVGElementTagNameMap[Tag]}
+ */
 export function svg(tag, attributes = {}, ...children) {
-  return fill(document.createElementNS(SVG, tag), attributes, children);
+  const element = document.createElementNS(SVG_NAMESPACE, tag);
+  populate(element, attributes, children);
+  return element;
 }
 
-/** Sets an attribute only when it differs, which is what keeps a frame cheap.
- * @param {Element} element @param {string} name @param {any} value */
-export function set(element, name, value) {
-  const text = SPOKEN.has(name) ? t(String(value)) : String(value);
+/**
+ * Give a new element its attributes, event listeners and children.
+ * @param {Element} element
+ * @param {Attributes} attributes
+ * @param {Child[]} children
+ */
+function populate(element, attributes, children) {
+  for (const [name, value] of Object.entries(attributes)) {
+    if (value == null || value === false) continue;
+    if (name.startsWith("on")) {
+      element.addEventListener(name.slice(2), /** @type {EventListener} */ (value));
+    } else {
+      element.setAttribute(name, value === true ? "" : String(value));
+    }
+  }
+
+  // While such an element has the focus, JupyterLab must not treat keys as its own shortcuts.
+  const focusable = "tabindex" in attributes || /^(button|select|input)$/i.test(element.tagName);
+  if (focusable) element.setAttribute("data-lm-suppress-shortcuts", "true");
+
+  element.append(...flatten(children));
+}
+
+/**
+ * Flatten nested lists of children, and drop the absent ones.
+ * @param {unknown[]} children
+ */
+function flatten(children) {
+  const present = children.flat(Infinity).filter((child) => child != null && child !== false);
+  return /** @type {(Node | string)[]} */ (present);
+}
+
+/**
+ * Replace the children of an element.
+ * @param {Element} element
+ * @param {...Child} children
+ */
+export function setChildren(element, ...children) {
+  element.replaceChildren(...flatten(children));
+}
+
+/**
+ * Set an attribute unless it has this value already, which spares the browser needless work.
+ * @param {Element} element
+ * @param {string} name
+ * @param {string | number | boolean} value
+ */
+export function setAttribute(element, name, value) {
+  const text = String(value);
   if (element.getAttribute(name) !== text) element.setAttribute(name, text);
 }
 
-/** @param {Element} element @param {string} text */
+/**
+ * Set the text of an element unless it has this text already.
+ * @param {Node} element
+ * @param {string} text
+ */
 export function setText(element, text) {
-  text = t(text);
   if (element.textContent !== text) element.textContent = text;
 }
 
-/** The element that has the focus, also within a shadow root. @param {Node} near an element in the same root @returns
- * {HTMLElement | null} */
-export function focused(near) {
-  const root = near.getRootNode();
-  return /** @type {HTMLElement | null} */ (root instanceof ShadowRoot || root instanceof Document
-    ? root.activeElement
-    : null);
+/**
+ * Return the element that has the focus. Unlike `document.activeElement`, this works within a
+ * shadow root.
+ * @param {Node} neighbour Any node in the same document or shadow root.
+ * @returns {HTMLElement | null}
+ */
+export function focusedElement(neighbour) {
+  const root = neighbour.getRootNode();
+  if (root instanceof ShadowRoot || root instanceof Document) {
+    return /** @type {HTMLElement | null} */ (root.activeElement);
+  }
+  return null;
 }
 
-const ICONS = {
+/** SVG paths in a square of 16 by 16. */
+const ICON_PATHS = {
   play: "M4 2.5v11l9-5.5z",
   pause: "M4 2.5h3v11H4zM9.5 2.5h3v11h-3z",
   back: "M10.5 3v10L4.5 8z M3 3h1.4v10H3z",
@@ -81,18 +123,20 @@ const ICONS = {
   bookmark: "M4 2h8v12l-4-3.4L4 14z",
   close: "M3.5 3.5l9 9 M12.5 3.5l-9 9",
 };
-const DRAWN_AS_LINES = new Set(["copy", "split", "heal", "close", "views"]);
+const OUTLINE_ICONS = new Set(["copy", "split", "heal", "close", "views"]);
 
-/** @param {string} name @returns {SVGElement} */
+/** @typedef {keyof typeof ICON_PATHS} IconName */
+
+/** @param {IconName} name */
 export function icon(name) {
-  const lines = DRAWN_AS_LINES.has(name);
+  const isOutline = OUTLINE_ICONS.has(name);
   return svg(
     "svg",
     { class: "lk-icon", viewBox: "0 0 16 16", width: 14, height: 14, "aria-hidden": "true" },
     svg("path", {
-      d: ICONS[name],
-      fill: lines ? "none" : "currentColor",
-      stroke: lines ? "currentColor" : "none",
+      d: ICON_PATHS[name],
+      fill: isOutline ? "none" : "currentColor",
+      stroke: isOutline ? "currentColor" : "none",
       "stroke-width": 1.5,
       "stroke-linejoin": "round",
       "stroke-linecap": "round",
@@ -100,18 +144,22 @@ export function icon(name) {
   );
 }
 
-/** A button with an icon, a word, or both. @param
- * {{icon?: string, text?: string, title?: string, label?: string, kind?: string, onclick: () => void}} options */
-export function button({ icon: name, text, title, label, kind = "", onclick }) {
+/**
+ * Create a button with an icon, a text, or both.
+ * @param {object} options
+ * @param {IconName} [options.icon]
+ * @param {string} [options.text]
+ * @param {string} [options.title] The tooltip.
+ * @param {string} [options.label] The name for screen readers; by default the text or the title.
+ * @param {string} [options.kind] Additional CSS classes.
+ * @param {() => void} options.onclick
+ */
+export function button({ icon: iconName, text, title, label, kind = "", onclick }) {
+  const ariaLabel = label ?? (text ? null : title);
   return html(
     "button",
-    { type: "button", class: `lk-button ${kind}`, title, "aria-label": label ?? (text ? null : title), onclick },
-    name ? icon(name) : null,
+    { type: "button", class: `lk-button ${kind}`, title, "aria-label": ariaLabel, onclick },
+    iconName ? icon(iconName) : null,
     text ? html("span", {}, text) : null,
   );
-}
-
-/** Empties an element and fills it anew. @param {Element} element @param {...any} children */
-export function refill(element, ...children) {
-  element.replaceChildren(...visible(children));
 }

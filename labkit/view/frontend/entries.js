@@ -1,5 +1,5 @@
 /* Entries of a replicated log, whatever they are made of. */
-import { call, fields, repr, told } from "./words.js";
+import { formatArguments, formatCall, messageFields, repr } from "./words.js";
 
 /** What an entry without a command says. */
 export const NOTHING = "·";
@@ -20,17 +20,25 @@ export function termOf(entry) {
 /** What an entry says, without its term and its bookkeeping: "x = 3", "Get x". @param {any} entry @returns {string} */
 export function commandOf(entry) {
   if (entry === null || typeof entry !== "object") return repr(entry);
-  if (Array.isArray(entry)) return termOf(entry) === null ? told(entry) : told(entry.slice(1));
+  if (Array.isArray(entry)) {
+    return termOf(entry) === null ? formatArguments(entry) : formatArguments(entry.slice(1));
+  }
   if ("command" in entry) {
-    if (entry.command?.command) return commandOf(entry.command); /* a request, which has the command in it */
-    return entry.command === null ? NOTHING : assignment(entry.command) ?? call(entry.command);
+    if (entry.command?.command) {
+      return commandOf(entry.command); /* a request, which has the command in it */
+    }
+    return entry.command === null
+      ? NOTHING
+      : assignment(entry.command) ?? formatCall(entry.command);
   }
   const { term: _term, index: _index, ...rest } = entry;
-  return assignment(rest) ?? call(rest);
+  return assignment(rest) ?? formatCall(rest);
 }
 
 /** @param {any} command @returns {string | null} */
 function assignment(command) {
-  const { key, value } = Object.fromEntries(fields(command));
-  return key === undefined || value === undefined ? null : `${told(key)}=${told(value)}`;
+  const { key, value } = Object.fromEntries(messageFields(command));
+  return key === undefined || value === undefined
+    ? null
+    : `${formatArguments(key)}=${formatArguments(value)}`;
 }

@@ -50,7 +50,11 @@ export const NODE_FORMS = [
     fields: [
       { name: "latency", label: "seconds per sync", step: 0.01, min: 0 },
       { name: "full", label: "full", choices: ["yes", "no"] },
-      { name: "survive", label: "after a crash, unsynced writes", choices: ["prefix", "subset", "none"] },
+      {
+        name: "survive",
+        label: "after a crash, unsynced writes",
+        choices: ["prefix", "subset", "none"],
+      },
       { name: "lost", label: "writes lost", ...PART },
       { name: "torn", label: "torn by a crash", ...PART },
       { name: "misdirect", label: "misdirected", ...PART },
@@ -99,7 +103,9 @@ export function formOf({ title, say, hint, fields }, apply, now = {}) {
       ? html(
         "select",
         { name, class: "lk-input" },
-        ["", ...choices].map((one) => html("option", { value: one, selected: one === shown }, one || "unchanged")),
+        ["", ...choices].map((one) =>
+          html("option", { value: one, selected: one === shown }, one || "unchanged")
+        ),
       )
       : html("input", {
         name,
@@ -126,7 +132,12 @@ export function formOf({ title, say, hint, fields }, apply, now = {}) {
     hint ? html("small", {}, hint) : null,
     html("button", { type: "submit", class: "lk-button" }, say),
   );
-  return html("details", { class: "lk-fold", "data-fold": title }, html("summary", { tabindex: 0 }, title), form);
+  return html(
+    "details",
+    { class: "lk-fold", "data-fold": title },
+    html("summary", { tabindex: 0 }, title),
+    form,
+  );
 }
 
 /** @typedef
@@ -141,11 +152,15 @@ function deed(hands, text, title, action, args, options = {}, kind = "") {
 /** Where the reader stands in the past, what is done begins another run. @param {Hands} hands */
 function hint(hands) {
   return hands.past()
-    ? html("small", { class: "lk-forks" }, "This is the past: a fault injected here forks a new run")
+    ? html(
+      "small",
+      { class: "lk-forks" },
+      "This is the past: a fault injected here forks a new run",
+    )
     : null;
 }
 
-/** @param {import("./scene.js").SceneNode} node @param {string[]} others @param {Hands} hands @param
+/** @param {import("./types.d.ts").SceneNode} node @param {string[]} others @param {Hands} hands @param
  * {(link: string) => void} onlink */
 export function nodeDeeds(node, others, hands, onlink) {
   const { id } = node;
@@ -166,17 +181,32 @@ export function nodeDeeds(node, others, hands, onlink) {
     html(
       "div",
       { class: "lk-row" },
-      down
-        ? deed(hands, "Restart", `Restart ${id}`, "restart", [id], {}, "lk-primary")
-        : deed(hands, "Crash", `Stop ${id}: it loses everything except its disk`, "crash", [id], {}, "lk-danger"),
+      down ? deed(hands, "Restart", `Restart ${id}`, "restart", [id], {}, "lk-primary") : deed(
+        hands,
+        "Crash",
+        `Stop ${id}: it loses everything except its disk`,
+        "crash",
+        [id],
+        {},
+        "lk-danger",
+      ),
       down ? null : deed(hands, "Restart", `Crash and restart ${id}`, "restart", [id]),
       down
         ? null
         : node.paused
         ? deed(hands, "Resume", `Resume ${id}`, "resume", [id], {}, "lk-primary")
-        : deed(hands, "Pause", `Pause ${id}, like a long garbage collection: incoming messages wait`, "pause", [id]),
+        : deed(
+          hands,
+          "Pause",
+          `Pause ${id}, like a long garbage collection: incoming messages wait`,
+          "pause",
+          [id],
+        ),
       others.length
-        ? deed(hands, "Cut off", `A partition with ${id} alone on one side`, "partition", [[id], others])
+        ? deed(hands, "Cut off", `A partition with ${id} alone on one side`, "partition", [
+          [id],
+          others,
+        ])
         : null,
       others.length ? link : null,
     ),
@@ -206,16 +236,20 @@ export function linkDeeds(from, to, now, hands) {
   const way = html(
     "select",
     { class: "lk-input", "aria-label": "Direction" },
-    [["both", `${from} ⇄ ${to}`], ["there", `${from} → ${to}`], ["back", `${to} → ${from}`]].map(([value, text]) =>
-      html("option", { value }, text)
-    ),
+    [["both", `${from} ⇄ ${to}`], ["there", `${from} → ${to}`], ["back", `${to} → ${from}`]].map((
+      [value, text],
+    ) => html("option", { value }, text)),
   );
   const set = (options) => {
     if (any) hands.fault("link", [], options);
     else if (way.value === "both") hands.fault("link", ends, options);
-    else hands.fault("link", way.value === "there" ? ends : [to, from], { ...options, one_way: true });
+    else {hands.fault("link", way.value === "there" ? ends : [to, from], {
+        ...options,
+        one_way: true,
+      });}
   };
-  const press = (text, title, options, kind = "") => button({ text, title, kind, onclick: () => set(options) });
+  const press = (text, title, options, kind = "") =>
+    button({ text, title, kind, onclick: () => set(options) });
   return [
     html(
       "div",
@@ -247,7 +281,15 @@ export function messageDeeds(id, hands) {
     html(
       "div",
       { class: "lk-row" },
-      deed(hands, "Deliver now", "Deliver this message before all others", "deliver", [id], {}, "lk-primary"),
+      deed(
+        hands,
+        "Deliver now",
+        "Deliver this message before all others",
+        "deliver",
+        [id],
+        {},
+        "lk-primary",
+      ),
       deed(hands, "Drop", "Drop this message", "drop", [id], {}, "lk-danger"),
       deed(hands, "Duplicate", "Deliver this message twice", "duplicate", [id]),
       html(

@@ -28,7 +28,8 @@
  * Chapter */
 
 /** Whether nothing new is told in a caption. @param {Caption | undefined} caption */
-export const isGap = (caption) => caption?.kind === "quiet" || (caption?.kind === "same" && caption.at === undefined);
+export const isGap = (caption) =>
+  caption?.kind === "quiet" || (caption?.kind === "same" && caption.at === undefined);
 
 /** The votes that have arrived by a time, for each node that collects them. @param {Caption | undefined} caption
  * @param {number} time @returns {Object<string, {from: string[], need: number}>} */
@@ -90,7 +91,8 @@ export class Film {
   /** @param {number} index */
   secondsOf(index) {
     const { from, to, seconds, kind } = this.captions[index];
-    const open = this.rolling && index === this.captions.length - 1 && (kind === "quiet" || kind === "same");
+    const open = this.rolling && index === this.captions.length - 1 &&
+      (kind === "quiet" || kind === "same");
     return open ? Math.max(seconds, (to - from) / CRUISE) : seconds;
   }
 
@@ -102,13 +104,16 @@ export class Film {
   /** The outcome, if it is shown at a time. @param {number} time */
   outcomeAt(time) {
     const { outcome } = this;
-    return outcome && time >= outcome.from - 1e-9 && time <= (outcome.to ?? Infinity) + 1e-9 ? outcome : null;
+    return outcome && time >= outcome.from - 1e-9 && time <= (outcome.to ?? Infinity) + 1e-9
+      ? outcome
+      : null;
   }
 
   /** The caption whose words match the picture at a time: the latest one whose event has happened. @param {number}
    * time @returns {Caption | undefined} */
   toldAt(time) {
-    const told = (caption) => caption.headline || (!isGap(caption) && (caption.at ?? caption.from) <= time + 1e-9);
+    const told = (caption) =>
+      caption.headline || (!isGap(caption) && (caption.at ?? caption.from) <= time + 1e-9);
     return this.captions.slice(0, this.indexAt(time) + 1).findLast(told);
   }
 
@@ -117,7 +122,9 @@ export class Film {
   _stretches(index) {
     const { from, to, at, lead } = this.captions[index];
     const [start, end] = [this.starts[index], this.starts[index] + this.secondsOf(index)];
-    return lead ? [[from, Math.min(at, to), to], [start, start + lead, end]] : [[from, to], [start, end]];
+    return lead
+      ? [[from, Math.min(at, to), to], [start, start + lead, end]]
+      : [[from, to], [start, end]];
   }
 
   /** Real seconds of the whole. */
@@ -128,7 +135,11 @@ export class Film {
 
   /** The caption at a virtual time; -1 if there is none. @param {number} time */
   indexAt(time) {
-    return before(this.captions, time + 1e-9, (caption) => caption.from); /* a recording rounds the times of events */
+    return before(
+      this.captions,
+      time + 1e-9,
+      (caption) => caption.from,
+    ); /* a recording rounds the times of events */
   }
 
   /** @param {number} time  virtual seconds @returns {number} real seconds from the film's start */

@@ -38,10 +38,10 @@ export class Flights {
 
   /** Messages that matter have a trail, and a label of their own unless there is no room; all others are small and
    * pale.
-   * @param {import("./scene.js").Flight[]} flights @param {Map<string, import("./layout.js").Point>} at @param
+   * @param {import("./types.d.ts").Flight[]} flights @param {Map<string, import("./layout.js").Point>} at @param
    *   {number} r of a node
    * @param {import("./cluster.js").Emphasis & {matter: Map<number, string>, labelled: Set<number>}} emphasis */
-  draw(flights, at, r, { glyphs, still, markedFlights, selected, matter, labelled }) {
+  draw(flights, at, r, { glyphs, reducedMotion, markedFlights, selected, matter, labelled }) {
     const ctx = this.canvas.getContext("2d");
     const ink = this.palette();
     const { scale } = this;
@@ -55,11 +55,18 @@ export class Flights {
       const [from, to] = [at.get(flight.from), at.get(flight.to)];
       if (!from || !to) continue;
       const { x1, y1, x2, y2, ux, uy } = lane(from, to, r);
-      const progress = still ? (flight.lost ? 0.5 : 0.55) : flight.progress;
+      const progress = reducedMotion ? (flight.lost ? 0.5 : 0.55) : flight.progress;
       const [x, y] = [x1 + (x2 - x1) * progress, y1 + (y2 - y1) * progress];
-      this.spots.push({ seq: flight.seq, x, y, down: uy > 0, name: flight.name, from: flight.from });
+      this.spots.push({
+        seq: flight.seq,
+        x,
+        y,
+        down: uy > 0,
+        name: flight.name,
+        from: flight.from,
+      });
       const { shape, color, hollow } = glyphs.get(flight.name);
-      const dying = flight.lost && (flight.fading > 0 || flight.progress >= 1 || still);
+      const dying = flight.lost && (flight.fading > 0 || flight.progress >= 1 || reducedMotion);
       const told = matter.has(flight.seq);
       const size = told ? large : large * 0.55;
       const strength = (1 - flight.fading) *
@@ -67,7 +74,10 @@ export class Flights {
       ctx.setTransform(scale, 0, 0, scale, x * scale, y * scale);
       ctx.strokeStyle = ctx.fillStyle = ink[color];
       if (told || flights.length <= TRAILS_AT_MOST) {
-        const behind = Math.min(still ? Infinity : told ? TRAIL : TRAIL / 2, Math.hypot(x - x1, y - y1));
+        const behind = Math.min(
+          reducedMotion ? Infinity : told ? TRAIL : TRAIL / 2,
+          Math.hypot(x - x1, y - y1),
+        );
         ctx.globalAlpha = 0.4 * strength;
         ctx.lineWidth = told ? 4 : 1.5;
         ctx.beginPath();
@@ -87,8 +97,12 @@ export class Flights {
       } else ctx.fill(this._outline(shape, size + 0.8));
       ctx.globalAlpha = strength;
       if (dying) this._sign(ctx, ink.fault, 2.4, "M-6 -6L6 6M6 -6L-6 6");
-      if (markedFlights.has(flight.seq)) this._sign(ctx, ink.fault, 2.4, "M11 0A11 11 0 1 1 -11 0A11 11 0 1 1 11 0Z");
-      if (flight.seq === chosen) this._sign(ctx, ink.text, 1.8, "M11 0A11 11 0 1 1 -11 0A11 11 0 1 1 11 0Z");
+      if (markedFlights.has(flight.seq)) {
+        this._sign(ctx, ink.fault, 2.4, "M11 0A11 11 0 1 1 -11 0A11 11 0 1 1 11 0Z");
+      }
+      if (flight.seq === chosen) {
+        this._sign(ctx, ink.text, 1.8, "M11 0A11 11 0 1 1 -11 0A11 11 0 1 1 11 0Z");
+      }
     }
     ctx.globalAlpha = 1;
   }

@@ -1,17 +1,16 @@
 /* The frame: the views that are shown, in their order, on the player's one cursor, and the menu that adds and removes
    them. */
-import { button, focused, html, refill, set, setText } from "./dom.js";
-import { t } from "./language.js";
+import { button, focusedElement, html, setAttribute, setChildren, setText } from "./dom.js";
 import { watchSize } from "./page.js";
-import { USUAL, VIEWS } from "./views.js";
+import { FALLBACK_VIEWS, VIEWS } from "./views.js";
 
 const SLOW = 90; /* milliseconds between two drawings of what is not drawn in every frame */
 
 /** One view on the page: a heading, and below it the view itself, or a sentence that says why it has nothing to
  * show. */
 class Place {
-  /** @param {import("./views.js").View} view @param {import("./trace.js").Trace} trace @param
-   * {() => import("./views.js").Handlers} handlers
+  /** @param {import("./types.d.ts").View} view @param {import("./trace.js").Trace} trace @param
+   * {() => import("./types.d.ts").Handlers} handlers
    * @param {() => void} onclose @param {boolean} [twin]  it stands beside the same view of another run */
   constructor(view, trace, handlers, onclose, twin = false) {
     this.twin = twin;
@@ -24,7 +23,12 @@ class Place {
       "div",
       { class: "lk-view-head" },
       html("h3", {}, view.title),
-      button({ icon: "close", title: `Remove this view: ${view.title}`, kind: "lk-tiny", onclick: onclose }),
+      button({
+        icon: "close",
+        title: `Remove this view: ${view.title}`,
+        kind: "lk-tiny",
+        onclick: onclose,
+      }),
     );
     this.element = html(
       "div",
@@ -45,16 +49,16 @@ class Place {
     if (this.panel) return true;
     if (this.asked === this.trace.length) return false;
     this.asked = this.trace.length;
-    const missing = this.view.wants(this.trace);
-    refill(
+    const missing = this.view.whyEmpty(this.trace);
+    setChildren(
       this.empty,
-      ...t(missing ?? "").split("`").map((part, i) => (i % 2 ? html("code", { translate: "no" }, part) : part)),
+      ...(missing ?? "").split("`").map((part, i) => (i % 2 ? html("code", {}, part) : part)),
     );
     this.empty.hidden = !missing;
     if (missing) return false;
-    this.panel = this.view.make(this.trace, this.handlers());
+    this.panel = this.view.create(this.trace, this.handlers());
     this.element.append(this.panel.element);
-    if (this.view.stage) {
+    if (this.view.isStage) {
       this.unwatch = watchSize(this.panel.element, () => {
         this.resize();
         this.handlers().refresh();
@@ -62,7 +66,7 @@ class Place {
     }
     if (this.twin) {
       for (const one of this.element.querySelectorAll("[role=region]")) {
-        set(one, "role", "group"); /* one region of each name */
+        setAttribute(one, "role", "group"); /* one region of each name */
       }
     }
     this.resize(true);
@@ -76,15 +80,15 @@ class Place {
   /** @param {boolean} [anyway] */
   resize(anyway = false) {
     const { clientWidth: width, clientHeight: height } = this.panel?.element ?? this.element;
-    const size = `${width} ${this.view.stage ? height : ""}`;
+    const size = `${width} ${this.view.isStage ? height : ""}`;
     if (!this.panel || !width || (size === this.size && !anyway)) return;
     this.size = size;
     this.panel.resize?.(width);
   }
 
-  /** @param {import("./scene.js").Scene} scene @param {import("./views.js").Emphasis} emphasis @param {boolean} all */
+  /** @param {import("./types.d.ts").Scene} scene @param {import("./types.d.ts").Emphasis} emphasis @param {boolean} all */
   draw(scene, emphasis, all) {
-    if (!(all || this.view.quick) || !this.ready()) return;
+    if (!(all || this.view.everyFrame) || !this.ready()) return;
     this.panel.draw(scene, emphasis);
     if (all && this.panel.text) setText(this.said, this.panel.text(scene));
   }
@@ -119,7 +123,7 @@ class Heights {
 }
 
 export class Frame {
-  /** @param {import("./trace.js").Trace} trace @param {import("./views.js").Handlers} handlers
+  /** @param {import("./trace.js").Trace} trace @param {import("./types.d.ts").Handlers} handlers
    * @param {{names?: string[] | null, beside: HTMLElement[], onchange: (names: string[]) => void}} options `beside`:
    *   what stands
    *   beside the picture */
@@ -132,7 +136,7 @@ export class Frame {
     /** @type {Map<string, Place>} the same views of another run, beside these */
     this.twins = new Map();
     /** @type
-     * {{trace: import("./trace.js").Trace, own: string, name: string, handlers: import("./views.js").Handlers} |
+     * {{trace: import("./trace.js").Trace, own: string, name: string, handlers: import("./types.d.ts").Handlers} |
      * null} */
     this.other = null;
     this.heights = new Heights();
@@ -146,7 +150,7 @@ export class Frame {
     /** @type {Map<string, HTMLElement>} */
     this.buttons = new Map();
     this.doors = html("div", { class: "lk-door-row", role: "group", "aria-label": "Views" });
-    this.show(names?.length ? names : USUAL);
+    this.show(names?.length ? names : FALLBACK_VIEWS);
   }
 
   /** The names of the views that are shown, in their order. */
@@ -160,18 +164,19 @@ export class Frame {
     this.places = new Map(
       known.map((name) => [
         name,
-        this.places.get(name) ?? new Place(VIEWS.get(name), this.trace, () => this.handlers, () => this.toggle(name)),
+        this.places.get(name) ??
+          new Place(VIEWS.get(name), this.trace, () => this.handlers, () => this.toggle(name)),
       ]),
     );
     const all = [...this.places.values()];
-    const picture = all.find(({ view }) => view.stage);
+    const picture = all.find(({ view }) => view.isStage);
     const rest = all.filter((place) => place !== picture);
     this.stage.classList.toggle("lk-no-stage", !picture || Boolean(this.other));
     if (this.other) this._pair(picture, rest);
     else {
       for (const place of rest) this.heights.watch(place.element);
-      refill(this.stage, this.beside, picture?.element);
-      refill(this.element, ...rest.map((place) => place.element));
+      setChildren(this.stage, this.beside, picture?.element);
+      setChildren(this.element, ...rest.map((place) => place.element));
     }
     this.resize();
     this._tick();
@@ -198,10 +203,10 @@ export class Frame {
       handlers: {
         ...this.handlers,
         goTo,
-        node: (id) => this.handlers.select({ type: "node", id }),
+        clickNode: (id) => this.handlers.select({ type: "node", id }),
         fault: nothing,
         stepBy: nothing,
-        faultsOff: () => "this is the other run",
+        whyNoFaults: () => "this is the other run",
       },
     };
     this.show(this.names);
@@ -214,17 +219,18 @@ export class Frame {
     this.twins = new Map(
       both.map(({ view }) => [
         view.name,
-        this.twins.get(view.name) ?? new Place(view, trace, () => handlers, () => this.toggle(view.name), true),
+        this.twins.get(view.name) ??
+          new Place(view, trace, () => handlers, () => this.toggle(view.name), true),
       ]),
     );
     const pair = (place) =>
       html(
         "div",
         { class: "lk-twins" },
-        html("div", { class: "lk-twin", "data-name": t(own) }, place.element),
+        html("div", { class: "lk-twin", "data-name": own }, place.element),
         html(
           "div",
-          { class: "lk-twin lk-other", "data-name": t(name), role: "group", "aria-label": name },
+          { class: "lk-twin lk-other", "data-name": name, role: "group", "aria-label": name },
           this.twins.get(place.view.name).element,
         ),
       );
@@ -234,15 +240,17 @@ export class Frame {
       html("b", { class: "lk-run-name" }, own),
       html("b", { class: "lk-run-name" }, name),
     );
-    refill(this.stage, this.beside, names, picture ? pair(picture) : null);
-    refill(this.element, ...rest.map(pair));
+    setChildren(this.stage, this.beside, names, picture ? pair(picture) : null);
+    setChildren(this.element, ...rest.map(pair));
   }
 
   /** Adds a view at the end, or removes it. @param {string} name */
   toggle(name) {
-    this.show(this.places.has(name) ? this.names.filter((other) => other !== name) : [...this.names, name]);
+    this.show(
+      this.places.has(name) ? this.names.filter((other) => other !== name) : [...this.names, name],
+    );
     this.onchange(this.names);
-    if (!this.element.parentElement?.contains(focused(this.element))) this.opener.focus();
+    if (!this.element.parentElement?.contains(focusedElement(this.element))) this.opener.focus();
   }
 
   /** @param {boolean} [anyway] */
@@ -250,18 +258,22 @@ export class Frame {
     for (const place of [...this.places.values(), ...this.twins.values()]) place.resize(anyway);
   }
 
-  /** @param {import("./scene.js").Scene} scene @param {import("./views.js").Emphasis} emphasis @param {boolean} all
+  /** @param {import("./types.d.ts").Scene} scene @param {import("./types.d.ts").Emphasis} emphasis @param {boolean} all
    * draw the slower views too
    * @param {number} stamp @param
-   *   {{scene: import("./scene.js").Scene, emphasis: import("./views.js").Emphasis, over: boolean} | null} [other]
+   *   {{scene: import("./types.d.ts").Scene, emphasis: import("./types.d.ts").Emphasis, over: boolean} | null} [other]
    *   the other run's, and whether
    * it has not come that far @returns {boolean} whether all was drawn */
   draw(scene, emphasis, all, stamp, other = null) {
     const whole = all || stamp - (this.drawn ?? -1000) >= SLOW;
     if (whole) this.drawn = stamp;
     for (const place of this.places.values()) place.draw(scene, emphasis, whole);
-    if (other) { for (const twin of this.twins.values()) twin.draw(other.scene, other.emphasis, whole); }
-    for (const element of [this.stage, this.element]) element.classList.toggle("lk-over", Boolean(other?.over));
+    if (other) {
+      for (const twin of this.twins.values()) twin.draw(other.scene, other.emphasis, whole);
+    }
+    for (const element of [this.stage, this.element]) {
+      element.classList.toggle("lk-over", Boolean(other?.over));
+    }
     if (whole) this._doors();
     return whole;
   }
@@ -279,8 +291,10 @@ export class Frame {
 
   /** Lights up what an event could know, in the view that can; false if it is not shown. */
   light() {
-    const panel = [...this.places.values()].map((place) => place.panel).find((one) => one?.light);
-    panel?.light();
+    const panel = [...this.places.values()].map((place) => place.panel).find((one) =>
+      one?.toggleCauses
+    );
+    panel?.toggleCauses();
     return Boolean(panel);
   }
 
@@ -288,10 +302,12 @@ export class Frame {
   _doors() {
     if (this.doored === this.trace.length && this.doors.childElementCount) return;
     this.doored = this.trace.length;
-    const offered = [...VIEWS.values()].filter(({ offered }) => offered).sort((a, b) => a.offered - b.offered);
-    const fit = offered.filter(({ name, wants }) => this.places.has(name) || !wants(this.trace)).map(({ name }) =>
-      name
+    const offered = [...VIEWS.values()].filter(({ buttonOrder }) => buttonOrder).sort((a, b) =>
+      a.buttonOrder - b.buttonOrder
     );
+    const fit = offered.filter(({ name, whyEmpty }) =>
+      this.places.has(name) || !whyEmpty(this.trace)
+    ).map(({ name }) => name);
     if (`${fit}` === this.fit) return;
     this.fit = `${fit}`;
     this.buttons = new Map(fit.map((name) => [
@@ -299,7 +315,7 @@ export class Frame {
       this.buttons.get(name) ??
         button({ text: VIEWS.get(name).title, kind: "lk-plain", onclick: () => this.toggle(name) }),
     ]));
-    refill(this.doors, ...this.buttons.values(), this.menu);
+    setChildren(this.doors, ...this.buttons.values(), this.menu);
     this._tick();
   }
 
@@ -310,7 +326,7 @@ export class Frame {
       kind: "lk-plain",
       onclick: () => this._open(this.list.hidden),
     });
-    set(this.opener, "aria-expanded", "false");
+    setAttribute(this.opener, "aria-expanded", "false");
     this.boxes = new Map(
       [...VIEWS.values()].map(({ name }) => [
         name,
@@ -326,24 +342,28 @@ export class Frame {
           "label",
           {},
           this.boxes.get(name),
-          html("span", {}, title, html("code", { translate: "no" }, name), this.reasons.get(name)),
+          html("span", {}, title, html("code", {}, name), this.reasons.get(name)),
         )
       ),
     );
     const menu = html("div", { class: "lk-menu-holder" }, this.opener, this.list);
     menu.addEventListener("keydown", (event) => this._key(event));
     menu.addEventListener("focusout", (event) => {
-      if (event.relatedTarget && !menu.contains(/** @type {Node} */ (event.relatedTarget))) this._open(false);
+      if (event.relatedTarget && !menu.contains(/** @type {Node} */ (event.relatedTarget))) {
+        this._open(false);
+      }
     });
     return menu;
   }
 
   _open(open) {
     this.list.hidden = !open;
-    set(this.opener, "aria-expanded", String(open));
+    setAttribute(this.opener, "aria-expanded", String(open));
     document[open ? "addEventListener" : "removeEventListener"]("pointerdown", this.outside);
     if (!open) return;
-    for (const [name, { wants }] of VIEWS) setText(this.reasons.get(name), (wants(this.trace) ?? "").split(/[:.]/)[0]);
+    for (const [name, { whyEmpty }] of VIEWS) {
+      setText(this.reasons.get(name), (whyEmpty(this.trace) ?? "").split(/[:.]/)[0]);
+    }
     this.boxes.values().next().value.focus();
   }
 
@@ -353,7 +373,8 @@ export class Frame {
     event.stopPropagation();
     const boxes = [...this.boxes.values()];
     const here = boxes.findIndex((box) => box === event.target);
-    const to = { ArrowDown: here + 1, ArrowUp: here - 1, Home: 0, End: boxes.length - 1 }[event.key];
+    const to =
+      { ArrowDown: here + 1, ArrowUp: here - 1, Home: 0, End: boxes.length - 1 }[event.key];
     if (event.key === "Escape") {
       this._open(false);
       this.opener.focus();
@@ -363,7 +384,9 @@ export class Frame {
   }
 
   _tick() {
-    for (const [name, one] of this.buttons) set(one, "aria-pressed", String(this.places.has(name)));
+    for (const [name, one] of this.buttons) {
+      setAttribute(one, "aria-pressed", String(this.places.has(name)));
+    }
     for (const [name, box] of this.boxes) box.checked = this.places.has(name);
   }
 }

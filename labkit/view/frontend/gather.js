@@ -3,7 +3,7 @@
 
 /* The names under which public attributes are known. A node class with other names says so: `drawn =
    {"log": "journal"}`. */
-const NAMES = {
+export const CONVENTIONAL_NAMES = {
   role: ["role"],
   term: ["term", "current_term", "currentTerm", "epoch"],
   vote: ["voted_for", "votedFor", "vote"],
@@ -19,7 +19,17 @@ const NAMES = {
   waiting: ["waiting", "queue", "backlog", "inbox"],
   active: ["active", "in_service", "serving", "running"],
   rumour: ["rumours", "rumors", "rumour", "rumor", "known", "heard", "seen", "infected", "version"],
-  replica: ["value", "replica", "state", "store", "data", "counter", "elements", "items", "registers"],
+  replica: [
+    "value",
+    "replica",
+    "state",
+    "store",
+    "data",
+    "counter",
+    "elements",
+    "items",
+    "registers",
+  ],
   tokens: ["tokens", "token", "positions", "position"],
   keys: ["keys"],
   space: ["ring_size", "space"],
@@ -28,17 +38,17 @@ const NAMES = {
 /** The name of the attribute that holds something, among those a record has; null if none does.
  * @param {import("./trace.js").Trace} trace @param {string} id @param {Object<string, any>} record @param {string}
  *   what */
-export function nameOf(trace, id, record, what) {
+export function attributeName(trace, id, record, what) {
   const own = trace.drawn[id]?.[what];
   if (own !== undefined) return own in record ? own : null;
-  return NAMES[what].find((name) => name in record) ?? null;
+  return CONVENTIONAL_NAMES[what].find((name) => name in record) ?? null;
 }
 
 /** The value of what an attribute stands for: `read(trace, "n1", state, "commit")`; undefined where there is none.
  * @param {import("./trace.js").Trace} trace @param {string} id @param {Object<string, any>} record @param {string}
  *   what @returns {any} */
-export function read(trace, id, record, what) {
-  const name = nameOf(trace, id, record, what);
+export function readAttribute(trace, id, record, what) {
+  const name = attributeName(trace, id, record, what);
   return name === null ? undefined : record[name];
 }
 

@@ -1,7 +1,16 @@
 /* A shape and a colour for each type of message, in order of first appearance. A reply has its request's shape,
    hollow. */
 
-export const SHAPES = ["circle", "diamond", "triangle", "square", "hexagon", "wedge", "star", "pill"];
+export const SHAPES = [
+  "circle",
+  "diamond",
+  "triangle",
+  "square",
+  "hexagon",
+  "wedge",
+  "star",
+  "pill",
+];
 const HUES = ["blue", "green", "pink", "sky", "amber", "ink"];
 const REPLY = /(Reply|Response|Result|Acknowledgement|Acknowledged|Ack|Ok|OK|ed)$/;
 
@@ -25,7 +34,11 @@ export function glyphs(names) {
     const request = requestOf(name, result.keys());
     if (request) result.set(name, { ...result.get(request), hollow: true });
     else {
-      result.set(name, { shape: SHAPES[next % SHAPES.length], color: HUES[next % HUES.length], hollow: false });
+      result.set(name, {
+        shape: SHAPES[next % SHAPES.length],
+        color: HUES[next % HUES.length],
+        hollow: false,
+      });
       next += 1;
     }
   }

@@ -2,7 +2,7 @@
    ballots. It shows the
    columns around the cursor, as many as have room; the rest are a click away, and counted. Cells are kept and changed
    in place. */
-import { html, refill, set, setText } from "./dom.js";
+import { html, setAttribute, setChildren, setText } from "./dom.js";
 
 const NAMES_WIDE = 126; /* pixels of the nodes' names, and of the space around the table */
 
@@ -12,29 +12,37 @@ const NAMES_WIDE = 126; /* pixels of the nodes' names, and of the space around t
  * @property {string} [sign]  a mark before the text
  * @property {string} [kind]  its looks: classes that begin with lk-is-
  * @property {string} [title]  the whole of it
- * @property {boolean} [goes]  a click on it leads somewhere
+ * @property {boolean} [clickable]  a click on it leads somewhere
  */
 /**
  * @typedef {object} Row
  * @property {string} id
- * @property {string} [sub]  a word below the name
+ * @property {string} [subtitle]  a word below the name
  * @property {string} [kind]
  */
 
 export class Grid {
   /** @param
-   * {{label: string, corner: string, wide: number, onrow: (id: string) => void, onpick: (row: number, column: number)
-   *   => void, onturn: () => void}}
+   * {{label: string, corner: string, columnWidth: number, onrow: (id: string) => void, onpick: (row: number, column: number)
+   *   => void, onpage: () => void}}
    * options
-   * `wide`: pixels of a column; `onpick`: a cell was clicked, of row -1 if it is a heading; `onturn`: the reader asks
+   * `columnWidth`: pixels of a column; `onpick`: a cell was clicked, of row -1 if it is a heading; `onpage`: the reader asks
    * for other columns */
-  constructor({ label, corner, wide, onrow, onpick, onturn }) {
-    this.options = { wide, onrow, onturn };
+  constructor({ label, corner, columnWidth, onrow, onpick, onpage }) {
+    this.options = { columnWidth, onrow, onpage };
     this.corner = html("th", { scope: "col", class: "lk-corner" }, corner);
     this.head = html("tr", {}, this.corner);
     this.body = html("tbody");
-    this.before = html("button", { type: "button", class: "lk-button lk-tiny", onclick: () => this._turn(-1) });
-    this.after = html("button", { type: "button", class: "lk-button lk-tiny", onclick: () => this._turn(1) });
+    this.before = html("button", {
+      type: "button",
+      class: "lk-button lk-tiny",
+      onclick: () => this._turn(-1),
+    });
+    this.after = html("button", {
+      type: "button",
+      class: "lk-button lk-tiny",
+      onclick: () => this._turn(1),
+    });
     this.bar = html("div", { class: "lk-grid-bar" }, this.before, this.after);
     this.table = html(
       "div",
@@ -45,7 +53,10 @@ export class Grid {
     this.table.addEventListener("click", ({ target }) => {
       const cell = /** @type {Element} */ (target).closest(".lk-goes")?.parentElement;
       if (cell) {
-        onpick([...this.body.children].indexOf(cell.parentElement), [...cell.parentElement.children].indexOf(cell) - 1);
+        onpick(
+          [...this.body.children].indexOf(cell.parentElement),
+          [...cell.parentElement.children].indexOf(cell) - 1,
+        );
       }
     });
     this.turned = 0;
@@ -55,24 +66,24 @@ export class Grid {
   /** @param {number} width */
   resize(width) {
     this.width = width;
-    this.widen(this.options.wide);
+    this.setColumnWidth(this.options.columnWidth);
   }
 
-  /** How many columns of a width in pixels there is room for. @param {number} wide */
-  fits(wide) {
-    return Math.max(2, Math.floor(((this.width ?? 600) - NAMES_WIDE) / (wide + 3)));
+  /** How many columns of a width in pixels there is room for. @param {number} columnWidth */
+  columnsThatFit(columnWidth) {
+    return Math.max(2, Math.floor(((this.width ?? 600) - NAMES_WIDE) / (columnWidth + 3)));
   }
 
-  /** Makes the columns as wide as this, in pixels. @param {number} wide */
-  widen(wide) {
-    this.room = this.fits(wide);
-    this.table.style.setProperty("--lk-wide", `${wide}px`);
-    this.table.classList.toggle("lk-narrow", wide < 40);
+  /** Makes the columns as wide as this, in pixels. @param {number} columnWidth */
+  setColumnWidth(columnWidth) {
+    this.room = this.columnsThatFit(columnWidth);
+    this.table.style.setProperty("--lk-wide", `${columnWidth}px`);
+    this.table.classList.toggle("lk-narrow", columnWidth < 40);
   }
 
   /** The columns to show: those that end a little after `at`, or where the reader has turned to.
    * @param {number} count @param {number} at @returns {[number, number]} from the first on, up to the second */
-  window(count, at) {
+  visibleRange(count, at) {
     if (at !== this.at) this.turned = 0;
     this.at = at;
     const from = Math.min(
@@ -86,7 +97,7 @@ export class Grid {
   _turn(direction) {
     if (!this.turnable[direction > 0 ? 1 : 0]) return;
     this.turned += direction * Math.max(1, this.room - 1);
-    this.options.onturn();
+    this.options.onpage();
   }
 
   /** @param {Row[]} rows @param {Cell[]} columns @param {(row: number, column: number) => Cell | null} cell
@@ -98,11 +109,11 @@ export class Grid {
     rows.forEach((row, i) => {
       const line = this.body.children[i];
       const name = line.firstChild;
-      set(line, "class", row.kind ?? "");
-      set(name, "data-row", row.id);
+      setAttribute(line, "class", row.kind ?? "");
+      setAttribute(name, "data-row", row.id);
       setText(name.firstChild, row.id);
-      setText(name.lastChild, row.sub ?? "");
-      set(name, "title", row.sub ? `${row.id}: ${row.sub}` : row.id);
+      setText(name.lastChild, row.subtitle ?? "");
+      setAttribute(name, "title", row.subtitle ? `${row.id}: ${row.subtitle}` : row.id);
       for (let j = 0; j < columns.length; j += 1) {
         this._fill(line.children[j + 1].firstChild, cell(i, j) ?? { text: "" }, false);
       }
@@ -149,18 +160,21 @@ export class Grid {
   }
 
   /** @param {any} element @param {Cell} cell @param {boolean} head */
-  _fill(element, { text, sign = "", kind = "", title = "", goes = false }, head) {
-    set(element, "class", `lk-cell ${kind}${goes ? " lk-goes" : ""}`);
+  _fill(element, { text, sign = "", kind = "", title = "", clickable = false }, head) {
+    setAttribute(element, "class", `lk-cell ${kind}${clickable ? " lk-goes" : ""}`);
     setText(element.firstChild, sign);
     if (head && text.includes("\n")) {
       if (element.dataset.text !== text) {
         element.dataset.text = text;
-        refill(element.lastChild, ...text.split("\n").map((line, i) => html(i ? "small" : "b", {}, line)));
+        setChildren(
+          element.lastChild,
+          ...text.split("\n").map((line, i) => html(i ? "small" : "b", {}, line)),
+        );
       }
     } else setText(element.lastChild, text);
-    set(element, "title", title);
+    setAttribute(element, "title", title);
     if (!head) return;
-    set(element, "aria-disabled", String(!goes));
-    set(element, "tabindex", goes ? 0 : -1);
+    setAttribute(element, "aria-disabled", String(!clickable));
+    setAttribute(element, "tabindex", clickable ? 0 : -1);
   }
 }

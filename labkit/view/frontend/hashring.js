@@ -1,7 +1,7 @@
 /* Consistent hashing (Karger and others 1997): positions on a circle, who owns what, and what changes hands. A
    position belongs to the
    first token at or after it, clockwise. */
-import { nameOf, read } from "./gather.js";
+import { attributeName, readAttribute } from "./gather.js";
 import { upperBound } from "./trace.js";
 
 /** @typedef {{at: number, node: string}} Token */
@@ -29,12 +29,14 @@ export class Members {
     const id = trace.node[seq];
     if (kind === "crash" && this.of.get(id)?.tokens.at(-1).length) this._put(seq, id, []);
     if (kind !== "state") return;
-    const space = read(trace, id, trace.data[seq], "space");
+    const space = readAttribute(trace, id, trace.data[seq], "space");
     if (typeof space === "number") this.size = Math.max(this.size, space);
-    const name = nameOf(trace, id, trace.data[seq], "tokens");
+    const name = attributeName(trace, id, trace.data[seq], "tokens");
     if (name === null) return;
     const tokens = positionsIn(trace.data[seq][name]);
-    if (JSON.stringify(tokens) !== JSON.stringify(this.of.get(id)?.tokens.at(-1) ?? [])) this._put(seq, id, tokens);
+    if (JSON.stringify(tokens) !== JSON.stringify(this.of.get(id)?.tokens.at(-1) ?? [])) {
+      this._put(seq, id, tokens);
+    }
   }
 
   _put(seq, id, tokens) {
@@ -78,7 +80,9 @@ export function circleSize(members, highest) {
 export function ownerOf(tokens, position) {
   if (!tokens.length) return null;
   const place = upperBound(tokens, position, ({ at }) => at);
-  const before = place > 0 && tokens[place - 1].at === position ? tokens.findIndex(({ at }) => at === position) : place;
+  const before = place > 0 && tokens[place - 1].at === position
+    ? tokens.findIndex(({ at }) => at === position)
+    : place;
   return tokens[before % tokens.length].node;
 }
 
@@ -95,7 +99,9 @@ export function arcs(tokens, size) {
  * {Map<string, number>} */
 export function shares(tokens, size) {
   const by = new Map();
-  for (const { from, to, node } of arcs(tokens, size)) by.set(node, (by.get(node) ?? 0) + (to - from) / size);
+  for (const { from, to, node } of arcs(tokens, size)) {
+    by.set(node, (by.get(node) ?? 0) + (to - from) / size);
+  }
   return by;
 }
 

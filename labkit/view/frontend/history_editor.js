@@ -1,5 +1,5 @@
 /* An editor for small histories. The text is the history: what is drawn is read from it, and every change writes it. */
-import { focused, html, refill } from "./dom.js";
+import { focusedElement, html, setChildren } from "./dom.js";
 
 const OPERATION = /([WR])\((\w+)\)(\w+)(-*\??)(?=\s|$)/gi;
 const CLIENTS = ["Ann", "Bob", "Cho", "Dan"];
@@ -54,7 +54,6 @@ class Editor {
       rows: 4,
       "data-key": "text",
       spellcheck: "false",
-      translate: "no",
       "aria-label": "The same history as text",
       "data-lm-suppress-shortcuts": "true",
       oninput: () => {
@@ -89,18 +88,20 @@ class Editor {
   }
 
   draw() {
-    const focus = focused(this.rows)?.dataset.key;
+    const focus = focusedElement(this.rows)?.dataset.key;
     const length = Math.max(40, ...this.ops.map(({ to }) => to + 2));
     const left = Math.min(...this.ops.map(({ from }) => from), 5);
     const verdict = this.verdict();
-    const marked = new Set(this.model.get("wrong") ? [] : verdict?.core.map(([client, at]) => `${client}@${at}`));
-    refill(
+    const marked = new Set(
+      this.model.get("wrong") ? [] : verdict?.core.map(([client, at]) => `${client}@${at}`),
+    );
+    setChildren(
       this.rows,
       ...this.lines.map((line) =>
         html(
           "div",
           { class: "row" },
-          html("span", { class: "client", translate: "no" }, line.client),
+          html("span", { class: "client" }, line.client),
           html(
             "div",
             { class: "line", style: `width:calc(${length - left} * var(--c))` },
@@ -120,7 +121,8 @@ class Editor {
     );
     this.drawTools();
     this.drawModels(verdict);
-    const again = focus && this.root.querySelector(focus === "op" ? ".op.chosen" : `[data-key="${focus}"]`);
+    const again = focus &&
+      this.root.querySelector(focus === "op" ? ".op.chosen" : `[data-key="${focus}"]`);
     if (again) /** @type {HTMLElement} */ (again).focus();
   }
 
@@ -130,11 +132,12 @@ class Editor {
     const kind = `${op.letter === "R" ? " read" : ""}${marked.has(name) ? " marked" : ""}`;
     return html("button", {
       type: "button",
-      translate: "no",
       "data-key": "op",
       class: `op${kind}${name === this.chosen ? " chosen" : ""}`,
       style: `left:calc(${op.from - left} * var(--c));width:calc(${op.to - op.from} * var(--c))`,
-      "aria-label": `${op.client} ${op.letter === "W" ? "writes" : "reads"} ${op.key} = ${op.value}`,
+      "aria-label": `${op.client} ${
+        op.letter === "W" ? "writes" : "reads"
+      } ${op.key} = ${op.value}`,
       title: "Drag it, or drag one end. Keys: ← → move it, Shift+← → resize it, Delete",
       onpointerdown: (event) => this.drag(event, op, line),
       onfocus: () => name !== this.chosen && this.choose(name),
@@ -169,7 +172,10 @@ class Editor {
     const box = /** @type {HTMLElement} */ (event.currentTarget).getBoundingClientRect();
     const column = box.width / (op.to - op.from);
     const [from, to, at] = [op.from, op.to, event.clientX];
-    const [starts, ends] = [at - box.left > 8, box.right - at > 8]; /* does this end stay while the other moves? */
+    const [starts, ends] = [
+      at - box.left > 8,
+      box.right - at > 8,
+    ]; /* does this end stay while the other moves? */
     const follow = (/** @type {PointerEvent} */ moved) => {
       const by = Math.round((moved.clientX - at) / column);
       const [left, right] = [from + (ends ? by : 0), to + (starts ? by : 0)];
@@ -201,9 +207,14 @@ class Editor {
 
   /** A new operation, after all others. @param {Line} line @param {string} letter */
   add(line, letter) {
-    const last = this.ops.reduce((one, op) => (one && one.to >= op.to ? one : op), /** @type {Op | null} */ (null));
+    const last = this.ops.reduce(
+      (one, op) => (one && one.to >= op.to ? one : op),
+      /** @type {Op | null} */ (null),
+    );
     const key = last?.key ?? "x";
-    const written = this.ops.filter((op) => op.letter === "W").map(({ value }) => Number(value) || 0);
+    const written = this.ops.filter((op) => op.letter === "W").map(({ value }) =>
+      Number(value) || 0
+    );
     const newest = this.ops.findLast((op) => op.letter === "W" && op.key === key);
     const value = letter === "W" ? String(Math.max(0, ...written) + 1) : newest?.value ?? "nil";
     const from = Math.max(last ? last.to + 1 : 0, line.client.length + 2);
@@ -241,25 +252,33 @@ class Editor {
           this.put();
         },
       }, "+ client");
-    if (!op) return refill(this.tools, more, html("span", {}, "Click an operation to change it."));
+    if (!op) {
+      return setChildren(this.tools, more, html("span", {}, "Click an operation to change it."));
+    }
     const values = [
       "nil",
       ...this.ops.filter((one) => one.letter === "W" && one.key === op.key).map((one) => one.value),
     ];
     const line = this.lines.find(({ ops }) => ops.includes(op));
-    refill(
+    setChildren(
       this.tools,
       more,
-      html("span", { translate: "no" }, `${op.client} ${op.letter === "W" ? "writes" : "reads"}`),
+      html("span", {}, `${op.client} ${op.letter === "W" ? "writes" : "reads"}`),
       pick("Key", [...new Set(["x", "y", "z", op.key])], op.key, (key) => this.change(op, { key })),
       html("span", {}, "="),
       op.letter === "R"
-        ? pick("Value", [...new Set([...values, op.value])], op.value, (value) => this.change(op, { value }))
+        ? pick(
+          "Value",
+          [...new Set([...values, op.value])],
+          op.value,
+          (value) => this.change(op, { value }),
+        )
         : html("input", {
           value: op.value,
           "aria-label": "Value",
           "data-key": "Value",
-          onchange: (event) => /^\w+$/.test(event.target.value) && this.change(op, { value: event.target.value }),
+          onchange: (event) =>
+            /^\w+$/.test(event.target.value) && this.change(op, { value: event.target.value }),
         }),
       html("button", { type: "button", onclick: () => this.remove(op, line) }, "Delete"),
     );
@@ -268,14 +287,15 @@ class Editor {
   /** What the kernel says of the model whose evidence is marked: the one asked for, or the first that forbids this. */
   verdict() {
     const all = this.model.get("verdicts");
-    return all.find(({ model }) => model === this.asked) ?? all.find(({ outcome }) => outcome === "violated");
+    return all.find(({ model }) => model === this.asked) ??
+      all.find(({ outcome }) => outcome === "violated");
   }
 
   /** @param {any} shown */
   drawModels(shown) {
     const wrong = this.model.get("wrong");
-    if (wrong) return refill(this.models, html("span", { translate: "no" }, "✗"), html("span", {}, wrong));
-    refill(
+    if (wrong) return setChildren(this.models, html("span", {}, "✗"), html("span", {}, wrong));
+    setChildren(
       this.models,
       ...this.model.get("verdicts").flatMap(({ model, outcome, sign, why }) => [
         html("button", {
@@ -296,7 +316,7 @@ class Editor {
 
 /** @param {string} label @param {string[]} options @param {string} value @param {(value: string) => void} then */
 function pick(label, options, value, then) {
-  const choices = options.map((one) => html("option", { translate: "no", selected: one === value }, one));
+  const choices = options.map((one) => html("option", { selected: one === value }, one));
   return html(
     "select",
     { "aria-label": label, "data-key": label, onchange: (event) => then(event.target.value) },
@@ -307,7 +327,7 @@ function pick(label, options, value, then) {
 export default {
   render({ model, el }) {
     const root = html("div", { class: "labkit-editor", "data-lm-suppress-shortcuts": "true" });
-    root.append(html("style", { translate: "no" }, model.get("_css")));
+    root.append(html("style", {}, model.get("_css")));
     el.append(root);
     const editor = new Editor(model, root);
     const judged = () => editor.draw();

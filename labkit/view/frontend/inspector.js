@@ -1,8 +1,16 @@
 /* The panel beside the picture: the node or message that was chosen, else what happens in this step. */
-import { button, focused, html, refill, set, setText } from "./dom.js";
-import { t } from "./language.js";
+import { button, focusedElement, html, setAttribute, setChildren, setText } from "./dom.js";
 import { linkDeeds, messageDeeds, nodeDeeds } from "./faults.js";
-import { brief, clause, clip, fields, repr, seconds, sentence, whyLost } from "./words.js";
+import {
+  brief,
+  clip,
+  describeEvent,
+  describeStep,
+  formatSeconds,
+  messageFields,
+  repr,
+  whyLost,
+} from "./words.js";
 
 export class Inspector {
   /** @param {import("./trace.js").Trace} trace
@@ -10,23 +18,31 @@ export class Inspector {
    *   {{fault: (action: string, args: any[], options?: Object<string, any>) => void, past: () => boolean, onclose: ()
    *   => void,
    *   onlink: (link: string) => void, onchange: (name: string, node: string, direction: 1 | -1) => void,
-   *   onunit: (unit: import("./stepper.js").Unit, direction: 1 | -1) => void,
+   *   onunit: (unit: import("./types.d.ts").Unit, direction: 1 | -1) => void,
    *   onseek: (seq: number) => void, onmessage: (seq: number) => void, live: boolean}} handlers */
   constructor(trace, handlers) {
     this.trace = trace;
     this.handlers = handlers;
-    this.element = html("section", { class: "lk-inspector lk-panel", tabindex: -1, "aria-label": "Details" });
+    this.element = html("section", {
+      class: "lk-inspector lk-panel",
+      tabindex: -1,
+      "aria-label": "Details",
+    });
     this.key = "";
   }
 
-  /** @param {import("./scene.js").Scene} scene @param {import("./cluster.js").Selection | null} selected
+  /** @param {import("./types.d.ts").Scene} scene @param {import("./types.d.ts").Selection | null} selected
    * @param {boolean} stepping  the reader goes step by step, and wants to know each */
   draw(scene, selected, stepping) {
     this.element.hidden = !selected && !stepping;
     if (this.element.hidden) return;
     const past = this.handlers.live && this.handlers.past();
-    const node = selected?.type === "node" ? scene.nodes.find(({ id }) => id === selected.id) : null;
-    const key = `${scene.count} ${past} ${selected?.type} ${selected?.id} ${node ? this._timers(node, scene) : ""}`;
+    const node = selected?.type === "node"
+      ? scene.nodes.find(({ id }) => id === selected.id)
+      : null;
+    const key = `${scene.count} ${past} ${selected?.type} ${selected?.id} ${
+      node ? this._timers(node, scene) : ""
+    }`;
     if (key === this.key) return;
     this.key = key;
     this.element.classList.toggle("lk-details", Boolean(selected));
@@ -35,7 +51,9 @@ export class Inspector {
     this.shown = frame;
     if (node) {
       const active =
-        /** @type {HTMLElement | null} */ (this.element.contains(focused(this.element)) ? focused(this.element) : null);
+        /** @type {HTMLElement | null} */ (this.element.contains(focusedElement(this.element))
+          ? focusedElement(this.element)
+          : null);
       const held = active?.dataset.attribute;
       const word = active?.textContent;
       if (!sameThing) {
@@ -54,7 +72,9 @@ export class Inspector {
   _focusAgain(attribute, word) {
     const same = attribute
       ? this.element.querySelector(`[data-attribute="${CSS.escape(attribute)}"]`)
-      : [...this.element.querySelectorAll("button, summary")].find((one) => one.textContent === word) ??
+      : [...this.element.querySelectorAll("button, summary")].find((one) =>
+        one.textContent === word
+      ) ??
         this.element.querySelector(".lk-row button");
     /** @type {HTMLElement | null} */ (same ?? this.element)?.focus({ preventScroll: true });
   }
@@ -66,7 +86,12 @@ export class Inspector {
       html("b", {}, title),
       html("span", {}, subtitle),
       closable
-        ? button({ icon: "close", title: "Close (Esc)", kind: "lk-tiny lk-close", onclick: this.handlers.onclose })
+        ? button({
+          icon: "close",
+          title: "Close (Esc)",
+          kind: "lk-tiny lk-close",
+          onclick: this.handlers.onclose,
+        })
         : null,
     );
   }
@@ -78,23 +103,28 @@ export class Inspector {
     this.rowNames = "";
     this.details = html("div");
     const open = new Set(
-      [...this.element.querySelectorAll("details[open]")].map((fold) => fold.getAttribute("data-fold")),
+      [...this.element.querySelectorAll("details[open]")].map((fold) =>
+        fold.getAttribute("data-fold")
+      ),
     );
     const deeds = live ? nodeDeeds(node, others, this.handlers, onlink) : [];
-    refill(this.element, this._head(node.id, "", true), deeds, this.details);
-    for (const fold of this.element.querySelectorAll("details")) fold.open = open.has(fold.getAttribute("data-fold"));
+    setChildren(this.element, this._head(node.id, "", true), deeds, this.details);
+    for (const fold of this.element.querySelectorAll("details")) {
+      fold.open = open.has(fold.getAttribute("data-fold"));
+    }
   }
 
   _timers(node, scene) {
     return Object.values(node.record.timers).map((timer) =>
-      t(`${timer.name} in ${seconds(Math.max(0, timer.due - scene.time), 2)}`)
+      `${timer.name} in ${formatSeconds(Math.max(0, timer.due - scene.time), 2)}`
     ).slice(0, 4).join(", ");
   }
 
   _nodeDetails(node, scene) {
     setText(
       this.element.querySelector("header span"),
-      { down: "crashed", new: "not started" }[node.look] ?? (node.paused ? "paused" : node.role ?? "up"),
+      { down: "crashed", new: "not started" }[node.look] ??
+        (node.paused ? "paused" : node.role ?? "up"),
     );
     const rows = Object.entries(node.attributes).map((
       [name, value],
@@ -106,20 +136,22 @@ export class Inspector {
     const { record } = node;
     add(
       "on disk",
-      Object.entries(record.disk).filter(([, value]) => value !== null).map(([name, value]) => `${name}=${repr(value)}`)
+      Object.entries(record.disk).filter(([, value]) => value !== null).map(([name, value]) =>
+        `${name}=${repr(value)}`
+      )
         .join("  "),
     );
     add("clock", record.clock ? repr(record.clock) : "");
-    add("slow", record.slow ? t(`${repr(record.slow)} s per event`) : "");
+    add("slow", record.slow ? `${repr(record.slow)} s per event` : "");
     add("disk settings", record.faulty ? repr(record.faulty) : "");
     add("last note", record.note?.text);
     const names = rows.map(([name]) => name).join("\n") + (node.error?.seq ?? "");
     if (names !== this.rowNames) {
       this.rowNames = names;
       this.cells = new Map(
-        rows.map(([name, , , variable]) => [name, html("dd", { translate: variable ? "no" : null })]),
+        rows.map(([name]) => [name, html("dd", {})]),
       );
-      refill(
+      setChildren(
         this.details,
         node.error
           ? html(
@@ -134,7 +166,10 @@ export class Inspector {
           {},
           rows.map((
             [name, , , variable],
-          ) => [html("dt", {}, variable ? this._variable(name, node.id) : name), this.cells.get(name)]),
+          ) => [
+            html("dt", {}, variable ? this._variable(name, node.id) : name),
+            this.cells.get(name),
+          ]),
         ),
       );
     }
@@ -142,7 +177,7 @@ export class Inspector {
       const cell = this.cells.get(name);
       const text = clip(value, 900);
       if (cell.textContent !== text) cell.textContent = text;
-      set(cell, "class", changed ? "lk-changed" : "");
+      setAttribute(cell, "class", changed ? "lk-changed" : "");
     }
   }
 
@@ -151,7 +186,6 @@ export class Inspector {
     return html("button", {
       type: "button",
       class: "lk-head",
-      translate: "no",
       "data-attribute": name,
       title: `To the next change of ${name} of ${node} (with Shift: the previous one)`,
       onclick: (event) => this.handlers.onchange(name, node, event.shiftKey ? -1 : 1),
@@ -167,7 +201,9 @@ export class Inspector {
       ...scene.links.get(`*>${to}`),
       ...scene.links.get(link),
     };
-    const back = from === "*" ? now : { ...scene.links.get("*>*"), ...scene.links.get(`${to}>${from}`) };
+    const back = from === "*"
+      ? now
+      : { ...scene.links.get("*>*"), ...scene.links.get(`${to}>${from}`) };
     const state = (settings) =>
       Object.entries(settings).filter(([name, value]) => value && name !== "one_way").map((
         [name, value],
@@ -176,8 +212,10 @@ export class Inspector {
     if (sameThing && key === this.linkKey) return;
     this.linkKey = key;
     const open = this.element.querySelector("details")?.open;
-    const held = this.element.contains(focused(this.element)) ? focused(this.element).textContent : null;
-    refill(
+    const held = this.element.contains(focusedElement(this.element))
+      ? focusedElement(this.element).textContent
+      : null;
+    setChildren(
       this.element,
       this._head(from === "*" ? "All links" : `${from} – ${to}`, "", true),
       this.handlers.live ? linkDeeds(from, to, now, this.handlers) : null,
@@ -219,27 +257,30 @@ export class Inspector {
     const arrival = trace.match[seq];
     const seen = arrival >= 0 && arrival < scene.count;
     const lost = arrival >= 0 && trace.kind[arrival] === "drop";
-    const rows = [["sent", seconds(trace.time[seq])]];
-    if (seen && lost) rows.push(["lost", `${seconds(trace.time[arrival])}: ${whyLost(trace.data[arrival])}`]);
-    else if (arrival >= 0 && !lost) {
+    const rows = [["sent", formatSeconds(trace.time[seq])]];
+    if (seen && lost) {
+      rows.push(["lost", `${formatSeconds(trace.time[arrival])}: ${whyLost(trace.data[arrival])}`]);
+    } else if (arrival >= 0 && !lost) {
       rows.push([
         seen ? "arrived" : "arrives",
-        `${seconds(trace.time[arrival])}, after ${seconds(trace.time[arrival] - trace.time[seq])}`,
+        `${formatSeconds(trace.time[arrival])}, after ${
+          formatSeconds(trace.time[arrival] - trace.time[seq])
+        }`,
       ]);
-    } else if (trace.due[seq] != null) rows.push(["due", seconds(trace.due[seq])]);
+    } else if (trace.due[seq] != null) rows.push(["due", formatSeconds(trace.due[seq])]);
     if (trace.kind[seq] === "duplicate") rows.push(["a copy", "created by the network"]);
     const flying = this.handlers.live && trace.world(scene.count).flying.has(seq);
     const [from, to] = [trace.node[seq], trace.peer[seq]];
-    refill(
+    setChildren(
       this.element,
       this._head(trace.name(seq), `${from} → ${to}`, true),
       flying ? messageDeeds(trace.id[seq], this.handlers) : null,
       html(
         "dl",
         { class: "lk-fields" },
-        fields(trace.data[seq]).map((
+        messageFields(trace.data[seq]).map((
           [name, value],
-        ) => [html("dt", { translate: "no" }, name), html("dd", { translate: "no" }, clip(repr(value), 400))]),
+        ) => [html("dt", {}, name), html("dd", {}, clip(repr(value), 400))]),
       ),
       html("dl", {}, rows.map(([name, value]) => [html("dt", {}, name), html("dd", {}, value)])),
       html(
@@ -272,7 +313,7 @@ export class Inspector {
     const { trace } = this;
     const [from, to] = scene.step;
     if (!scene.count) {
-      refill(
+      setChildren(
         this.element,
         this._head("Nothing has happened yet", "", false),
         html(
@@ -300,14 +341,24 @@ export class Inspector {
         text,
         kind: "lk-chip",
         title: `${trace.name(seq)}(${
-          fields(trace.data[seq]).map(([name, value]) => `${name}=${brief(value, 40)}`).join(", ")
+          messageFields(trace.data[seq]).map(([name, value]) => `${name}=${brief(value, 40)}`).join(
+            ", ",
+          )
         })`,
         onclick: () => this.handlers.onmessage(seq),
       });
-    refill(
+    setChildren(
       this.element,
-      this._head(`At ${seconds(trace.time[to - 1])}`, `event ${to} of ${trace.length}`, false),
-      html("p", {}, sentence(trace, scene.step) || clause(trace, to - 1) || "a timer is set"),
+      this._head(
+        `At ${formatSeconds(trace.time[to - 1])}`,
+        `event ${to} of ${trace.length}`,
+        false,
+      ),
+      html(
+        "p",
+        {},
+        describeStep(trace, scene.step) || describeEvent(trace, to - 1) || "a timer is set",
+      ),
       html(
         "div",
         { class: "lk-row" },

@@ -21,8 +21,18 @@ export const KEYS = [
     words: "step back (with Shift: to the previous one)",
     act: (player, event) => (event.shiftKey ? player.jump(-1) : player.step(-1)),
   },
-  { keys: ["e"], shown: "E", words: "step by events", act: (player) => player.stepBy({ kind: "event" }) },
-  { keys: ["m"], shown: "M", words: "step by messages", act: (player) => player.stepBy({ kind: "message" }) },
+  {
+    keys: ["e"],
+    shown: "E",
+    words: "step by events",
+    act: (player) => player.stepBy({ kind: "event" }),
+  },
+  {
+    keys: ["m"],
+    shown: "M",
+    words: "step by messages",
+    act: (player) => player.stepBy({ kind: "message" }),
+  },
   {
     keys: ["n"],
     shown: "N",
@@ -42,8 +52,18 @@ export const KEYS = [
     words: "bookmarks: name this moment, or go to one",
     act: (player) => player.bookmarks.open(),
   },
-  { keys: ["]"], shown: "]", words: "next bookmark", act: (player) => player.stepOnce({ kind: "bookmark" }, 1) },
-  { keys: ["["], shown: "[", words: "previous bookmark", act: (player) => player.stepOnce({ kind: "bookmark" }, -1) },
+  {
+    keys: ["]"],
+    shown: "]",
+    words: "next bookmark",
+    act: (player) => player.stepOnce({ kind: "bookmark" }, 1),
+  },
+  {
+    keys: ["["],
+    shown: "[",
+    words: "previous bookmark",
+    act: (player) => player.stepOnce({ kind: "bookmark" }, -1),
+  },
   {
     keys: ["Home"],
     shown: "Home",
@@ -53,10 +73,20 @@ export const KEYS = [
       player.seek(0, 0);
     },
   },
-  { keys: ["End", "l"], shown: "End, L", words: "now, or the end", act: (player) => player.goNow() },
+  {
+    keys: ["End", "l"],
+    shown: "End, L",
+    words: "now, or the end",
+    act: (player) => player.goNow(),
+  },
   { keys: ["+", "="], shown: "+", words: "faster", act: (player) => player.controls.faster(1) },
   { keys: ["-"], shown: "−", words: "slower", act: (player) => player.controls.faster(-1) },
-  { keys: ["r"], shown: "R", words: "next run, if there are several", act: (player) => player.runs?.next() },
+  {
+    keys: ["r"],
+    shown: "R",
+    words: "next run, if there are several",
+    act: (player) => player.runs?.next(),
+  },
   {
     keys: ["c"],
     shown: "C",
@@ -91,7 +121,9 @@ export function showKeys(root) {
     html(
       "dl",
       { class: "lk-keys" },
-      KEYS.map(({ shown, words }) => [html("dt", {}, html("kbd", {}, shown)), html("dd", {}, words)]),
+      KEYS.map((
+        { shown, words },
+      ) => [html("dt", {}, html("kbd", {}, shown)), html("dd", {}, words)]),
     ),
   );
 }

@@ -2,7 +2,7 @@
    signs on it, as SVG; what
    lies after the cursor is paler. What is painted is wider than what is seen, so that most frames only move it. */
 import { ticks } from "./axis.js";
-import { html, set, setText, svg } from "./dom.js";
+import { html, setAttribute, setText, svg } from "./dom.js";
 import { shortName } from "./words.js";
 
 const AXIS_HIGH = 20;
@@ -84,7 +84,10 @@ export class Lanes {
   /** @param {number} factor */
   zoom(factor) {
     const middle = this.cursor ?? this.start + this.span / 2;
-    const span = Math.min(Math.max(this.span * factor, SHORTEST), Math.max(this.trace.now * 1.05, 0.1));
+    const span = Math.min(
+      Math.max(this.span * factor, SHORTEST),
+      Math.max(this.trace.now * 1.05, 0.1),
+    );
     this.start = Math.max(0, middle - ((middle - this.start) / this.span) * span);
     this.span = span;
     this.chosen = true;
@@ -103,16 +106,22 @@ export class Lanes {
 
   _window(time) {
     if (!this.chosen) {
-      this.span = Math.min(this.options.wish(this.width - this.gutter), Math.max(this.trace.now * 1.02, 0.05));
+      this.span = Math.min(
+        this.options.wish(this.width - this.gutter),
+        Math.max(this.trace.now * 1.02, 0.05),
+      );
     }
     if (time < this.start + this.span * 0.02) this.start = time - this.span * 0.3;
     if (time > this.start + this.span * 0.9) {
       this.start = time - this.span * (time > this.start + this.span * 1.3 ? 0.5 : 0.9);
     }
-    this.start = Math.max(-0.02 * this.span, Math.min(this.start, this.trace.now - this.span * 0.9));
+    this.start = Math.max(
+      -0.02 * this.span,
+      Math.min(this.start, this.trace.now - this.span * 0.9),
+    );
   }
 
-  /** @param {import("./scene.js").Scene} scene @param {boolean} [follow] whether what is shown goes along with the
+  /** @param {import("./types.d.ts").Scene} scene @param {boolean} [follow] whether what is shown goes along with the
    * cursor */
   draw(scene, follow = true) {
     if (!this.width) return;
@@ -121,13 +130,13 @@ export class Lanes {
     this.cursor = scene.time;
     this._content();
     const at = (time) => this.gutter + (time - this.start) * this.perSecond;
-    set(this.content, "transform", `translate(${at(this.base)} 0)`);
+    setAttribute(this.content, "transform", `translate(${at(this.base)} 0)`);
     const x = Math.max(this.gutter, at(scene.time));
     this.line.style.display = x > this.width ? "none" : "";
-    set(this.line, "x1", x);
-    set(this.line, "x2", x);
-    set(this.veil, "x", x);
-    set(this.veil, "width", Math.max(0, this.width - x));
+    setAttribute(this.line, "x1", x);
+    setAttribute(this.line, "x2", x);
+    setAttribute(this.veil, "x", x);
+    setAttribute(this.veil, "width", Math.max(0, this.width - x));
     this._ticks(at);
   }
 
@@ -137,18 +146,26 @@ export class Lanes {
     if (key === this.namesKey) return;
     this.namesKey = key;
     this.high = this.options.high(rows.length);
-    this.gutter = Math.min(116, Math.max(52, 22 + 6.3 * Math.max(0, ...rows.map((id) => id.length))));
+    this.gutter = Math.min(
+      116,
+      Math.max(52, 22 + 6.3 * Math.max(0, ...rows.map((id) => id.length))),
+    );
     this.height = 6 + rows.length * this.high + AXIS_HIGH;
     const bottom = this.height - AXIS_HIGH;
-    set(this.picture, "viewBox", `0 0 ${this.width} ${this.height}`);
-    set(this.picture, "height", this.height);
+    setAttribute(this.picture, "viewBox", `0 0 ${this.width} ${this.height}`);
+    setAttribute(this.picture, "height", this.height);
     for (
-      const [element, name, value] of [[this.veil, "height", bottom], [this.edge, "height", bottom], [
-        this.edge,
-        "width",
-        this.gutter - 4,
-      ], [this.line, "y2", bottom + 2]]
-    ) set(element, name, value);
+      const [element, name, value] of [
+        [this.veil, "height", bottom],
+        [this.edge, "height", bottom],
+        [
+          this.edge,
+          "width",
+          this.gutter - 4,
+        ],
+        [this.line, "y2", bottom + 2],
+      ]
+    ) setAttribute(element, name, value);
     const every = Math.ceil(12 / this.high);
     this.names.replaceChildren(
       ...rows.map((id, i) => (i % every ? null : svg(
@@ -174,13 +191,20 @@ export class Lanes {
     const { version, paint } = this.options;
     const key = `${this.span} ${this.width} ${this.namesKey} ${version()}`;
     const size = `${this.trace.length} ${this.trace.now}`;
-    const left = this.start < this.base || this.start + this.span > this.base + this.span * (1 + PAINTED);
+    const left = this.start < this.base ||
+      this.start + this.span > this.base + this.span * (1 + PAINTED);
     const stamp = performance.now();
     if (key === this.key && !left && (size === this.size || stamp - this.stamp < 90)) return;
     [this.key, this.size, this.stamp, this.base] = [key, size, stamp, this.start];
     const perSecond = this.perSecond;
     const lines = this.options.rows().map((_, i) =>
-      svg("line", { class: "lk-lane", x1: 0, x2: this.span * (1 + PAINTED) * perSecond, y1: this.y(i), y2: this.y(i) })
+      svg("line", {
+        class: "lk-lane",
+        x1: 0,
+        x2: this.span * (1 + PAINTED) * perSecond,
+        y1: this.y(i),
+        y2: this.y(i),
+      })
     );
     this.content.replaceChildren(
       ...lines,
@@ -196,13 +220,19 @@ export class Lanes {
 
   _ticks(at) {
     let used = 0;
-    for (const { time, text } of ticks(this.start, this.start + this.span, (this.width - this.gutter) / 110)) {
+    for (
+      const { time, text } of ticks(
+        this.start,
+        this.start + this.span,
+        (this.width - this.gutter) / 110,
+      )
+    ) {
       const x = at(time);
       if (x < this.gutter - 8 || x > this.width - 26) continue;
       if (!this.ticks.children[used]) this.ticks.append(svg("text"));
       const tick = this.ticks.children[used];
-      set(tick, "x", x);
-      set(tick, "y", this.height - 6);
+      setAttribute(tick, "x", x);
+      setAttribute(tick, "y", this.height - 6);
       setText(tick, text);
       used += 1;
     }
@@ -214,11 +244,14 @@ export class Lanes {
     const seek = (event) => {
       const x = event.clientX - this.picture.getBoundingClientRect().left;
       this.options.seek(
-        this.start + (Math.min(Math.max(x, this.gutter), this.width - 12) - this.gutter) / this.perSecond,
+        this.start +
+          (Math.min(Math.max(x, this.gutter), this.width - 12) - this.gutter) / this.perSecond,
       );
     };
     this.picture.addEventListener("pointerdown", (event) => {
-      if (event.button || /** @type {Element} */ (event.target).closest(".lk-goes, .lk-lane-names")) return;
+      if (
+        event.button || /** @type {Element} */ (event.target).closest(".lk-goes, .lk-lane-names")
+      ) return;
       dragging = true;
       this.picture.setPointerCapture(event.pointerId);
       seek(event);

@@ -18,16 +18,26 @@ export function place(positions, width, height, clients) {
   const left = clients ? (spare ? 118 : 70) : 0;
   /* Above a node stands a crown, below it what it carries. */
   const frame = (r) => {
-    const [top, bottom, side] = r > 26 ? [r + 29, r + 38, r + (spare ? 48 : 22)] : [r + 10, r + 18, r + 12];
+    const [top, bottom, side] = r > 26
+      ? [r + 29, r + 38, r + (spare ? 48 : 22)]
+      : [r + 10, r + 18, r + 12];
     const high = Math.max(20, (height - top - bottom) / 2);
     const wide = Math.max(20, (width - left) / 2 - side);
-    return { cx: left + (width - left) / 2, cy: top + high, sx: Math.min(wide, high * 1.9), sy: high };
+    return {
+      cx: left + (width - left) / 2,
+      cy: top + high,
+      sx: Math.min(wide, high * 1.9),
+      sy: high,
+    };
   };
   const closest = ({ sx, sy }) => {
     let least = Infinity;
     for (let i = 0; i < positions.length; i += 1) {
       for (let j = i + 1; j < positions.length; j += 1) {
-        const [dx, dy] = [(positions[i][0] - positions[j][0]) * sx, (positions[i][1] - positions[j][1]) * sy];
+        const [dx, dy] = [
+          (positions[i][0] - positions[j][0]) * sx,
+          (positions[i][1] - positions[j][1]) * sy,
+        ];
         least = Math.min(least, Math.hypot(dx, dy));
       }
     }
@@ -38,7 +48,10 @@ export function place(positions, width, height, clients) {
   const found = frame(r);
   return {
     places: positions.map(([x, y]) => ({ x: found.cx + x * found.sx, y: found.cy + y * found.sy })),
-    clientPlaces: Array.from({ length: clients }, (_, i) => ({ x: 34, y: (height * (i + 1)) / (clients + 1) })),
+    clientPlaces: Array.from(
+      { length: clients },
+      (_, i) => ({ x: 34, y: (height * (i + 1)) / (clients + 1) }),
+    ),
     r,
     gap: closest(found),
   };
@@ -51,7 +64,9 @@ export function hull(points) {
   const half = (list) => {
     const chain = [];
     for (const point of list) {
-      while (chain.length > 1 && cross(chain[chain.length - 2], chain[chain.length - 1], point) <= 0) chain.pop();
+      while (
+        chain.length > 1 && cross(chain[chain.length - 2], chain[chain.length - 1], point) <= 0
+      ) chain.pop();
       chain.push(point);
     }
     return chain.slice(0, -1);
@@ -65,16 +80,25 @@ export function enclose(points, margin) {
   const corners = hull(points);
   if (corners.length === 1) {
     const [{ x, y }] = corners;
-    return `M${x - margin} ${y}a${margin} ${margin} 0 1 1 ${2 * margin} 0a${margin} ${margin} 0 1 1 ${-2 * margin} 0Z`;
+    return `M${x - margin} ${y}a${margin} ${margin} 0 1 1 ${
+      2 * margin
+    } 0a${margin} ${margin} 0 1 1 ${-2 * margin} 0Z`;
   }
   const parts = corners.map((corner, i) => {
     const next = corners[(i + 1) % corners.length];
     const length = Math.hypot(next.x - corner.x, next.y - corner.y) || 1;
-    const [nx, ny] = [((next.y - corner.y) / length) * margin, (-(next.x - corner.x) / length) * margin];
-    return [corner.x + nx, corner.y + ny, next.x + nx, next.y + ny].map((value) => value.toFixed(1));
+    const [nx, ny] = [
+      ((next.y - corner.y) / length) * margin,
+      (-(next.x - corner.x) / length) * margin,
+    ];
+    return [corner.x + nx, corner.y + ny, next.x + nx, next.y + ny].map((value) =>
+      value.toFixed(1)
+    );
   });
   return `${
-    parts.map(([x1, y1, x2, y2], i) => `${i ? `A${margin} ${margin} 0 0 1 ${x1} ${y1}` : `M${x1} ${y1}`}L${x2} ${y2}`)
+    parts.map(([x1, y1, x2, y2], i) =>
+      `${i ? `A${margin} ${margin} 0 0 1 ${x1} ${y1}` : `M${x1} ${y1}`}L${x2} ${y2}`
+    )
       .join("")
   }A${margin} ${margin} 0 0 1 ${parts[0][0]} ${parts[0][1]}Z`;
 }
@@ -84,7 +108,8 @@ export function within(point, group) {
   const corners = hull(group);
   return corners.length > 2 && corners.every((corner, i) => {
     const next = corners[(i + 1) % corners.length];
-    return (next.x - corner.x) * (point.y - corner.y) - (next.y - corner.y) * (point.x - corner.x) >= 0;
+    return (next.x - corner.x) * (point.y - corner.y) -
+        (next.y - corner.y) * (point.x - corner.x) >= 0;
   });
 }
 

@@ -1,16 +1,17 @@
-/* Unpacks the player's style and script, which a page carries deflated, and starts it. */
+/* Starts the player of a saved page, which carries its style sheet and script in compressed form. */
+import { unpackElement } from "./unpack.js";
 
-async function load() {
-  const packed = document.getElementById("labkit-player").textContent.trim();
-  const bytes = Uint8Array.from(atob(packed), (letter) => letter.charCodeAt(0));
-  const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("deflate"));
-  const [style, script] = await new Response(stream).json();
-  for (const [tag, text] of [["style", style], ["script", script]]) {
-    const element = document.createElement(tag);
-    if (element instanceof HTMLScriptElement) element.type = "module";
-    element.textContent = text;
-    document.head.append(element);
-  }
+async function loadPlayer() {
+  const [css, code] = /** @type {[string, string]} */ (await unpackElement("labkit-player"));
+
+  const style = document.createElement("style");
+  style.textContent = css;
+  document.head.append(style);
+
+  const script = document.createElement("script");
+  script.type = "module";
+  script.textContent = code;
+  document.head.append(script);
 }
 
-load();
+loadPlayer();

@@ -1,7 +1,20 @@
 /* What the page tells the player: its colours, light or dark, and its size. */
 import { html } from "./dom.js";
 
-const COLORS = ["text", "muted", "line", "panel", "bars", "blue", "green", "pink", "sky", "amber", "ink", "fault"];
+const COLORS = [
+  "text",
+  "muted",
+  "line",
+  "panel",
+  "bars",
+  "blue",
+  "green",
+  "pink",
+  "sky",
+  "amber",
+  "ink",
+  "fault",
+];
 
 /** The colours of the theme for a canvas, kept up with the page's theme.
  * @param {HTMLElement} root @param {() => void} onchange */
@@ -55,7 +68,9 @@ export function watchSize(element, onchange) {
 /** Tells when an element comes into sight and when it leaves. @param {HTMLElement} element @param
  * {(seen: boolean) => void} onchange @returns {() => void} */
 export function watchSight(element, onchange) {
-  const observer = new IntersectionObserver((entries) => onchange(entries[entries.length - 1].isIntersecting));
+  const observer = new IntersectionObserver((entries) =>
+    onchange(entries[entries.length - 1].isIntersecting)
+  );
   observer.observe(element);
   return () => observer.disconnect();
 }

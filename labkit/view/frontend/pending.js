@@ -46,7 +46,11 @@ export class Pending {
   /** What the picture has come to is pending no more. Returns the words for the nodes that still wait. @param
    * {number} count events that have happened */
   words(count) {
-    for (const [key, { seq }] of this.asked) if (seq !== undefined && seq < count) this.asked.delete(key);
-    return new Map([...this.asked.values()].filter(({ id }) => id).map(({ action, id }) => [id, WORDS[action]]));
+    for (const [key, { seq }] of this.asked) {
+      if (seq !== undefined && seq < count) this.asked.delete(key);
+    }
+    return new Map(
+      [...this.asked.values()].filter(({ id }) => id).map(({ action, id }) => [id, WORDS[action]]),
+    );
   }
 }

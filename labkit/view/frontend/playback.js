@@ -4,8 +4,10 @@ import { Steps } from "./steps.js";
 
 const LEAD =
   0.12; /* virtual seconds that a running cluster is ahead of the picture, so that the film knows what comes */
-const HURRY = 5; /* how much faster it goes while something that was asked for is still to be shown */
-const SLOW = 0.4; /* the part of its time that the picture waits for the cluster before it says so */
+const HURRY =
+  5; /* how much faster it goes while something that was asked for is still to be shown */
+const SLOW =
+  0.4; /* the part of its time that the picture waits for the cluster before it says so */
 
 /**
  * @typedef {object} Port  the way to a running cluster; a recording has none
@@ -24,16 +26,17 @@ export class Playback extends Steps {
     super(trace, port);
     this.film = trace.film;
     this.speed = speed;
-    this.haste = 1; /* how much faster than its own pace the film goes */
+    this.paceFactor = 1; /* how much faster than its own pace the film goes */
     this.playing = false;
     this.asking = false;
     this.seen = 0; /* how far the run has been shown */
     /** @type {number | undefined} how far time has flowed: further than the cursor, where nothing shall move */ this
       .flow = undefined;
-    /** @type {number | undefined} the same in real seconds of the film */ this.position = undefined;
+    /** @type {number | undefined} the same in real seconds of the film */ this.position =
+      undefined;
     this.waited = this.supply = this.supplied = 0; /* see _measure */
     this.waiting = false;
-    this.still = false;
+    this.reducedMotion = false;
     this.disposed = false;
     /** @type {import("./pending.js").Pending} */ this.pending = undefined;
   }
@@ -44,7 +47,7 @@ export class Playback extends Steps {
 
   /** Virtual seconds in a real one, here. */
   get rate() {
-    return this.speed ?? this.film.rate(this.time) * this.haste;
+    return this.speed ?? this.film.rate(this.time) * this.paceFactor;
   }
 
   /** Whether the cursor stands in the past, so that whatever is done begins another run. A running cluster is a
@@ -60,7 +63,9 @@ export class Playback extends Steps {
   /** @param {number} time @param {number} [count] events that have happened, when the cursor stops within an instant
    * @override */
   seek(time, count) {
-    const start = count ? 0 : this.film.start; /* only a step to an event leads to what precedes the film */
+    const start = count
+      ? 0
+      : this.film.start; /* only a step to an event leads to what precedes the film */
     this.time = Math.min(Math.max(start, time), this.trace.now);
     this.count = (time < start ? undefined : count) ?? this.trace.countAt(this.time);
     this.flow = this.position = undefined;
@@ -85,7 +90,7 @@ export class Playback extends Steps {
   /** Plays what was recorded, and asks for no more. */
   follow() {
     if (this.playing || this.disposed) return;
-    if (this.still) this.goNow();
+    if (this.reducedMotion) this.goNow();
     else this._start(false);
   }
 
@@ -116,10 +121,10 @@ export class Playback extends Steps {
     else this.play();
   }
 
-  /** @param {number | null} speed  of even time; null: the film's own pace @param {number} [haste] */
-  setPace(speed, haste = 1) {
+  /** @param {number | null} speed  of even time; null: the film's own pace @param {number} [paceFactor] */
+  setPace(speed, paceFactor = 1) {
     this.speed = speed;
-    this.haste = haste;
+    this.paceFactor = paceFactor;
     this.refresh();
   }
 
@@ -141,7 +146,7 @@ export class Playback extends Steps {
       ? Math.min(flow, (this.flow ?? this.time) + elapsed * this.supply)
       : flow; /* no jumps */
     this.flow = Math.min(wanted, trace.now);
-    const time = this.still ? this._stop(this.flow) : this.flow;
+    const time = this.reducedMotion ? this._stop(this.flow) : this.flow;
     this._measure(this.asking && wanted >= trace.now - elapsed * this.supply, elapsed);
     const end = film.outcome && this.time < film.outcome.from ? film.outcome.from : Infinity;
     if (this.port && this.flow >= end) {
@@ -165,17 +170,23 @@ export class Playback extends Steps {
   _flow(elapsed) {
     const { film } = this;
     const from = this.flow ?? this.time;
-    if (this.speed !== null && !this.still) return from + elapsed * this.speed;
-    if (this.position === undefined || this.version !== film.version) this.position = film.position(from);
+    if (this.speed !== null && !this.reducedMotion) return from + elapsed * this.speed;
+    if (this.position === undefined || this.version !== film.version) {
+      this.position = film.position(from);
+    }
     this.version = film.version;
-    this.position += elapsed * this.haste;
-    return this.position >= film.seconds ? Math.max(from, this.trace.now) : film.timeAt(this.position);
+    this.position += elapsed * this.paceFactor;
+    return this.position >= film.seconds
+      ? Math.max(from, this.trace.now)
+      : film.timeAt(this.position);
   }
 
   /** Where nothing shall move, the picture stands still at one thing that happens after the other. @param {number}
    * time */
   _stop(time) {
-    const moments = this.film.captions.filter((caption) => !isGap(caption)).map(({ at, from }) => at ?? from);
+    const moments = this.film.captions.filter((caption) => !isGap(caption)).map(({ at, from }) =>
+      at ?? from
+    );
     return moments.findLast((moment) => moment <= time) ?? 0;
   }
 
@@ -184,7 +195,8 @@ export class Playback extends Steps {
   _measure(waits, elapsed) {
     const part = Math.min(1, elapsed); /* the last second counts */
     this.waited += (Number(waits) - this.waited) * part;
-    this.supply += (Math.max(0, this.trace.now - this.supplied) / Math.max(elapsed, 1e-3) - this.supply) * part;
+    this.supply +=
+      (Math.max(0, this.trace.now - this.supplied) / Math.max(elapsed, 1e-3) - this.supply) * part;
     this.supplied = this.trace.now;
     this.waiting = this.waited > (this.waiting ? SLOW / 4 : SLOW);
   }

@@ -1,15 +1,15 @@
 /* The player: one time cursor that drives the picture, its caption, the chapters and all views. */
-import { Banner, marked } from "./banner.js";
+import { Banner, findMarked } from "./banner.js";
 import { Bookmarks } from "./bookmarks.js";
 import { CaptionPanel } from "./caption.js";
 import { Comparison } from "./compare.js";
 import { Controls } from "./controls.js";
-import { html, refill, set, setText } from "./dom.js";
+import { html, setAttribute, setChildren, setText } from "./dom.js";
 import { Frame } from "./frame.js";
 import { glyphs } from "./glyphs.js";
 import { Inspector } from "./inspector.js";
 import { HELP, press } from "./keys.js";
-import { keepNames, say } from "./language.js";
+import { formatPhrase } from "./words.js";
 import { keepFresh, watchSight, watchSize } from "./page.js";
 import { legend, pillRow } from "./legend.js";
 import { Pending } from "./pending.js";
@@ -18,7 +18,7 @@ import { RunStrip } from "./runs.js";
 import { scene } from "./scene.js";
 import { Timeline } from "./timeline.js";
 import { upperBound } from "./trace.js";
-import { facts, pills, seconds } from "./words.js";
+import { facts, formatSeconds, pills } from "./words.js";
 
 const ON_MESSAGES = new Set(["drop", "delay", "duplicate", "deliver"]);
 
@@ -28,8 +28,8 @@ export class Player extends Playback {
    * @param {import("./trace.js").Trace} trace
    * @param {{port?: import("./playback.js").Port | null, run?: number, session?: any, speed?: number | null,
    *   reducedMotion?: boolean, views?: string[] | null, onviews?: (names: string[]) => void,
-   *   bookmarks?: import("./bookmarks.js").Bookmark[],
-   *   onbookmarks?: (list: import("./bookmarks.js").Bookmark[]) => void}} [options]
+   *   bookmarks?: import("./types.d.ts").Bookmark[],
+   *   onbookmarks?: (list: import("./types.d.ts").Bookmark[]) => void}} [options]
    */
   constructor(
     root,
@@ -49,19 +49,16 @@ export class Player extends Playback {
     super(trace, port, speed);
     this.root = root;
     this.session = session;
-    keepNames((text) =>
-      trace.spans.has(text) || trace.types.has(text) || trace.roles.has(text) || trace.clients.includes(text)
-    );
     this.runNumber = run;
     this.bookmarks = new Bookmarks(this, bookmarks, onbookmarks);
     this.selected = null;
-    this.ticked = new Set();
+    this.partitionSide = new Set();
     this.splitting = false;
-    /** @type {import("./causes.js").Cause[]} what led to the caption at the cursor, if the reader asked */
+    /** @type {import("./types.d.ts").Cause[]} what led to the caption at the cursor, if the reader asked */
     this.causes = [];
     this.turn = this.index = -1; /* what the last drawing showed: see _turned */
     this.pending = new Pending();
-    this.still = reducedMotion ?? matchMedia("(prefers-reduced-motion: reduce)").matches;
+    this.reducedMotion = reducedMotion ?? matchMedia("(prefers-reduced-motion: reduce)").matches;
     this.disposals = [];
     this._parts(views, onviews);
     const { palette, dispose } = keepFresh(root, () => this.refresh());
@@ -103,9 +100,9 @@ export class Player extends Playback {
       select: (selected) => this.select(selected),
       refresh: () => this.refresh(),
       palette,
-      node: (id) => this._node(id),
+      clickNode: (id) => this._node(id),
       fault: (action, args) => this.fault(action, args),
-      faultsOff: () => this.faultsOff(),
+      whyNoFaults: () => this.whyNoFaults(),
       stepBy: (unit, direction) => this.stepBy(unit, direction),
     }, {
       names: views,
@@ -114,7 +111,7 @@ export class Player extends Playback {
     });
     this.title = html(
       "b",
-      { class: "lk-title", title: trace.title, translate: trace.title ? "no" : null },
+      { class: "lk-title", title: trace.title },
       trace.title || "Cluster",
     );
     this.facts = html("span", { class: "lk-facts" });
@@ -124,7 +121,7 @@ export class Player extends Playback {
     this.alert = html("div", { class: "lk-alert", role: "alert", hidden: true });
     this.aloud = html("div", { class: "lk-aloud", "aria-live": "polite" });
     this.legend = html("div", { class: "lk-legend" });
-    refill(
+    setChildren(
       this.root,
       html("div", { class: "lk-header" }, this.title, this.facts, this.pills, this.clock),
       this.alert,
@@ -141,7 +138,11 @@ export class Player extends Playback {
     );
     this.root.dataset.layout = trace.layout;
     this.root.setAttribute("role", "group");
-    set(this.root, "aria-label", `${trace.title || "Cluster"}: the run, moment by moment. ${HELP}`);
+    setAttribute(
+      this.root,
+      "aria-label",
+      `${trace.title || "Cluster"}: the run, moment by moment. ${HELP}`,
+    );
     this.root.setAttribute("data-lm-suppress-shortcuts", "true");
     this.root.tabIndex = -1;
     this._keydown = (event) => press(this, event);
@@ -165,7 +166,7 @@ export class Player extends Playback {
   }
 
   /** Why faults cannot be done, or null. */
-  faultsOff() {
+  whyNoFaults() {
     return this.port ? null : "this is a recording";
   }
 
@@ -193,7 +194,7 @@ export class Player extends Playback {
   /** Does something to the cluster; in the past, to another run that begins there.
    * @param {string} action @param {any[]} args @param {Object<string, any>} [options] */
   fault(action, args, options = {}) {
-    const off = this.faultsOff();
+    const off = this.whyNoFaults();
     if (off) {
       this.say(`No action was taken: ${off}.`);
       return;
@@ -204,7 +205,7 @@ export class Player extends Playback {
     }
     this.pending.add(action, args);
     this.splitting = false;
-    this.ticked.clear();
+    this.partitionSide.clear();
     this.port.fault(action, args, options);
     this.refresh();
   }
@@ -212,7 +213,7 @@ export class Player extends Playback {
   /** Whether something can no longer be done to this run as it is shown. @param {string} action @param {any[]} args */
   _tooLate(action, args) {
     if (this.inPast()) return true;
-    const send = ON_MESSAGES.has(action) ? this.trace.sent.get(args[0]) : undefined;
+    const send = ON_MESSAGES.has(action) ? this.trace.sendOf.get(args[0]) : undefined;
     return send !== undefined && this.trace.match[send] >= this.count;
   }
 
@@ -222,7 +223,7 @@ export class Player extends Playback {
   fork(action, args, options = {}, both = false) {
     this.pause();
     this.splitting = false;
-    this.ticked.clear();
+    this.partitionSide.clear();
     this.tell("A new run branches off here");
     this.session.fork({ time: this.time, count: this.count, action, args, options }, both);
   }
@@ -239,7 +240,7 @@ export class Player extends Playback {
 
   /* --- what a reader asks --- */
 
-  /** Lights up what led to this caption, or no longer. @param {import("./causes.js").Cause[]} [causes] */
+  /** Lights up what led to this caption, or no longer. @param {import("./types.d.ts").Cause[]} [causes] */
   explain(causes = this.causes.length ? [] : this.captionPanel.causes()) {
     if (!causes.length && !this.causes.length) return;
     if (causes.length) this.pause();
@@ -272,15 +273,17 @@ export class Player extends Playback {
 
   /* --- choosing --- */
 
-  /** @param {import("./stepper.js").Unit} unit @param {1 | -1} [direction] @override */
+  /** @param {import("./types.d.ts").Unit} unit @param {1 | -1} [direction] @override */
   stepBy(unit, direction) {
     this.controls.open(true); /* where it says what the arrows step by */
     super.stepBy(unit, direction);
   }
 
-  /** @param {import("./cluster.js").Selection | null} selected @override */
+  /** @param {import("./types.d.ts").Selection | null} selected @override */
   select(selected) {
-    if (selected?.type === "message") this.pause(); /* it would be gone before anything can be done to it */
+    if (selected?.type === "message") {
+      this.pause(); /* it would be gone before anything can be done to it */
+    }
     this.selected = selected;
     this.refresh();
   }
@@ -288,7 +291,7 @@ export class Player extends Playback {
   escape() {
     if (this.splitting) {
       this.splitting = false;
-      this.ticked.clear();
+      this.partitionSide.clear();
     }
     this.explain([]);
     const { selected } = this;
@@ -298,13 +301,15 @@ export class Player extends Playback {
 
   _node(id) {
     if (this.splitting) {
-      if (!this.ticked.delete(id)) this.ticked.add(id);
+      if (!this.partitionSide.delete(id)) this.partitionSide.add(id);
       this.refresh();
       return;
     }
     this.select({ type: "node", id });
     this.draw(true);
-    this.inspector.element.querySelector(".lk-row button, .lk-close")?.focus({ preventScroll: true });
+    this.inspector.element.querySelector(".lk-row button, .lk-close")?.focus({
+      preventScroll: true,
+    });
   }
 
   /* --- frames --- */
@@ -318,7 +323,8 @@ export class Player extends Playback {
   _frame(stamp) {
     this.request = 0;
     if (this.disposed) return;
-    const moving = this.playing && this.stamp !== undefined; /* the first frame draws all, the Play button too */
+    const moving = this.playing &&
+      this.stamp !== undefined; /* the first frame draws all, the Play button too */
     if (this.playing) {
       const elapsed = Math.min(0.1, (stamp - (this.stamp ?? stamp)) / 1000);
       this.stamp = stamp;
@@ -330,7 +336,7 @@ export class Player extends Playback {
 
   /** Where a role has changed since the last drawing, all parts are drawn anew, or they would contradict each other. */
   _turned() {
-    const turn = upperBound(this.trace.turns, this.count - 1);
+    const turn = upperBound(this.trace.roleChanges, this.count - 1);
     const index = this.film.indexAt(this.time);
     const turned = turn !== this.turn || index !== this.index;
     [this.turn, this.index] = [turn, index];
@@ -341,7 +347,9 @@ export class Player extends Playback {
   draw(all, stamp = performance.now()) {
     const { trace, selected, film } = this;
     if (!this.palette) return;
-    const rate = film.outcomeAt(this.time) ? 0 : this.rate; /* no note or cross lingers into the last frame */
+    const rate = film.outcomeAt(this.time)
+      ? 0
+      : this.rate; /* no note or cross lingers into the last frame */
     const shown = scene(trace, this.time, {
       count: this.count,
       fade: 0.4 * rate,
@@ -359,21 +367,23 @@ export class Player extends Playback {
     const caption = film.captions[film.indexAt(this.time)];
     this.captionPanel.draw();
     this._drawTimeline();
-    setText(this.clock, seconds(this.time));
+    setText(this.clock, formatSeconds(this.time));
     const emphasis = {
       selected,
       pending: this.pending.words(this.count),
-      ticked: this.ticked,
-      still: this.still,
+      partitionSide: this.partitionSide,
+      reducedMotion: this.reducedMotion,
       playing: this.playing,
       glyphs: this.glyphs,
-      marked: marked(trace, shown),
+      marked: findMarked(trace, shown),
       caption,
       film,
       causes: this.causes,
     };
     const turned = this._turned();
-    if (!this.frame.draw(shown, emphasis, all || turned, stamp, this.comparison.moment(emphasis))) return;
+    if (!this.frame.draw(shown, emphasis, all || turned, stamp, this.comparison.moment(emphasis))) {
+      return;
+    }
     this.inspector.draw(shown, selected, this.controls.stepping);
     this.controls.draw();
     this.runs?.draw();
@@ -382,10 +392,11 @@ export class Player extends Playback {
     this.legend.hidden = this.frame.names.every((name) => name === "cluster");
     if (!this.legend.hidden) legend(this.legend, trace, this.glyphs, shown);
     this.banner.draw(shown);
-    const words = film.outcomeAt(this.time)?.phrases[0] ?? (this.playing ? film.toldAt(this.time)?.words : null);
+    const words = film.outcomeAt(this.time)?.phrases[0] ??
+      (this.playing ? film.toldAt(this.time)?.words : null);
     if (words && `${words}` !== this.told) {
       this.told = `${words}`;
-      this.tell(say(words));
+      this.tell(formatPhrase(words));
     }
   }
 

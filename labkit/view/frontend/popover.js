@@ -1,5 +1,5 @@
 /* A small window over the player: the keys, the bookmarks, the faults as Python. */
-import { button, focused, html, setText } from "./dom.js";
+import { button, focusedElement, html, setText } from "./dom.js";
 
 /** Opens a window, or closes it if it stands open. Escape closes it, and the focus goes back.
  * @param {HTMLElement} root @param {string} name @param {string} title @param {...any} children @returns
@@ -11,7 +11,7 @@ export function popover(root, name, title, ...children) {
     closePopover(root);
     if (same) return null;
   }
-  const back = /** @type {HTMLElement} */ (focused(root));
+  const back = /** @type {HTMLElement} */ (focusedElement(root));
   const element = html(
     "div",
     { class: "lk-popover", role: "dialog", "aria-label": title, tabindex: -1, "data-name": name },
@@ -30,7 +30,9 @@ export function popover(root, name, title, ...children) {
   );
   backs.set(element, back);
   root.append(element);
-  const first = /** @type {HTMLElement | null} */ (element.querySelector("input, select, .lk-first") ?? element);
+  const first =
+    /** @type {HTMLElement | null} */ (element.querySelector("input, select, .lk-first") ??
+      element);
   first?.focus({ preventScroll: true });
   return element;
 }
@@ -41,7 +43,7 @@ const backs = new WeakMap();
 export function closePopover(root) {
   const open = root.querySelector(".lk-popover");
   if (!open) return false;
-  const within = open.contains(focused(root));
+  const within = open.contains(focusedElement(root));
   open.remove();
   if (within) backs.get(open)?.focus?.({ preventScroll: true });
   return true;
@@ -49,7 +51,7 @@ export function closePopover(root) {
 
 /** A text to copy, with a button that says whether it worked. @param {string} text @param {string} [label] */
 export function copyRow(text, label = "Copy") {
-  const field = html("pre", { class: "lk-code", tabindex: 0, translate: "no", "aria-label": "Python" }, text);
+  const field = html("pre", { class: "lk-code", tabindex: 0, "aria-label": "Python" }, text);
   const made = button({
     icon: "copy",
     text: label,

@@ -1,8 +1,6 @@
 /* The way to a running cluster in the kernel. Everything it says is a small message; everything it hears is a batch of
    events. */
 
-import { spokenLanguage } from "./language.js";
-
 /** What stands on the page itself: the view is in a shadow root. @param {HTMLElement} root @returns {Element} */
 const hostOf = (root) => /** @type {ShadowRoot} */ (root.getRootNode()).host;
 
@@ -32,7 +30,7 @@ export class KernelPort {
     const first = this.run === 0 && !this.length;
     this.pulling = !first;
     this.model.on("msg:custom", this._heard);
-    this._send(first ? { type: "hello", language: spokenLanguage() } : { type: "pull" });
+    this._send(first ? { type: "hello" } : { type: "pull" });
   }
 
   /** Says and hears nothing until it is opened again. */
@@ -43,7 +41,12 @@ export class KernelPort {
 
   _send(message) {
     const { trace } = this.player;
-    this.model.send({ run: this.run, have: trace.length, captions: trace.film.captions.length, ...message });
+    this.model.send({
+      run: this.run,
+      have: trace.length,
+      captions: trace.film.captions.length,
+      ...message,
+    });
     clearTimeout(this.timer);
     this.timer = setTimeout(() => this._alive(false), PATIENCE);
   }

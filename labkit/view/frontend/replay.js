@@ -1,6 +1,5 @@
 /* A recording that plays by itself: in an exported page, or in the frame of a saved output. */
 import { html } from "./dom.js";
-import { speak } from "./language.js";
 import { Trace } from "./trace.js";
 import { RunTree } from "./tree.js";
 
@@ -14,10 +13,17 @@ function unpack(packed) {
 /** In a frame, takes the theme from the last digit of its height, where the host's style sheet has put it. @param
  * {HTMLElement} root */
 function followHost(root) {
-  Object.assign(root.style, { minHeight: "100vh", boxSizing: "border-box" }); /* the still picture lies behind it */
+  Object.assign(root.style, {
+    minHeight: "100vh",
+    boxSizing: "border-box",
+  }); /* the still picture lies behind it */
   const follow = () => {
     const digit = globalThis.innerHeight % 10;
-    root.style.colorScheme = digit === 9 || digit <= 1 ? "light" : digit >= 3 && digit <= 5 ? "dark" : "";
+    root.style.colorScheme = digit === 9 || digit <= 1
+      ? "light"
+      : digit >= 3 && digit <= 5
+      ? "dark"
+      : "";
     root.dispatchEvent(new Event("themechange"));
   };
   window.addEventListener("resize", follow);
@@ -31,7 +37,9 @@ class RecordedTree extends RunTree {
   constructor(root, { events, speed, views, bookmarks, runs, shown, ...header }) {
     super(
       root,
-      (runs ?? [{ run: 0, parent: null, at: 0, count: 0, what: "" }]).map(({ run, parent, at, count, what, now }) => ({
+      (runs ?? [{ run: 0, parent: null, at: 0, count: 0, what: "" }]).map((
+        { run, parent, at, count, what, now },
+      ) => ({
         run,
         parent,
         at,
@@ -68,8 +76,7 @@ class RecordedTree extends RunTree {
 async function replay() {
   const holder = document.getElementById("labkit-run");
   const recording = await unpack(holder.textContent.trim());
-  const { at, run, language, ...header } = recording;
-  speak(language, document.documentElement.lang);
+  const { at, run, ...header } = recording;
   const root = html("div", { class: "labkit-view" });
   document.body.classList.add("labkit-page");
   document.getElementById("labkit-poster")?.remove();

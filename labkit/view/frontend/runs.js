@@ -1,6 +1,6 @@
 /* The tree of runs: each a line from where it forked to where it has come, in the order in which they were begun. */
-import { button, focused, html, refill } from "./dom.js";
-import { seconds } from "./words.js";
+import { button, focusedElement, html, setChildren } from "./dom.js";
+import { formatSeconds } from "./words.js";
 
 /** @typedef {{run: number, parent: number | null, at: number, count: number, what: string, now?: number}} RunEntry */
 
@@ -11,7 +11,12 @@ export class RunStrip {
    * session */
   constructor(session) {
     this.session = session;
-    this.element = html("div", { class: "lk-runs lk-panel", role: "group", "aria-label": "Runs", hidden: true });
+    this.element = html("div", {
+      class: "lk-runs lk-panel",
+      role: "group",
+      "aria-label": "Runs",
+      hidden: true,
+    });
     this.key = "";
   }
 
@@ -44,8 +49,10 @@ export class RunStrip {
     const key = JSON.stringify([runs, current, compared]);
     if (key === this.key) return;
     this.key = key;
-    const held = this.element.contains(focused(this.element)) ? focused(this.element).getAttribute("data-run") : null;
-    refill(
+    const held = this.element.contains(focusedElement(this.element))
+      ? focusedElement(this.element).getAttribute("data-run")
+      : null;
+    setChildren(
       this.element,
       this._rows().map(({ entry, depth }) => {
         const { run, parent, at, what, now } = entry;
@@ -53,7 +60,7 @@ export class RunStrip {
         const from = (100 * (run ? at : 0)) / end;
         const to = Math.max(from + 0.6, (100 * Math.max(now ?? at, at)) / end);
         const title = run
-          ? `From ${seconds(at)} of ${parent ? `run ${parent}` : "the first run"}: ${what}`
+          ? `From ${formatSeconds(at)} of ${parent ? `run ${parent}` : "the first run"}: ${what}`
           : "The original run";
         return html(
           "div",
@@ -71,7 +78,7 @@ export class RunStrip {
             html(
               "span",
               { style: `padding-left:${Math.min(depth, 6) * 12}px` },
-              run ? `↳ ${seconds(at)}  ${what}` : "the first run",
+              run ? `↳ ${formatSeconds(at)}  ${what}` : "the first run",
             ),
             html(
               "i",
@@ -89,9 +96,11 @@ export class RunStrip {
       }),
     );
     if (held !== null) {
-      /** @type {HTMLElement | null} */ (this.element.querySelector(`[data-run="${held}"]`))?.focus({
-        preventScroll: true,
-      });
+      /** @type {HTMLElement | null} */ (this.element.querySelector(`[data-run="${held}"]`))?.focus(
+        {
+          preventScroll: true,
+        },
+      );
     }
   }
 }

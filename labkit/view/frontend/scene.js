@@ -1,11 +1,17 @@
 /* What there is to see at one moment. A pure function of the trace and the time: the same live, saved and exported. */
-import { leads, upperBound } from "./trace.js";
+import { isLeaderRole, upperBound } from "./trace.js";
 import { brief } from "./words.js";
 import { blankNode } from "./world.js";
 
 const DRAWN_AT_MOST = 300;
 const LIKE_AN_ELECTION = /elect|timeout|expire|suspect|lease|fail/i;
-const CANDIDATES = new Set(["candidate", "precandidate", "pre-candidate", "proposer", "campaigning"]);
+const CANDIDATES = new Set([
+  "candidate",
+  "precandidate",
+  "pre-candidate",
+  "proposer",
+  "campaigning",
+]);
 
 /**
  * @typedef {object} SceneNode
@@ -25,7 +31,7 @@ const CANDIDATES = new Set(["candidate", "precandidate", "pre-candidate", "propo
  * @property {string | null} note
  * @property {{error: string, where: string} | null} error
  * @property {number} group  its side of the partition; -1 when there is none
- * @property {import("./world.js").NodeRecord} record
+ * @property {import("./types.d.ts").NodeRecord} record
  */
 /**
  * @typedef {object} Flight
@@ -64,12 +70,23 @@ const CANDIDATES = new Set(["candidate", "precandidate", "pre-candidate", "propo
  *   seconds for which a change stays marked and a note stays up
  * @returns {Scene}
  */
-export function scene(trace, time, { count = trace.countAt(time), fade = 0.02, recent = 0, noted = 0.3 } = {}) {
+export function scene(
+  trace,
+  time,
+  { count = trace.countAt(time), fade = 0.02, recent = 0, noted = 0.3 } = {},
+) {
   const world = trace.world(count);
   const step = trace.stepAt(count);
   const groups = sidesOf(world.groups, trace.nodes.filter((id) => world.nodes.get(id)?.member));
   const nodes = trace.nodes.map((id) =>
-    sceneNode(trace, world.nodes.get(id) ?? blankNode(id, false), time, step, { recent, noted }, groups)
+    sceneNode(
+      trace,
+      world.nodes.get(id) ?? blankNode(id, false),
+      time,
+      step,
+      { recent, noted },
+      groups,
+    )
   );
   const members = nodes.filter(({ record }) => record.member);
   const { flights, hidden, flying } = flightsAt(trace, world, time, count, fade);
@@ -121,7 +138,7 @@ function sceneNode(trace, record, time, step, { recent, noted }, groups) {
   /** @type {SceneNode["look"]} */
   let look = "member";
   if (!up) look = boot ? "down" : "new";
-  else if (leads(role)) look = "leader";
+  else if (isLeaderRole(role)) look = "leader";
   else if (role && CANDIDATES.has(role.toLowerCase())) look = "candidate";
   return {
     id,
@@ -154,7 +171,9 @@ function pendingTimer(record, time) {
   for (const id in record.timers) {
     const timer = record.timers[id];
     const weight = LIKE_AN_ELECTION.test(timer.name) ? 1 : 0;
-    if (!best || weight > best.weight || (weight === best.weight && timer.due < best.due)) best = { ...timer, weight };
+    if (!best || weight > best.weight || (weight === best.weight && timer.due < best.due)) {
+      best = { ...timer, weight };
+    }
   }
   if (!best || best.due == null) return null;
   const left = Math.max(0, best.due - time);
@@ -171,7 +190,8 @@ function pendingTimer(record, time) {
  * @returns {{end: number, stop: number, lost: boolean}} `stop`: how far it gets, from 0 to 1 */
 export function flightEnd(trace, seq) {
   const arrival = trace.match[seq];
-  const due = trace.retimed.get(seq) ?? trace.due[seq] ?? trace.time[seq] + Math.max(trace.longest, 0.02);
+  const due = trace.retimed.get(seq) ?? trace.due[seq] ??
+    trace.time[seq] + Math.max(trace.longestFlight, 0.02);
   if (arrival < 0) return { end: due, stop: 1, lost: false };
   const at = trace.time[arrival];
   const lost = trace.kind[arrival] === "drop";
@@ -183,19 +203,25 @@ function flightsAt(trace, world, time, count, fade) {
   const flights = [];
   const told = trace.film.outcomeAt(time) ? undefined : trace.film.toldAt(time);
   /* The crosses of lost messages stay for as long as the caption is about them. */
-  const held = new Set(told?.kind === "loss" ? told.messages?.map(([id]) => trace.sent.get(id)) : []);
+  const held = new Set(
+    told?.kind === "loss" ? told.messages?.map(([id]) => trace.sendOf.get(id)) : [],
+  );
   const candidates = [...world.flying, ...held];
   for (let i = upperBound(trace.drops, count - 1) - 1; i >= 0; i -= 1) {
     const drop = trace.drops[i];
-    if (trace.time[drop] < time - trace.longest - fade || candidates.length > 4 * DRAWN_AT_MOST) break;
+    if (
+      trace.time[drop] < time - trace.longestFlight - fade || candidates.length > 4 * DRAWN_AT_MOST
+    ) break;
     if (trace.match[drop] >= 0) candidates.push(trace.match[drop]);
   }
   for (const seq of new Set(candidates)) {
     const { end, stop, lost } = flightEnd(trace, seq);
     const sent = trace.time[seq];
-    const there = Math.min(end, trace.landed.get(seq) ?? end);
+    const there = Math.min(end, trace.waitingSince.get(seq) ?? end);
     const flown = there > sent ? Math.min(1, Math.max(0, (time - sent) / (there - sent))) : 1;
-    const fading = lost && time >= end - 1e-6 ? Math.max(1e-3, held.has(seq) ? 0 : (time - end) / (fade || 1e-9)) : 0;
+    const fading = lost && time >= end - 1e-6
+      ? Math.max(1e-3, held.has(seq) ? 0 : (time - end) / (fade || 1e-9))
+      : 0;
     if (fading >= 1) continue;
     const arrived = trace.match[seq] >= 0 && trace.match[seq] < count;
     flights.push({
@@ -212,7 +238,9 @@ function flightsAt(trace, world, time, count, fade) {
   const flying = flights.length;
   if (flying <= DRAWN_AT_MOST) return { flights, hidden: 0, flying };
   const share = DRAWN_AT_MOST / flying;
-  const drawn = flights.filter((flight) => (Math.imul(flight.seq, 2654435761) >>> 0) / 4294967296 < share).slice(
+  const drawn = flights.filter((flight) =>
+    (Math.imul(flight.seq, 2654435761) >>> 0) / 4294967296 < share
+  ).slice(
     0,
     DRAWN_AT_MOST,
   );

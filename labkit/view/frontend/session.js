@@ -69,7 +69,12 @@ export class Session extends RunTree {
   }
 
   _tellBookmarks() {
-    this.model.send({ type: "bookmarks", run: this.current, bookmarks: this.bookmarks, at: this.player.time });
+    this.model.send({
+      type: "bookmarks",
+      run: this.current,
+      bookmarks: this.bookmarks,
+      at: this.player.time,
+    });
   }
 
   _receive(message) {
@@ -111,10 +116,18 @@ export class Session extends RunTree {
 
   /** The run beside the one that is shown goes on with it. @param {number} to  virtual seconds */
   follow(to) {
-    if (this.compared === null || this.compared === this.current || this.trace(this.compared).now >= to) return;
+    if (
+      this.compared === null || this.compared === this.current ||
+      this.trace(this.compared).now >= to
+    ) return;
     if (this.asked >= to) return;
     this.asked = to;
-    this.model.send({ type: "advance", run: this.compared, have: this.trace(this.compared).length, to });
+    this.model.send({
+      type: "advance",
+      run: this.compared,
+      have: this.trace(this.compared).length,
+      to,
+    });
   }
 
   /** Events of a run that is not shown, for a comparison. */
@@ -125,7 +138,11 @@ export class Session extends RunTree {
     if (positions) trace.positions = positions;
     if (story) trace.film.take(story);
     const members = trace.nodes.length;
-    trace.append(columns, start + columns.time.length >= length ? now : undefined, Math.min(skip, columns.time.length));
+    trace.append(
+      columns,
+      start + columns.time.length >= length ? now : undefined,
+      Math.min(skip, columns.time.length),
+    );
     if (trace.length < length) this.model.send({ type: "pull", run, have: trace.length });
     if (this.compared !== run) return;
     if (trace.nodes.length > members) this.compare(run); /* a node has joined, and needs a place */

@@ -3,7 +3,7 @@
 import { clockOf, Happenings, pastOf, relation } from "./causality.js";
 import { gather } from "./gather.js";
 import { flightEnd } from "./scene.js";
-import { leads, upperBound } from "./trace.js";
+import { isLeaderRole, upperBound } from "./trace.js";
 
 export const MESSAGES_DRAWN_AT_MOST = 700; /* in a window */
 const EVENTS_MARKED_AT_MOST = 260;
@@ -26,7 +26,7 @@ const MOMENT_SIGNS = { crash: "×", error: "!", restart: "↑", pause: "‖", re
  * @property {number} stride  one of so many messages is drawn
  * @property {boolean} dense  messages are drawn paler
  * @property {Object<string, string>} ink
- * @property {Map<string, import("./glyphs.js").Glyph>} glyphs
+ * @property {Map<string, import("./types.d.ts").Glyph>} glyphs
  * @property {Set<number>} strong  messages that are drawn strongly
  * @property {import("./causality.js").Light | null} light
  * @property {{seq: number} | null} mark  the violation at this moment
@@ -76,9 +76,19 @@ function paintLight({ ctx, trace, x, rowOf, rowHeight, left, ink, light }, to) {
     if (!rowOf.has(id)) continue;
     ctx.fillStyle = ctx.strokeStyle = ink.green;
     ctx.globalAlpha = 0.15;
-    ctx.fillRect(x(trace.time[seq]), rowOf.get(id) - half, x(to) + 9 - x(trace.time[seq]), 2 * half);
+    ctx.fillRect(
+      x(trace.time[seq]),
+      rowOf.get(id) - half,
+      x(to) + 9 - x(trace.time[seq]),
+      2 * half,
+    );
     ctx.globalAlpha = 0.8;
-    ctx.strokeRect(x(trace.time[seq]), rowOf.get(id) - half, x(to) + 9 - x(trace.time[seq]), 2 * half);
+    ctx.strokeRect(
+      x(trace.time[seq]),
+      rowOf.get(id) - half,
+      x(to) + 9 - x(trace.time[seq]),
+      2 * half,
+    );
   }
   ctx.setLineDash([]);
   ctx.globalAlpha = 1;
@@ -127,7 +137,7 @@ function paintRoles({ ctx, trace, x, rows, rowOf, rowHeight, left, span, ink }, 
   /** @type {Map<string, number[][]>} */
   const lines = new Map();
   for (const id of rows) {
-    const spans = trace.spans.get(id);
+    const spans = trace.roleSpans.get(id);
     const y = rowOf.get(id);
     for (
       let i = spans ? Math.max(0, upperBound(spans, from, (one) => one.time) - 1) : 0;
@@ -135,7 +145,13 @@ function paintRoles({ ctx, trace, x, rows, rowOf, rowHeight, left, span, ink }, 
       i += 1
     ) {
       const { role, up } = spans[i];
-      const look = !up ? "down" : leads(role) ? "leader" : role === "candidate" ? "candidate" : "member";
+      const look = !up
+        ? "down"
+        : isLeaderRole(role)
+        ? "leader"
+        : role === "candidate"
+        ? "candidate"
+        : "member";
       if (!lines.has(look)) lines.set(look, []);
       lines.get(look).push([
         x(Math.max(spans[i].time, from - span)),
@@ -145,14 +161,22 @@ function paintRoles({ ctx, trace, x, rows, rowOf, rowHeight, left, span, ink }, 
     }
   }
   for (const [look, parts] of lines) {
-    strokeLines(ctx, colors[look], widths[look], dashes[look] ?? [], parts.map(([x1, x2, y]) => [x1, y, x2, y]));
+    strokeLines(
+      ctx,
+      colors[look],
+      widths[look],
+      dashes[look] ?? [],
+      parts.map(([x1, x2, y]) => [x1, y, x2, y]),
+    );
   }
   strokeLines(
     ctx,
     ink.line,
     1,
     [2, 3],
-    rows.filter((row) => !trace.spans.has(row)).map((row) => [left, rowOf.get(row), x(trace.now), rowOf.get(row)]),
+    rows.filter((row) => !trace.roleSpans.has(row)).map((
+      row,
+    ) => [left, rowOf.get(row), x(trace.now), rowOf.get(row)]),
   );
 }
 
@@ -176,7 +200,7 @@ function strokeLines(ctx, color, width, dash, lines) {
  * {Pick<Sheet, "trace" | "x" | "rowOf" | "stride">} sheet @param {number} from @param {number} to */
 export function messagesIn({ trace, x, rowOf, stride }, from, to) {
   const { sends, time, node, peer } = trace;
-  const first = upperBound(sends, from - trace.longest, (seq) => time[seq]);
+  const first = upperBound(sends, from - trace.longestFlight, (seq) => time[seq]);
   const last = upperBound(sends, to, (seq) => time[seq]);
   const lines = [];
   for (let i = Math.ceil(first / stride) * stride; i < last; i += stride) {
@@ -184,7 +208,9 @@ export function messagesIn({ trace, x, rowOf, stride }, from, to) {
     const [y1, y2] = [rowOf.get(node[seq]), rowOf.get(peer[seq])];
     if (y1 === undefined || y2 === undefined) continue;
     const { end, stop, lost } = flightEnd(trace, seq);
-    if (end >= from) lines.push({ seq, x1: x(time[seq]), y1, x2: x(end), y2: y1 + (y2 - y1) * stop, lost });
+    if (end >= from) {
+      lines.push({ seq, x1: x(time[seq]), y1, x2: x(end), y2: y1 + (y2 - y1) * stop, lost });
+    }
   }
   return lines;
 }
@@ -201,7 +227,8 @@ function paintMessages(sheet, from, to) {
       : relation(trace, light, line.seq) === "future" || line.seq === light.seq
       ? "future"
       : line.seq <= light.past.get(trace.node[line.seq]) &&
-          trace.match[line.seq] >= 0 && trace.match[line.seq] <= light.past.get(trace.peer[line.seq])
+          trace.match[line.seq] >= 0 &&
+          trace.match[line.seq] <= light.past.get(trace.peer[line.seq])
       ? "past"
       : "apart";
     const look = `${color} ${hollow ? "-" : ""} ${part}`;
@@ -211,7 +238,13 @@ function paintMessages(sheet, from, to) {
   for (const [look, lines] of looks) {
     const [color, hollow, part] = look.split(" ");
     ctx.globalAlpha = part === "apart" ? 0.16 : part ? 0.95 : dense ? 0.5 : 0.85;
-    strokeLines(ctx, ink[color], part === "past" || part === "future" ? 1.8 : 1.1, hollow ? [5, 2] : [], lines);
+    strokeLines(
+      ctx,
+      ink[color],
+      part === "past" || part === "future" ? 1.8 : 1.1,
+      hollow ? [5, 2] : [],
+      lines,
+    );
   }
   ctx.globalAlpha = 1;
   strokeLines(
@@ -245,7 +278,11 @@ function paintEvents({ ctx, trace, x, rows, rowOf, rowHeight, span, ink, light }
   const shown = new Map();
   for (const id of rows) {
     const seqs = of.get(id) ?? [];
-    for (let i = upperBound(seqs, from, (seq) => time[seq]); i < seqs.length && time[seqs[i]] <= to; i += 1) {
+    for (
+      let i = upperBound(seqs, from, (seq) => time[seq]);
+      i < seqs.length && time[seqs[i]] <= to;
+      i += 1
+    ) {
       const key = `${id} ${time[seqs[i]]}`;
       const before = shown.get(key);
       if (
@@ -256,17 +293,26 @@ function paintEvents({ ctx, trace, x, rows, rowOf, rowHeight, span, ink, light }
     }
   }
   const share = (to - from) / span;
-  const marked = [...shown.values()].filter((seq) => shown.size <= EVENTS_MARKED_AT_MOST * share || seq === here);
+  const marked = [...shown.values()].filter((seq) =>
+    shown.size <= EVENTS_MARKED_AT_MOST * share || seq === here
+  );
   const r = Math.min(4, Math.max(2, rowHeight * 0.16));
   for (const seq of marked) {
     const stands = relation(trace, light, seq);
     const [ex, ey] = [x(time[seq]), rowOf.get(trace.node[seq])];
     ctx.beginPath();
-    ctx.fillStyle = ctx.strokeStyle = { here: ink.fault, past: ink.blue, future: ink.green, apart: ink.muted }[stands];
+    ctx.fillStyle = ctx.strokeStyle = {
+      here: ink.fault,
+      past: ink.blue,
+      future: ink.green,
+      apart: ink.muted,
+    }[stands];
     ctx.lineWidth = 1.2;
     if (stands === "past") ctx.rect(ex - r, ey - r, 2 * r, 2 * r);
     else if (stands === "future") {
-      for (const [dx, dy] of [[0, -1.5], [1.5, 0], [0, 1.5], [-1.5, 0]]) ctx.lineTo(ex + dx * r, ey + dy * r);
+      for (const [dx, dy] of [[0, -1.5], [1.5, 0], [0, 1.5], [-1.5, 0]]) {
+        ctx.lineTo(ex + dx * r, ey + dy * r);
+      }
       ctx.closePath();
     } else ctx.arc(ex, ey, stands === "here" ? r + 2 : r * 0.9, 0, 7);
     if (stands === "apart") {
@@ -280,7 +326,10 @@ function paintEvents({ ctx, trace, x, rows, rowOf, rowHeight, span, ink, light }
     ctx.arc(ex, ey, r + 5, 0, 7);
     ctx.stroke();
   }
-  if (trace.nodes.length > NODES_WITH_CLOCKS || rowHeight < 22 || marked.length > CLOCKS_AT_MOST * share) return;
+  if (
+    trace.nodes.length > NODES_WITH_CLOCKS || rowHeight < 22 ||
+    marked.length > CLOCKS_AT_MOST * share
+  ) return;
   ctx.font = "10px system-ui, sans-serif";
   const free = new Map();
   for (const seq of marked) {

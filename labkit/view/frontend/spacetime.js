@@ -4,9 +4,9 @@
    after that. */
 import { ticks } from "./axis.js";
 import { isEvent, lightUp } from "./causality.js";
-import { html, refill, set, setText } from "./dom.js";
+import { html, setAttribute, setChildren, setText } from "./dom.js";
 import { MESSAGES_DRAWN_AT_MOST, messagesIn, paintSpan, sentBetween } from "./spacepaint.js";
-import { clause, clip, fields, plural, repr, shortName } from "./words.js";
+import { clip, describeEvent, messageFields, plural, repr, shortName } from "./words.js";
 
 const LINES_AT_MOST = 40;
 const AXIS = 20;
@@ -32,7 +32,8 @@ export class SpaceTime {
       type: "button",
       class: "lk-button lk-tiny",
       "aria-pressed": "false",
-      title: "Highlight the causal past and future of the event at the cursor, or of the selected message (C)",
+      title:
+        "Highlight the causal past and future of the event at the cursor, or of the selected message (C)",
       onclick: () => this.toggleCauses(),
     }, "Causes");
     const zoom = (factor, text, title) =>
@@ -51,7 +52,14 @@ export class SpaceTime {
       zoom(1 / 1.6, "+", "Zoom in"),
     );
     this.told = html("p", { class: "lk-note lk-causes", "aria-live": "polite", hidden: true });
-    this.element = html("div", { class: "lk-spacetime lk-panel" }, this.canvas, this.zoom, this.tip, this.told);
+    this.element = html(
+      "div",
+      { class: "lk-spacetime lk-panel" },
+      this.canvas,
+      this.zoom,
+      this.tip,
+      this.told,
+    );
     this.layer = document.createElement("canvas");
     this.namesLayer = document.createElement("canvas");
     this.span = 0;
@@ -69,23 +77,25 @@ export class SpaceTime {
 
   toggleCauses() {
     this.lighting = !this.lighting;
-    set(this.causes, "aria-pressed", String(this.lighting));
+    setAttribute(this.causes, "aria-pressed", String(this.lighting));
     this.handlers.onhover();
   }
 
   /** The event that is lit: the message that was chosen, at its sending or, when the cursor is there, its arrival;
    * else what happens at the cursor.
-   * @param {import("./scene.js").Scene} scene @param {number | null} selected @returns {number} -1 if there is none */
+   * @param {import("./types.d.ts").Scene} scene @param {number | null} selected @returns {number} -1 if there is none */
   _litEvent({ step: [from, to] }, selected) {
     const { trace } = this;
-    if (selected !== null && !(to > from && (trace.match[from] === selected || from === selected))) {
+    if (
+      selected !== null && !(to > from && (trace.match[from] === selected || from === selected))
+    ) {
       return trace.kind[selected] === "send" ? selected : -1;
     }
     for (let seq = from; seq < to; seq += 1) if (isEvent(trace, seq)) return seq;
     return -1;
   }
 
-  /** @param {import("./scene.js").Scene} scene @param {number | null} selected @param {boolean} playing */
+  /** @param {import("./types.d.ts").Scene} scene @param {number | null} selected @param {boolean} playing */
   _causes(scene, selected, playing) {
     const seq = this.lighting && !playing ? this._litEvent(scene, selected) : -1;
     this.told.hidden = !this.lighting;
@@ -106,11 +116,11 @@ export class SpaceTime {
       return;
     }
     const { counts, clock } = this.light;
-    const words = clause(trace, seq);
+    const words = describeEvent(trace, seq);
     const ids = [...trace.nodes, ...trace.clients].filter((id) => clock.has(id));
     const clocks = ids.slice(0, 12).map((id) => `${id} ${clock.get(id)}`).join(", ") +
       (ids.length > 12 ? `, and ${ids.length - 12} more` : "");
-    refill(
+    setChildren(
       this.told,
       html("b", {}, `${words.startsWith(trace.node[seq]) ? "" : `${trace.node[seq]} `}${words}`),
       " · ",
@@ -126,7 +136,10 @@ export class SpaceTime {
     const rows = this.rows.length;
     const rowHeight = rows <= 7 ? 25 : rows <= 16 ? 15 : rows <= 30 ? 8 : 5;
     this.width = width;
-    this.gutter = Math.min(116, Math.max(52, 22 + 6.3 * Math.max(...this.rows.map((id) => id.length))));
+    this.gutter = Math.min(
+      116,
+      Math.max(52, 22 + 6.3 * Math.max(...this.rows.map((id) => id.length))),
+    );
     this.height = Math.max(90, rows * rowHeight + AXIS + 12);
     this.rowHeight = (this.height - AXIS - 8) / Math.max(1, rows);
     const scale = Math.min(2, globalThis.devicePixelRatio || 1);
@@ -147,7 +160,11 @@ export class SpaceTime {
     const { nodes, sends, node, peer } = this.trace;
     if (nodes.length <= LINES_AT_MOST) return nodes;
     const kept = new Set(this.chosenNode ? [this.chosenNode] : []);
-    for (let i = sends.length - 1; this.chosenNode && i >= 0 && kept.size < LINES_AT_MOST / 2; i -= 1) {
+    for (
+      let i = sends.length - 1;
+      this.chosenNode && i >= 0 && kept.size < LINES_AT_MOST / 2;
+      i -= 1
+    ) {
       if (node[sends[i]] === this.chosenNode) kept.add(peer[sends[i]]);
       else if (peer[sends[i]] === this.chosenNode) kept.add(node[sends[i]]);
     }
@@ -172,8 +189,10 @@ export class SpaceTime {
     const { now, sends, time: times } = this.trace;
     if (!this.chosen) {
       const recent = sends.slice(-400);
-      const busy = recent.length > 20 ? (times[recent[recent.length - 1]] - times[recent[0]]) / recent.length : 0;
-      const wish = Math.max(busy * 220, this.trace.longest * 6, 0.25);
+      const busy = recent.length > 20
+        ? (times[recent[recent.length - 1]] - times[recent[0]]) / recent.length
+        : 0;
+      const wish = Math.max(busy * 220, this.trace.longestFlight * 6, 0.25);
       if (!this.span || Math.abs(Math.log(wish / this.wish)) > 0.7) {
         this.wish = wish;
         this.span = Math.min(wish, Math.max(now, 1));
@@ -211,10 +230,10 @@ export class SpaceTime {
     return this.base + this.span * (1 + SPARE);
   }
 
-  /** @param {import("./scene.js").Scene} scene
+  /** @param {import("./types.d.ts").Scene} scene
    * @param
    *   {{selected: number | null, node?: string | null, playing: boolean, marked: Set<number>, glyphs: Map<string,
-   *   import("./glyphs.js").Glyph>}}
+   *   import("./types.d.ts").Glyph>}}
    *   emphasis */
   draw(scene, emphasis) {
     if (!this.width) return;
@@ -224,7 +243,8 @@ export class SpaceTime {
     if (
       other ||
       this.rows.length <
-        Math.min(this.trace.clients.length, CLIENTS_AT_MOST) + Math.min(this.trace.nodes.length, LINES_AT_MOST)
+        Math.min(this.trace.clients.length, CLIENTS_AT_MOST) +
+          Math.min(this.trace.nodes.length, LINES_AT_MOST)
     ) {
       this.look = "";
       this.resize(this.width);
@@ -240,7 +260,17 @@ export class SpaceTime {
     const left = this.gutter - 6;
     const from = (left + this.shift) * this.scale;
     const wide = (this.width - left) * this.scale;
-    ctx.drawImage(this.layer, from, 0, wide, this.canvas.height, left, 0, this.width - left, this.height);
+    ctx.drawImage(
+      this.layer,
+      from,
+      0,
+      wide,
+      this.canvas.height,
+      left,
+      0,
+      this.width - left,
+      this.height,
+    );
     this._axis(ctx, ink);
     const x = this.x(scene.time) - this.shift;
     ctx.globalAlpha = 0.62;
@@ -257,7 +287,7 @@ export class SpaceTime {
 
   /** Paints on the layer what is not there yet: all of it when it looks different, what has come into sight when the
    * window has moved on, and new
-   * events a few times a second. @param {import("./scene.js").Scene} scene @param {any} emphasis @param
+   * events a few times a second. @param {import("./types.d.ts").Scene} scene @param {any} emphasis @param
    * {Object<string, string>} ink */
   _layer(scene, { selected, marked, glyphs, playing }, ink) {
     const { trace } = this;
@@ -285,11 +315,13 @@ export class SpaceTime {
     const share = trace.nodes.length > LINES_AT_MOST
       ? 0.05
       : 1; /* most messages are then between nodes without a line */
-    const count = sentBetween(trace, this.start - trace.longest, this.start + this.span) * share;
+    const count = sentBetween(trace, this.start - trace.longestFlight, this.start + this.span) *
+      share;
     const stride = Math.max(1, Math.ceil(count / MESSAGES_DRAWN_AT_MOST));
     const dense = count > (this.dense ? 0.6 : 1) * DENSE;
     const rewritten = trace.kind.slice(this.seen).some((kind) => REWRITES.has(kind));
-    const whole = look !== this.look || this.start < this.base || this.start > this.horizon || rewritten ||
+    const whole = look !== this.look || this.start < this.base || this.start > this.horizon ||
+      rewritten ||
       dense !== this.dense || stride > this.stride || stride < this.stride / 2;
     let from = Math.min(this.seenNow, this.horizon);
     if (whole) {
@@ -348,7 +380,8 @@ export class SpaceTime {
 
   /** The names of the rows, drawn once: text is the slowest thing to draw. @returns {HTMLCanvasElement} */
   _names(ink) {
-    const key = `${this.gutter} ${this.height} ${this.scale} ${ink.muted} ${this.rows.length} ${this.chosenNode}`;
+    const key =
+      `${this.gutter} ${this.height} ${this.scale} ${ink.muted} ${this.rows.length} ${this.chosenNode}`;
     if (key === this.namesKey) return this.namesLayer;
     this.namesKey = key;
     this.namesLayer.width = Math.round(this.gutter * this.scale);
@@ -360,7 +393,9 @@ export class SpaceTime {
     ctx.fillStyle = ink.muted;
     const every = Math.ceil(11 / this.rowHeight);
     this.rows.forEach((id, i) => {
-      if (i % every === 0) ctx.fillText(shortName(id, Math.floor((this.gutter - 20) / 6.1)), 8, this.rowOf.get(id));
+      if (i % every === 0) {
+        ctx.fillText(shortName(id, Math.floor((this.gutter - 20) / 6.1)), 8, this.rowOf.get(id));
+      }
     });
     return this.namesLayer;
   }
@@ -369,7 +404,13 @@ export class SpaceTime {
     ctx.drawImage(this._names(ink), 0, 0, this.gutter, this.height);
     ctx.fillStyle = ink.muted;
     ctx.textAlign = "center";
-    for (const { time, text } of ticks(this.start, this.start + this.span, (this.width - this.gutter) / 110)) {
+    for (
+      const { time, text } of ticks(
+        this.start,
+        this.start + this.span,
+        (this.width - this.gutter) / 110,
+      )
+    ) {
       const x = this.x(time) - this.shift;
       ctx.strokeStyle = ink.line;
       ctx.lineWidth = 1;
@@ -378,7 +419,9 @@ export class SpaceTime {
       ctx.lineTo(x, this.height - AXIS + 4);
       ctx.stroke();
       const half = text.length * 3;
-      if (x + half < this.width - 2 && x - half > this.gutter - 30) ctx.fillText(text, x, this.height - 8);
+      if (x + half < this.width - 2 && x - half > this.gutter - 30) {
+        ctx.fillText(text, x, this.height - 8);
+      }
     }
     ctx.textAlign = "left";
   }
@@ -403,7 +446,8 @@ export class SpaceTime {
         time + near,
       )
     ) {
-      const along = ((x - x1) * (x2 - x1) + (y - y1) * (y2 - y1)) / ((x2 - x1) ** 2 + (y2 - y1) ** 2 || 1);
+      const along = ((x - x1) * (x2 - x1) + (y - y1) * (y2 - y1)) /
+        ((x2 - x1) ** 2 + (y2 - y1) ** 2 || 1);
       const k = Math.min(1, Math.max(0, along));
       const distance = Math.hypot(x - x1 - k * (x2 - x1), y - y1 - k * (y2 - y1));
       if (distance < least) [best, least] = [seq, distance];
@@ -430,8 +474,9 @@ export class SpaceTime {
     });
     this.canvas.addEventListener("pointermove", (event) => {
       const [x, y] = at(event);
-      if (dragging) this.handlers.onseek(this.timeAt(Math.min(Math.max(x, this.gutter), this.width - 12)));
-      else this._hover(this._nearest(x, y), x, y);
+      if (dragging) {
+        this.handlers.onseek(this.timeAt(Math.min(Math.max(x, this.gutter), this.width - 12)));
+      } else this._hover(this._nearest(x, y), x, y);
     });
     this.canvas.addEventListener("pointerup", () => {
       dragging = false;
@@ -447,7 +492,9 @@ export class SpaceTime {
     this.tip.hidden = seq === null;
     if (seq !== null) {
       const { trace } = this;
-      const values = fields(trace.data[seq]).map(([name, value]) => `${name}=${clip(repr(value), 40)}`).join("  ");
+      const values = messageFields(trace.data[seq]).map(([name, value]) =>
+        `${name}=${clip(repr(value), 40)}`
+      ).join("  ");
       this.tip.replaceChildren(
         html("b", {}, trace.name(seq)),
         ` ${trace.node[seq]} → ${trace.peer[seq]} `,

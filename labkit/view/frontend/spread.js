@@ -37,7 +37,7 @@ export class Spread {
   take(trace, seq) {
     const id = trace.node[seq];
     const kind = trace.kind[seq];
-    if (!trace.spans.has(id)) return;
+    if (!trace.roleSpans.has(id)) return;
     if (kind === "deliver") this.told.set(id, { from: trace.peer[seq], seq });
     if (this.type !== null) {
       if ((kind === "deliver" || kind === "send") && trace.name(seq) === this.type) {
@@ -69,13 +69,23 @@ export class Spread {
       : value == null || value === false
       ? []
       : [value];
-    const keys = new Map(items.map((item) => [typeof item === "string" ? item : JSON.stringify(item), item]));
+    const keys = new Map(
+      items.map((item) => [typeof item === "string" ? item : JSON.stringify(item), item]),
+    );
     for (const [key, item] of keys) {
       if (!held.has(key)) {
-        this._learn(trace, seq, id, key, typeof item === "string" ? item : item === true ? this.attribute : repr(item));
+        this._learn(
+          trace,
+          seq,
+          id,
+          key,
+          typeof item === "string" ? item : item === true ? this.attribute : repr(item),
+        );
       }
     }
-    if (held.size > keys.size) { for (const key of [...held]) if (!keys.has(key)) this._forget(seq, id, key); }
+    if (held.size > keys.size) {
+      for (const key of [...held]) if (!keys.has(key)) this._forget(seq, id, key);
+    }
   }
 
   /** Who has a number has every smaller one too. */
@@ -87,13 +97,25 @@ export class Spread {
       this.numbers.splice(place, 0, value);
       const higher = this.rumours.get(String(this.numbers[place + 1]));
       const by = new Map(
-        [...higher?.by ?? []].map(([node, { seqs, ...rest }]) => [node, { seqs: [...seqs], ...rest }]),
+        [...higher?.by ?? []].map((
+          [node, { seqs, ...rest }],
+        ) => [node, { seqs: [...seqs], ...rest }]),
       );
-      for (const node of by.keys()) if (this._held(node).has(higher.key)) this._held(node).add(String(value));
-      this.rumours.set(String(value), { key: String(value), text: `${this.attribute} ${value}`, by });
+      for (const node of by.keys()) {
+        if (this._held(node).has(higher.key)) this._held(node).add(String(value));
+      }
+      this.rumours.set(String(value), {
+        key: String(value),
+        text: `${this.attribute} ${value}`,
+        by,
+      });
     }
     const [low, high] = [Math.min(before, value), Math.max(before, value)];
-    for (let i = upperBound(this.numbers, low); i < this.numbers.length && this.numbers[i] <= high; i += 1) {
+    for (
+      let i = upperBound(this.numbers, low);
+      i < this.numbers.length && this.numbers[i] <= high;
+      i += 1
+    ) {
       const key = String(this.numbers[i]);
       if (value > before) this._learn(trace, seq, id, key, key);
       else if (this._held(id).has(key)) this._forget(seq, id, key);
@@ -111,7 +133,9 @@ export class Spread {
       return;
     }
     const told = this.told.get(id);
-    const heard = told && told.seq >= trace.steps[upperBound(trace.steps, seq) - 1] ? told.from : null;
+    const heard = told && told.seq >= trace.steps[upperBound(trace.steps, seq) - 1]
+      ? told.from
+      : null;
     const from = heard !== null && by.has(heard) ? heard : null;
     by.set(id, { seqs: [seq], from, round: from === null ? 0 : by.get(from).round + 1 });
   }

@@ -1,5 +1,5 @@
 /* What a step is: an event, a message, a change of one variable, a violation, a bookmark. Both arrows go by it. */
-import { html, refill } from "./dom.js";
+import { html, setChildren } from "./dom.js";
 
 const ABOUT_MESSAGES = new Set(["send", "duplicate", "deliver", "drop"]);
 const UNIT_NAMES = {
@@ -35,7 +35,8 @@ export function unitWords({ kind, type, from, to, name, node }) {
  * unit @returns {(seq: number) => boolean} */
 function fits(trace, { kind, type, from, to, name, node }) {
   if (kind === "change") {
-    return (seq) => trace.kind[seq] === "state" && name in trace.data[seq] && (!node || trace.node[seq] === node);
+    return (seq) =>
+      trace.kind[seq] === "state" && name in trace.data[seq] && (!node || trace.node[seq] === node);
   }
   return (seq) => {
     const what = trace.kind[seq];
@@ -83,14 +84,16 @@ export class Stepper {
       html("option", {
         value: unitKey(one),
         selected: unitKey(one) === unitKey(unit),
-        translate: one.type || (one.name && !one.node) ? "no" : null,
       }, unitWords(one));
-    const group = (label, units) => (units.length ? html("optgroup", { label }, units.map(option)) : null);
+    const group = (
+      label,
+      units,
+    ) => (units.length ? html("optgroup", { label }, units.map(option)) : null);
     const basic = Object.keys(UNIT_NAMES).map((kind) => ({ kind }));
     const messages = [...types.keys()].map((type) => ({ kind: "message", type }));
     const changes = attributes.map((name) => ({ kind: "change", name }));
     const known = [...basic, ...messages, ...changes].some((one) => unitKey(one) === unitKey(unit));
-    refill(
+    setChildren(
       this.element,
       group("Step by", known ? basic : [unit, ...basic]),
       group("Messages of type", messages),

@@ -1,9 +1,9 @@
 /* Moving the cursor by steps: of one event or one message, to the next change of a variable, violation or bookmark. */
 import { eventOf, momentOf } from "./causes.js";
 import { isGap } from "./film.js";
-import { say } from "./language.js";
+import { formatPhrase } from "./words.js";
 import { find, unitWords } from "./stepper.js";
-import { seconds, sentence } from "./words.js";
+import { describeStep, formatSeconds } from "./words.js";
 
 const STEPS_TRIED_AT_MOST = 25;
 
@@ -15,9 +15,9 @@ export class Steps {
     this.port = port;
     this.time = 0;
     this.count = 0;
-    /** @type {import("./stepper.js").Unit} what the arrows step by */
+    /** @type {import("./types.d.ts").Unit} what the arrows step by */
     this.unit = { kind: "event" };
-    /** @type {import("./stepper.js").Unit | null} what the cluster runs on for */
+    /** @type {import("./types.d.ts").Unit | null} what the cluster runs on for */
     this.wanted = null;
     this.stepsTried = 0;
     /** @type {import("./bookmarks.js").Bookmarks} */
@@ -36,7 +36,7 @@ export class Steps {
   /** @param {number} _time @param {number} [_count] */
   seek(_time, _count) {}
 
-  /** @param {import("./cluster.js").Selection | null} _selected */
+  /** @param {import("./types.d.ts").Selection | null} _selected */
   select(_selected) {}
 
   /** Stops at the end of the step that holds an event; of one that has not come from the kernel yet, at the last that
@@ -54,7 +54,7 @@ export class Steps {
     else this.stepOnce(this.unit, direction);
   }
 
-  /** Chooses what the arrows step by, and steps if a direction is given. @param {import("./stepper.js").Unit} unit
+  /** Chooses what the arrows step by, and steps if a direction is given. @param {import("./types.d.ts").Unit} unit
    * @param {1 | -1} [direction] */
   stepBy(unit, direction) {
     this.unit = unit;
@@ -63,7 +63,7 @@ export class Steps {
     else this.tell(`Stepping by ${unitWords(unit)}`);
   }
 
-  /** @param {import("./stepper.js").Unit} unit @param {1 | -1} direction */
+  /** @param {import("./types.d.ts").Unit} unit @param {1 | -1} direction */
   stepOnce(unit, direction) {
     if (unit.kind === "moment") {
       this.jump(direction);
@@ -82,11 +82,13 @@ export class Steps {
       this.goTo(seq);
       const about = unit.kind === "violation"
         ? this.trace.marks.find((mark) => mark.seq === seq).label
-        : sentence(this.trace, this.trace.stepAt(this.count));
+        : describeStep(this.trace, this.trace.stepAt(this.count));
       if (unit.kind === "message") {
         this.select({
           type: "message",
-          id: this.trace.match[seq] >= 0 && this.trace.match[seq] < seq ? this.trace.match[seq] : seq,
+          id: this.trace.match[seq] >= 0 && this.trace.match[seq] < seq
+            ? this.trace.match[seq]
+            : seq,
         });
       }
       this.tell(about);
@@ -103,7 +105,9 @@ export class Steps {
   _violationFrom(direction) {
     const [from] = this.trace.stepAt(this.count);
     const seqs = this.trace.marks.map((mark) => mark.seq).sort((a, b) => a - b);
-    return (direction > 0 ? seqs.find((seq) => seq >= this.count) : seqs.findLast((seq) => seq < from)) ?? -1;
+    return (direction > 0
+      ? seqs.find((seq) => seq >= this.count)
+      : seqs.findLast((seq) => seq < from)) ?? -1;
   }
 
   /** @param {1 | -1} direction */
@@ -117,7 +121,7 @@ export class Steps {
     }
     if (count === this.count) this.seek(direction > 0 ? this.trace.now : 0, count);
     else this.seek(count ? this.trace.time[count - 1] : 0, count);
-    this.tell(sentence(this.trace, this.trace.stepAt(this.count)));
+    this.tell(describeStep(this.trace, this.trace.stepAt(this.count)));
   }
 
   /** At now, a step forward makes the cluster run on until something happens. */
@@ -132,12 +136,13 @@ export class Steps {
     const told = trace.film.captions.filter((caption) => !isGap(caption)).map((caption) => ({
       seq: eventOf(trace, caption),
       time: caption.at ?? caption.from,
-      words: say(caption.words),
+      words: formatPhrase(caption.words),
     }));
     const marked = trace.marks.map(({ seq, time, label }) => ({ seq, time, words: label }));
-    const stops = [...told, ...marked].filter(({ seq }) => seq >= 0 && seq < trace.length).sort((a, b) =>
-      a.seq - b.seq || a.time - b.time
-    );
+    const stops = [...told, ...marked].filter(({ seq }) => seq >= 0 && seq < trace.length).sort((
+      a,
+      b,
+    ) => a.seq - b.seq || a.time - b.time);
     const here = this.time + 1e-9;
     const stop = direction > 0
       ? stops.find(({ time }) => time > here)
@@ -165,7 +170,9 @@ export class Steps {
       this.stepEvent(1);
     } else if (this.stepsTried < STEPS_TRIED_AT_MOST) this._askForStep();
     else if (this.wanted) {
-      this.tell(`The cluster ran until ${seconds(this.trace.now)} without: ${unitWords(this.wanted)}`);
+      this.tell(
+        `The cluster ran until ${formatSeconds(this.trace.now)} without: ${unitWords(this.wanted)}`,
+      );
       this.wanted = null;
       this.stepsTried = 0;
       this.goNow();

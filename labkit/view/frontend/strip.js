@@ -1,7 +1,7 @@
 /* A strip: something over the time of the whole run, with the cursor on it. What is drawn is kept until it differs;
    the cursor moves. */
 import { ticks } from "./axis.js";
-import { html, refill, set, setText, svg } from "./dom.js";
+import { html, setAttribute, setChildren, setText, svg } from "./dom.js";
 
 /**
  * @typedef {object} Shape
@@ -18,7 +18,13 @@ export class Strip {
     this.drawing = svg("g");
     this.veil = svg("rect", { class: "lk-veil", y: 0, height });
     this.cursor = svg("line", { class: "lk-cursor", y1: 0, y2: height });
-    this.element = svg("svg", { class: "lk-strip", height, role: "img" }, this.drawing, this.veil, this.cursor);
+    this.element = svg(
+      "svg",
+      { class: "lk-strip", height, role: "img" },
+      this.drawing,
+      this.veil,
+      this.cursor,
+    );
     this.element.addEventListener("click", (event) => {
       const { left, width } = this.element.getBoundingClientRect();
       onseek(((event.clientX - left) / width) * this.end);
@@ -29,8 +35,8 @@ export class Strip {
   /** @param {number} width */
   resize(width) {
     this.width = Math.max(60, Math.round(width));
-    set(this.element, "width", this.width);
-    set(this.element, "viewBox", `0 0 ${this.width} ${this.height}`);
+    setAttribute(this.element, "width", this.width);
+    setAttribute(this.element, "viewBox", `0 0 ${this.width} ${this.height}`);
     this.key = "";
   }
 
@@ -52,14 +58,17 @@ export class Strip {
     if (whole !== this.key) {
       this.key = whole;
       this.end = Math.max(trace.now, 1e-6);
-      refill(this.drawing, make().filter(({ d }) => d).map(({ kind, d }) => svg("path", { class: kind, d })));
+      setChildren(
+        this.drawing,
+        make().filter(({ d }) => d).map(({ kind, d }) => svg("path", { class: kind, d })),
+      );
     }
     const x = Math.min(this.width - 0.8, this.x(time)).toFixed(1);
-    set(this.cursor, "x1", x);
-    set(this.cursor, "x2", x);
-    set(this.veil, "x", x);
-    set(this.veil, "width", Math.max(0, this.width - Number(x)).toFixed(1));
-    set(this.element, "aria-label", said);
+    setAttribute(this.cursor, "x1", x);
+    setAttribute(this.cursor, "x2", x);
+    setAttribute(this.veil, "x", x);
+    setAttribute(this.veil, "width", Math.max(0, this.width - Number(x)).toFixed(1));
+    setAttribute(this.element, "aria-label", said);
   }
 
   /** Steps: one value for each window of a length, as a line or filled down to the base. @param {number[]} values
@@ -70,11 +79,16 @@ export class Strip {
     const parts = [];
     let last = "";
     values.forEach((value, i) => {
-      const y = this.y(value, most) - (value > 0 && filled && this.y(value, most) > this.height - 2.5 ? 1.5 : 0);
+      const y = this.y(value, most) -
+        (value > 0 && filled && this.y(value, most) > this.height - 2.5 ? 1.5 : 0);
       const level = y.toFixed(1);
       if (level !== last) {
         parts.push(
-          i ? `H${this.x(i * wide).toFixed(1)}V${level}` : filled ? `M0 ${this.height}V${level}` : `M0 ${level}`,
+          i
+            ? `H${this.x(i * wide).toFixed(1)}V${level}`
+            : filled
+            ? `M0 ${this.height}V${level}`
+            : `M0 ${level}`,
         );
       }
       last = level;
@@ -108,8 +122,11 @@ export class StripAxis {
     const key = `${end} ${width}`;
     if (key === this.key) return;
     this.key = key;
-    const labels = ticks(0, end, width / 76).map(({ time, text }) => ({ text, x: (time / end) * width }));
-    refill(
+    const labels = ticks(0, end, width / 76).map(({ time, text }) => ({
+      text,
+      x: (time / end) * width,
+    }));
+    setChildren(
       this.element,
       labels.filter(({ x }) => x < width - 30).map(({ text, x }) =>
         html("span", { style: `left:${x.toFixed(0)}px` }, text)
@@ -159,7 +176,9 @@ export class Strips {
     keys.forEach((key, i) => {
       if (!this.lines.has(key)) this.lines.set(key, this._line(key, tall));
       const { element } = this.lines.get(key);
-      if (this.body.children[i] !== element) this.body.insertBefore(element, this.body.children[i] ?? null);
+      if (this.body.children[i] !== element) {
+        this.body.insertBefore(element, this.body.children[i] ?? null);
+      }
     });
   }
 
@@ -189,8 +208,8 @@ export class Strips {
 /** Two lines of a name: what it is, and a word below. @param {HTMLElement} element @param {string} name @param
  * {string} sub */
 export function nameLine(element, name, sub) {
-  if (element.children.length !== 2) refill(element, html("b"), html("small"));
+  if (element.children.length !== 2) setChildren(element, html("b"), html("small"));
   setText(element.children[0], name);
   setText(element.children[1], sub);
-  set(element, "title", sub ? `${name}: ${sub}` : name);
+  setAttribute(element, "title", sub ? `${name}: ${sub}` : name);
 }

@@ -1,9 +1,9 @@
 /* The chapters of the run, as a line: each as wide as it takes to play. A click goes to a chapter, a drag moves the
    cursor. */
-import { html, refill, set, setText } from "./dom.js";
+import { html, setAttribute, setChildren, setText } from "./dom.js";
 import { isGap } from "./film.js";
-import { say, t } from "./language.js";
-import { seconds } from "./words.js";
+import { formatPhrase } from "./words.js";
+import { formatSeconds } from "./words.js";
 
 const DRAG = 5; /* pixels that a pointer moves before a click becomes a drag */
 
@@ -16,10 +16,16 @@ export class Timeline {
     this.flags = html("div", { class: "lk-flags", "aria-hidden": "true" });
     this.element = html(
       "div",
-      { class: "lk-timeline", tabindex: 0, role: "slider", "aria-label": "Time", "aria-valuemin": 0 },
+      {
+        class: "lk-timeline",
+        tabindex: 0,
+        role: "slider",
+        "aria-label": "Time",
+        "aria-valuemin": 0,
+      },
       this.line,
     );
-    /** @type {import("./film.js").Chapter[]} */
+    /** @type {import("./types.d.ts").Chapter[]} */
     this.chapters = [];
     this.key = "";
     this._pointing();
@@ -65,7 +71,9 @@ export class Timeline {
     const chapter = this._chapterAt(x);
     if (!chapter) return 0;
     const { left, width } = this.line.children[this._place(x)].getBoundingClientRect();
-    return this.film.timeAt(chapter.start + chapter.seconds * Math.min(1, Math.max(0, (x - left) / width)));
+    return this.film.timeAt(
+      chapter.start + chapter.seconds * Math.min(1, Math.max(0, (x - left) / width)),
+    );
   }
 
   /** @param {number} time @param {{now: number, seen: number, open: boolean}} run how far it has come, how far it may
@@ -90,13 +98,20 @@ export class Timeline {
       this.here = here;
       const block = /** @type {HTMLElement} */ (this.line.children[here]);
       if (block && this.element.scrollWidth > this.element.clientWidth) {
-        this.element.scrollTo({ left: block.offsetLeft - this.element.clientWidth * 0.4, behavior: "instant" });
+        this.element.scrollTo({
+          left: block.offsetLeft - this.element.clientWidth * 0.4,
+          behavior: "instant",
+        });
       }
     }
-    const name = this.chapters[here] ? `${say(this.chapters[here].name)}, ` : "";
-    set(this.element, "aria-valuemax", Math.max(now, 1e-6).toFixed(3));
-    set(this.element, "aria-valuenow", time.toFixed(3));
-    set(this.element, "aria-valuetext", `${name}${t(`${seconds(time)} of ${seconds(now)}`)}`);
+    const name = this.chapters[here] ? `${formatPhrase(this.chapters[here].name)}, ` : "";
+    setAttribute(this.element, "aria-valuemax", Math.max(now, 1e-6).toFixed(3));
+    setAttribute(this.element, "aria-valuenow", time.toFixed(3));
+    setAttribute(
+      this.element,
+      "aria-valuetext",
+      `${name}${`${formatSeconds(time)} of ${formatSeconds(now)}`}`,
+    );
   }
 
   _chapters(time, seen, open) {
@@ -105,22 +120,22 @@ export class Timeline {
     const blocks = this.chapters.length + Number(open);
     while (this.line.children.length > blocks) this.line.lastChild.remove();
     while (this.line.children.length < blocks) {
-      this.line.append(html("div", { translate: "no" }, html("b"), html("small")));
+      this.line.append(html("div", {}, html("b"), html("small")));
     }
     this.chapters.forEach((chapter, i) => {
       const block = /** @type {HTMLElement} */ (this.line.children[i]);
       const { kind } = film.captions[chapter.first];
-      const name = say(chapter.name).replace(/[.。]$/, "");
+      const name = formatPhrase(chapter.name).replace(/\.$/, "");
       const gap = isGap(film.captions[chapter.first]);
-      set(block, "class", `lk-chapter lk-chapter-${kind}`);
+      setAttribute(block, "class", `lk-chapter lk-chapter-${kind}`);
       block.style.flexGrow = chapter.seconds.toFixed(2);
-      setText(block.children[0], gap ? say(["{}", chapter.name[1] ?? ""]) : name);
-      setText(block.children[1], gap ? "" : seconds(chapter.from, 2));
-      set(block, "title", `${name} · ${seconds(chapter.from)}`);
+      setText(block.children[0], gap ? formatPhrase(["{}", chapter.name[1] ?? ""]) : name);
+      setText(block.children[1], gap ? "" : formatSeconds(chapter.from, 2));
+      setAttribute(block, "title", `${name} · ${formatSeconds(chapter.from)}`);
     });
     if (open) {
       const block = /** @type {HTMLElement} */ (this.line.lastChild);
-      set(block, "class", "lk-chapter lk-chapter-open");
+      setAttribute(block, "class", "lk-chapter lk-chapter-open");
       block.style.flexGrow = "1";
       setText(block.children[0], "not yet decided");
       setText(block.children[1], "keep playing, or inject a fault");
@@ -133,7 +148,7 @@ export class Timeline {
     if (key === this.flagged) return;
     this.flagged = key;
     const whole = this.line.scrollWidth;
-    refill(
+    setChildren(
       this.flags,
       list.map(({ name, time }) => {
         const position = this.film.position(time);
@@ -141,7 +156,10 @@ export class Timeline {
         const block = /** @type {HTMLElement} */ (this.line.children[i]);
         if (!block || !whole) return null;
         const part = Math.min(1, (position - this.chapters[i].start) / this.chapters[i].seconds);
-        return html("i", { title: name, style: `left:${(block.offsetLeft + part * block.offsetWidth).toFixed(1)}px` });
+        return html("i", {
+          title: name,
+          style: `left:${(block.offsetLeft + part * block.offsetWidth).toFixed(1)}px`,
+        });
       }),
     );
     if (!this.flags.isConnected) this.line.before(this.flags);

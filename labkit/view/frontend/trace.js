@@ -41,7 +41,7 @@ const FAULTS = new Set([
 const LEADING = new Set(["leader", "primary", "coordinator", "master"]);
 
 /** @param {any} role @returns {boolean} */
-export function leads(role) {
+export function isLeaderRole(role) {
   return LEADING.has(role);
 }
 
@@ -61,7 +61,8 @@ export function upperBound(values, bound, key = Number) {
 /** What an event says, where a node's class wants a part of it to be drawn: in the names that the part itself uses.
  * @param {string} kind @param {any} data @param {string} prefix */
 function inner(kind, data, prefix) {
-  const short = (/** @type {string} */ name) => name.startsWith(prefix) ? name.slice(prefix.length) : name;
+  const short = (/** @type {string} */ name) =>
+    name.startsWith(prefix) ? name.slice(prefix.length) : name;
   if (kind === "state" || kind === "disk") {
     return Object.fromEntries(Object.entries(data).map(([name, value]) => [short(name), value]));
   }
@@ -95,9 +96,11 @@ export class Trace {
     this.leftOut = header.left_out ?? null;
     this.now = header.now ?? 0;
     this.film = new Film(header.story);
-    /** @type {Map<number, number>} id of a message -> seq of its send */ this.sent = new Map();
-    /** @type {Set<string>} "from>to": who ever sent something to whom */ this.talked = new Set();
-    /** @type {number[]} seqs where a node got another role, started or stopped */ this.turns = [];
+    /** @type {Map<number, number>} id of a message -> seq of its send */ this.sendOf = new Map();
+    /** @type {Set<string>} "from>to": who ever sent something to whom */ this.usedLinks =
+      new Set();
+    /** @type {number[]} seqs where a node got another role, started or stopped */ this
+      .roleChanges = [];
     /** @type {number[]} */ this.time = [];
     /** @type {string[]} */ this.kind = [];
     /** @type {string[]} */ this.node = [];
@@ -107,21 +110,22 @@ export class Trace {
     /** @type {any[]} */ this.data = [];
     /** @type {number[]} for a send its arrival, for an arrival its send; -1 when there is none (yet) */
     this.match = [];
-    /** @type {Map<number, number>} send -> when it reached a node, or a link, that made it wait */ this.landed =
-      new Map();
+    /** @type {Map<number, number>} send -> when it reached a node, or a link, that made it wait */ this
+      .waitingSince = new Map();
     /** @type {Map<number, number>} send -> when a fault lets it arrive */ this.retimed = new Map();
     /** @type {number[]} seqs where steps begin */ this.steps = [];
     /** @type {number[]} seqs of sends and duplicates */ this.sends = [];
     /** @type {number[]} seqs of drops */ this.drops = [];
     /** @type {{seq: number, kind: string}[]} what is worth jumping to */ this.moments = [];
-    /** @type {Map<string, number>} message type -> how many were sent, in order of first appearance */ this.types =
-      new Map();
+    /** @type {Map<string, number>} message type -> how many were sent, in order of first appearance */ this
+      .types = new Map();
     /** @type {Map<string, {time: number, role: string | null, up: boolean}[]>} */
-    this.spans = new Map(this.nodes.map((id) => [id, []]));
+    this.roleSpans = new Map(this.nodes.map((id) => [id, []]));
     /** @type {Set<string>} roles that a node ever had */ this.roles = new Set();
     /** @type {string[]} clients, in order of appearance */ this.clients = [];
-    /** @type {string[]} attributes that ever had a value, in order of appearance */ this.attributes = [];
-    /** the longest planned flight */ this.longest = 0;
+    /** @type {string[]} attributes that ever had a value, in order of appearance */ this
+      .attributes = [];
+    /** the longest planned flight */ this.longestFlight = 0;
     this._open = new Map();
     this._known = new Set(this.nodes);
     this._tip = new World(this.nodes, header.joined ?? []);
@@ -140,7 +144,9 @@ export class Trace {
   append(columns, now, skip = 0) {
     for (let i = skip; i < columns.time.length; i += 1) {
       const seq = this.length;
-      for (const name of ["time", "kind", "node", "peer", "id", "due", "data"]) this[name].push(columns[name][i]);
+      for (const name of ["time", "kind", "node", "peer", "id", "due", "data"]) {
+        this[name].push(columns[name][i]);
+      }
       const part = this.drawn[this.node[seq]]?.part;
       if (part) this.data[seq] = inner(this.kind[seq], this.data[seq], `${part}.`);
       this.match.push(-1);
@@ -155,7 +161,9 @@ export class Trace {
   /** The first events, as columns. @param {number} count @returns {Object<string, any[]>} */
   columns(count) {
     return Object.fromEntries(
-      ["time", "kind", "node", "peer", "id", "due", "data"].map((name) => [name, this[name].slice(0, count)]),
+      ["time", "kind", "node", "peer", "id", "due", "data"].map((
+        name,
+      ) => [name, this[name].slice(0, count)]),
     );
   }
 
@@ -166,11 +174,13 @@ export class Trace {
     if (flight) {
       this._open.set(this.id[seq], seq);
       this.sends.push(seq);
-      if (kind === "send") this.sent.set(this.id[seq], seq);
-      this.talked.add(`${this.node[seq]}>${this.peer[seq]}`);
+      if (kind === "send") this.sendOf.set(this.id[seq], seq);
+      this.usedLinks.add(`${this.node[seq]}>${this.peer[seq]}`);
       const name = this.name(seq);
       this.types.set(name, (this.types.get(name) ?? 0) + 1);
-      if (this.due[seq] != null) this.longest = Math.max(this.longest, this.due[seq] - this.time[seq]);
+      if (this.due[seq] != null) {
+        this.longestFlight = Math.max(this.longestFlight, this.due[seq] - this.time[seq]);
+      }
     } else if (kind === "deliver" || kind === "drop") {
       const send = this._open.get(this.id[seq]) ?? -1;
       this._open.delete(this.id[seq]);
@@ -179,10 +189,16 @@ export class Trace {
       if (kind === "drop") this.drops.push(seq);
     } else if (kind === "wait" || kind === "corrupt" || kind === "retime") {
       this.match[seq] = this._open.get(this.id[seq]) ?? -1;
-      if (kind === "retime" && this.match[seq] >= 0) this.retimed.set(this.match[seq], this.due[seq]);
-      if (kind === "wait" && !this.landed.has(this.match[seq])) this.landed.set(this.match[seq], this.time[seq]);
+      if (kind === "retime" && this.match[seq] >= 0) {
+        this.retimed.set(this.match[seq], this.due[seq]);
+      }
+      if (kind === "wait" && !this.waitingSince.has(this.match[seq])) {
+        this.waitingSince.set(this.match[seq], this.time[seq]);
+      }
     }
-    if (kind === "add" && !this._known.has(this.node[seq])) this._join(this.node[seq], this.peer[seq]);
+    if (kind === "add" && !this._known.has(this.node[seq])) {
+      this._join(this.node[seq], this.peer[seq]);
+    }
     for (const id of [this.node[seq], this.peer[seq]]) {
       if (id != null && !this._known.has(id) && kind !== "link") {
         this._known.add(id);
@@ -196,7 +212,7 @@ export class Trace {
   /** A node that the header did not announce, since the run was still going on. @param {string} id @param {string} like  whose program it runs */
   _join(id, like) {
     this.nodes.push(id);
-    this.spans.set(id, []);
+    this.roleSpans.set(id, []);
     this._known.add(id);
     if (this.drawn[like]) this.drawn[id] = this.drawn[like];
   }
@@ -206,14 +222,16 @@ export class Trace {
     if (seq === 0 || this.time[seq] !== this.time[seq - 1]) return true;
     const kind = this.kind[seq];
     if (kind === "crash") return this.kind[seq - 1] !== "error";
-    if (kind === "drop") return this.match[seq] < 0 || this.time[this.match[seq]] !== this.time[seq];
+    if (kind === "drop") {
+      return this.match[seq] < 0 || this.time[this.match[seq]] !== this.time[seq];
+    }
     return CAUSES.has(kind);
   }
 
   /** Keeps the spans of roles and the moments worth jumping to. @param {number} seq */
   _indexRoles(seq) {
     const kind = this.kind[seq];
-    const spans = this.spans.get(this.node[seq]);
+    const spans = this.roleSpans.get(this.node[seq]);
     const last = spans?.[spans.length - 1];
     if (kind === "state") {
       for (const [attribute, value] of Object.entries(this.data[seq])) {
@@ -227,18 +245,20 @@ export class Trace {
         this.roles.add(role);
         if (last && last.time === this.time[seq]) last.role = role;
         else spans.push({ time: this.time[seq], role, up: true });
-        this.turns.push(seq);
-        if (leads(role)) this.moments.push({ seq, kind: "leader" });
+        this.roleChanges.push(seq);
+        if (isLeaderRole(role)) this.moments.push({ seq, kind: "leader" });
       }
     } else if (kind === "start") {
       spans?.push({ time: this.time[seq], role: null, up: true });
-      this.turns.push(seq);
+      this.roleChanges.push(seq);
       if (this.id[seq] > 1) this.moments.push({ seq, kind: "restart" });
     } else if (kind === "crash") {
       spans?.push({ time: this.time[seq], role: null, up: false });
-      this.turns.push(seq);
+      this.roleChanges.push(seq);
       if (this.data[seq] === "fault") this.moments.push({ seq, kind: "crash" });
-    } else if (kind === "error" || FAULTS.has(kind) || (kind === "drop" && this.data[seq] === "fault")) {
+    } else if (
+      kind === "error" || FAULTS.has(kind) || (kind === "drop" && this.data[seq] === "fault")
+    ) {
       this.moments.push({ seq, kind });
     }
   }

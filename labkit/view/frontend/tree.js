@@ -1,5 +1,5 @@
 /* Several runs, each but the first forked from another: one of them is shown, and a second may stand beside it. */
-import { focused } from "./dom.js";
+import { focusedElement } from "./dom.js";
 import { Player } from "./player.js";
 
 export class RunTree {
@@ -7,7 +7,7 @@ export class RunTree {
   constructor(root, runs) {
     this.root = root;
     this.runs = runs;
-    /** @type {import("./bookmarks.js").Bookmark[]} */
+    /** @type {import("./types.d.ts").Bookmark[]} */
     this.bookmarks = [];
     this.current = 0;
     /** @type {number | null} */ this.compared = null;
@@ -57,15 +57,15 @@ export class RunTree {
    * {{time?: number, count?: number, toEnd?: boolean}} [where] */
   show(run, { time = this.player.time, count, toEnd = false } = {}) {
     if (run === this.current && !toEnd) return;
-    const { speed, haste, selected, unit, trace, count: before } = this.player;
-    const within = this.root.contains(focused(this.root));
-    const held = focused(this.root)?.getAttribute("data-run");
+    const { speed, paceFactor, selected, unit, trace, count: before } = this.player;
+    const within = this.root.contains(focusedElement(this.root));
+    const held = focusedElement(this.root)?.getAttribute("data-run");
     const last = this.current;
     const { names } = this.player.frame;
     this.player.dispose();
     const player = this._open(run, { speed, views: names });
     player.unit = unit;
-    player.haste = haste;
+    player.paceFactor = paceFactor;
     player.select(selected);
     const shared = trace !== player.trace && this._shared(last, run);
     if (toEnd) player.goNow();
@@ -74,7 +74,9 @@ export class RunTree {
     this.compare(this.compared);
     if (within) {
       player.draw(true);
-      const line = /** @type {HTMLElement | null} */ (held ? this.root.querySelector(`[data-run="${run}"]`) : null);
+      const line = /** @type {HTMLElement | null} */ (held
+        ? this.root.querySelector(`[data-run="${run}"]`)
+        : null);
       (line ?? player.root).focus({ preventScroll: true });
     }
   }
@@ -103,7 +105,11 @@ export class RunTree {
       this.player.compare(this.trace(run), {
         name: name(run),
         own: name(this.current),
-        shared: Math.min(this._shared(this.current, run), this.trace(run).length, this.player.trace.length),
+        shared: Math.min(
+          this._shared(this.current, run),
+          this.trace(run).length,
+          this.player.trace.length,
+        ),
       });
     }
   }

@@ -1,8 +1,7 @@
 /* The run in words: pills, sentences, and values as Python writes them. */
-import { t } from "./language.js";
 
 /** @param {number} time @param {number} [digits] */
-export function seconds(time, digits = 3) {
+export function formatSeconds(time, digits = 3) {
   return `${time.toFixed(digits)} s`;
 }
 
@@ -16,13 +15,21 @@ export function repr(value) {
   if (value === null || value === undefined) return "None";
   if (value === true) return "True";
   if (value === false) return "False";
-  if (typeof value === "number") return Number.isInteger(value) ? String(value) : String(Number(value.toPrecision(6)));
+  if (typeof value === "number") {
+    return Number.isInteger(value) ? String(value) : String(Number(value.toPrecision(6)));
+  }
   if (typeof value === "string") {
     return value.includes("'") ? JSON.stringify(value) : `'${value.replaceAll("\n", "\\n")}'`;
   }
   if (Array.isArray(value)) return `[${value.map(repr).join(", ")}]`;
-  if (value.$) return `${value.$}(${fields(value).map(([name, field]) => `${name}=${repr(field)}`).join(", ")})`;
-  return `{${Object.entries(value).map(([key, item]) => `${repr(key)}: ${repr(item)}`).join(", ")}}`;
+  if (value.$) {
+    return `${value.$}(${
+      messageFields(value).map(([name, field]) => `${name}=${repr(field)}`).join(", ")
+    })`;
+  }
+  return `{${
+    Object.entries(value).map(([key, item]) => `${repr(key)}: ${repr(item)}`).join(", ")
+  }}`;
 }
 
 /** A value short enough for a table: words without quotes, long lists as their length and end.
@@ -32,21 +39,23 @@ export function brief(value, length = 22) {
   if (typeof value === "string") return clip(value.replaceAll("\n", " "), length);
   const text = repr(value);
   if (text.length <= length) return text;
-  if (Array.isArray(value)) return t(plural(value.length, "item"));
-  if (typeof value === "object" && !value.$) return t(plural(Object.keys(value).length, "key"));
+  if (Array.isArray(value)) return plural(value.length, "item");
+  if (typeof value === "object" && !value.$) return plural(Object.keys(value).length, "key");
   return clip(text, length);
 }
 
 const WIDE_LETTERS = /[\u2e80-\u9fff\uf900-\ufaff\uff00-\uff60]/; /* letters as wide as two */
 
 /** How wide a text is, in letters of Latin. @param {string} text */
-export function letters(text) {
+export function textWidth(text) {
   return [...text].reduce((sum, letter) => sum + (WIDE_LETTERS.test(letter) ? 1.8 : 1), 0);
 }
 
 /** @param {string} text @param {number} length  in letters of Latin @returns {string} */
 export function clip(text, length) {
-  if (!WIDE_LETTERS.test(text)) return text.length <= length ? text : `${text.slice(0, length - 1)}…`;
+  if (!WIDE_LETTERS.test(text)) {
+    return text.length <= length ? text : `${text.slice(0, length - 1)}…`;
+  }
   let room = length;
   const letters = [...text];
   const end = letters.findIndex((letter) => (room -= WIDE_LETTERS.test(letter) ? 2 : 1) < 0);
@@ -57,29 +66,37 @@ export function clip(text, length) {
  * {number} length */
 export function shortName(id, length) {
   const head = Math.ceil((length - 1) * 0.55);
-  return id.length <= length ? id : `${id.slice(0, head)}…${id.slice(id.length - Math.max(0, length - 1 - head))}`;
+  return id.length <= length
+    ? id
+    : `${id.slice(0, head)}…${id.slice(id.length - Math.max(0, length - 1 - head))}`;
 }
 
 /** The fields of a message. @param {any} data @returns {[string, any][]} */
-export function fields(data) {
-  if (data === null || typeof data !== "object" || Array.isArray(data)) return data == null ? [] : [["value", data]];
+export function messageFields(data) {
+  if (data === null || typeof data !== "object" || Array.isArray(data)) {
+    return data == null ? [] : [["value", data]];
+  }
   return Object.entries(data).filter(([name]) => name !== "$");
 }
 
 const BOOKKEEPING = new Set(["serial", "id", "client", "request", "seq"]);
 
 /** What a message asks for, without its bookkeeping: "Put x 3". @param {any} value @returns {string} */
-export function call(value) {
-  if (value === null || typeof value !== "object") return typeof value === "string" ? value : repr(value);
-  return [value.$, told(value)].filter(Boolean).join(" ");
+export function formatCall(value) {
+  if (value === null || typeof value !== "object") {
+    return typeof value === "string" ? value : repr(value);
+  }
+  return [value.$, formatArguments(value)].filter(Boolean).join(" ");
 }
 
 /** The values in a message, without its name and its bookkeeping: "x 3". @param {any} value @returns {string} */
-export function told(value) {
-  if (value === null || typeof value !== "object") return typeof value === "string" ? value : repr(value);
+export function formatArguments(value) {
+  if (value === null || typeof value !== "object") {
+    return typeof value === "string" ? value : repr(value);
+  }
   const values = Array.isArray(value)
     ? value
-    : fields(value).filter(([name]) => !BOOKKEEPING.has(name)).map(([, one]) => one);
+    : messageFields(value).filter(([name]) => !BOOKKEEPING.has(name)).map(([, one]) => one);
   return values.map((one) => (typeof one === "string" ? one : repr(one))).join(" ");
 }
 
@@ -116,7 +133,9 @@ export function whyLost(reason) {
 
 /** @param {string[][]} groups */
 export function groupWords(groups) {
-  return groups.map((group) => (group.length > 6 ? `${group.length} nodes` : group.join(" "))).join(" | ");
+  return groups.map((group) => (group.length > 6 ? `${group.length} nodes` : group.join(" "))).join(
+    " | ",
+  );
 }
 
 /** @param {Object<string, any>} options */
@@ -125,7 +144,7 @@ function settings(options) {
 }
 
 /** One event as a short clause. @param {import("./trace.js").Trace} trace @param {number} seq @returns {string} */
-export function clause(trace, seq) {
+export function describeEvent(trace, seq) {
   const [node, peer, data] = [trace.node[seq], trace.peer[seq], trace.data[seq]];
   switch (trace.kind[seq]) {
     case "start":
@@ -143,17 +162,23 @@ export function clause(trace, seq) {
     case "retime":
       return data === "deliver"
         ? `${trace.name(seq)} from ${peer} to ${node} is delivered now`
-        : `${trace.name(seq)} from ${peer} to ${node} is delayed to ${seconds(trace.due[seq])}`;
+        : `${trace.name(seq)} from ${peer} to ${node} is delayed to ${
+          formatSeconds(trace.due[seq])
+        }`;
     case "corrupt":
       return `${trace.name(seq)} is corrupted on its way to ${peer}: ${clip(repr(data), 60)}`;
     case "timer":
       return `${node}'s timer ${data} fires`;
     case "state":
-      return Object.entries(data).map(([name, value]) => `${name} = ${clip(repr(value), 60)}`).join(", ");
+      return Object.entries(data).map(([name, value]) => `${name} = ${clip(repr(value), 60)}`).join(
+        ", ",
+      );
     case "disk":
       return `writes ${Object.keys(data).join(", ")} to disk`;
     case "damage":
-      return `on ${node}'s disk, ${Object.keys(data.disk).join(", ")} ${DAMAGES[data.how] ?? data.how}`;
+      return `on ${node}'s disk, ${Object.keys(data.disk).join(", ")} ${
+        DAMAGES[data.how] ?? data.how
+      }`;
     case "note":
       return `notes “${clip(String(data), 80)}”`;
     case "error":
@@ -165,7 +190,9 @@ export function clause(trace, seq) {
     case "resume":
       return `${node} resumes`;
     case "slow":
-      return data.seconds ? `${node} takes ${repr(data.seconds)} s per event` : `${node} is no longer slow`;
+      return data.seconds
+        ? `${node} takes ${repr(data.seconds)} s per event`
+        : `${node} is no longer slow`;
     case "faulty":
       return `${node}'s disk is set: ${settings(data)}`;
     case "add":
@@ -193,7 +220,7 @@ export function clause(trace, seq) {
 
 /** The last step in one sentence. @param {import("./trace.js").Trace} trace @param {[number, number]} step @returns
  * {string} */
-export function sentence(trace, [from, to]) {
+export function describeStep(trace, [from, to]) {
   const clauses = [];
   /** @type {Map<string, string[]>} */
   const sent = new Map();
@@ -204,15 +231,18 @@ export function sentence(trace, [from, to]) {
       if (!sent.has(name)) clauses.push(name);
       sent.set(name, [...(sent.get(name) ?? []), trace.peer[seq]]);
     } else if (
-      !["set", "cancel", "duplicate"].includes(kind) && !(kind === "crash" && trace.kind[seq - 1] === "error")
+      !["set", "cancel", "duplicate"].includes(kind) &&
+      !(kind === "crash" && trace.kind[seq - 1] === "error")
     ) {
-      if (kind !== "drop" || trace.match[seq] < from) clauses.push(clause(trace, seq));
+      if (kind !== "drop" || trace.match[seq] < from) clauses.push(describeEvent(trace, seq));
     }
   }
   return clauses.map((text) => {
     const receivers = sent.get(text);
     if (!receivers) return text;
-    return `sends ${text} to ${receivers.length > 4 ? `${receivers.length} nodes` : receivers.join(", ")}`;
+    return `sends ${text} to ${
+      receivers.length > 4 ? `${receivers.length} nodes` : receivers.join(", ")
+    }`;
   }).filter(Boolean).join("; ");
 }
 
@@ -221,11 +251,11 @@ export function facts({ nodes, seed, leftOut }) {
   return [
     plural(nodes.length, "node"),
     seed == null ? "" : `seed ${seed}`,
-    leftOut ? `${leftOut.events} events before ${seconds(leftOut.until)} are left out` : "",
+    leftOut ? `${leftOut.events} events before ${formatSeconds(leftOut.until)} are left out` : "",
   ].filter(Boolean).join(" · ");
 }
 
-/** The story so far, as pills. @param {import("./scene.js").Scene} scene @returns {{text: string, kind: string}[]} */
+/** The story so far, as pills. @param {import("./types.d.ts").Scene} scene @returns {{text: string, kind: string}[]} */
 export function pills(scene) {
   const result = [];
   const { leaders, counts, groups } = scene;
@@ -248,17 +278,24 @@ export function pills(scene) {
     result.push({
       text: standing.length > 3
         ? `${standing.length} candidates`
-        : `${standing.map((node) => node.id).join(", ")} ${standing.length === 1 ? "stands" : "stand"} for election`,
+        : `${standing.map((node) => node.id).join(", ")} ${
+          standing.length === 1 ? "stands" : "stand"
+        } for election`,
       kind: "candidate",
     });
-  } else if (scene.nodes.some((node) => node.role === "follower")) result.push({ text: "no leader", kind: "" });
+  } else if (scene.nodes.some((node) => node.role === "follower")) {
+    result.push({ text: "no leader", kind: "" });
+  }
   const broken = [];
   if (counts.crashed) broken.push(`${counts.crashed} crashed`);
   if (counts.cutOff) broken.push(`${counts.cutOff} cut off`);
   if (broken.length) result.push({ text: broken.join(" · "), kind: "fault" });
   else if (groups) result.push({ text: `split: ${groupWords(groups)}`, kind: "fault" });
-  const cut =
-    new Set([...scene.links].filter(([, link]) => link.cut).map(([link]) => link.split(">").sort().join(">"))).size;
+  const cut = new Set(
+    [...scene.links].filter(([, link]) => link.cut).map(([link]) =>
+      link.split(">").sort().join(">")
+    ),
+  ).size;
   if (cut) result.push({ text: `${plural(cut, "link")} cut`, kind: "fault" });
   const paused = scene.nodes.filter((node) => node.paused).map((node) => node.id);
   if (paused.length) {
@@ -269,7 +306,40 @@ export function pills(scene) {
   }
   const failed = scene.nodes.filter((node) => node.error);
   if (failed.length) {
-    result.push({ text: `${failed.map((node) => node.id).slice(0, 4).join(", ")} raised an error`, kind: "alarm" });
+    result.push({
+      text: `${failed.map((node) => node.id).slice(0, 4).join(", ")} raised an error`,
+      kind: "alarm",
+    });
   }
   return result;
+}
+
+const MAX_NAMES_LISTED = 5;
+
+/**
+ * Fill in a phrase of the director: `["{} needs {} more vote(s).", "n1", 2]`.
+ * @param {import("./types.d.ts").Phrase} phrase
+ */
+export function formatPhrase([template = "", ...values]) {
+  let nextIndex = 0;
+  /** @type {unknown} */
+  let lastValue = null;
+  return template.replace(/\{(\d?)\}|\(s\)/g, (placeholder, number) => {
+    if (placeholder === "(s)") return lastValue === 1 ? "" : "s";
+    lastValue = values[number ? Number(number) - 1 : nextIndex++];
+    return Array.isArray(lastValue) ? joinNames(lastValue.map(String)) : String(lastValue);
+  });
+}
+
+/**
+ * Join names as in "n1, n2 and n3". The end of a long list is counted instead.
+ * @param {string[]} names
+ */
+function joinNames(names) {
+  let items = names;
+  if (names.length > MAX_NAMES_LISTED + 1) {
+    items = [...names.slice(0, MAX_NAMES_LISTED), `${names.length - MAX_NAMES_LISTED} others`];
+  }
+  const allButLast = items.slice(0, -1).join(", ");
+  return [allButLast, items.at(-1)].filter(Boolean).join(" and ");
 }

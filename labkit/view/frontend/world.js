@@ -101,7 +101,10 @@ export class World {
       case "set":
         if (node) {
           this.put(id, {
-            timers: { ...node.timers, [trace.id[seq]]: { name: data, set: trace.time[seq], due: trace.due[seq] } },
+            timers: {
+              ...node.timers,
+              [trace.id[seq]]: { name: data, set: trace.time[seq], due: trace.due[seq] },
+            },
           });
         }
         break;
@@ -143,7 +146,15 @@ export class World {
         break;
       case "crash":
         if (node) {
-          this.put(id, { up: false, paused: false, why: data, state: {}, changedAt: {}, timers: {}, note: null });
+          this.put(id, {
+            up: false,
+            paused: false,
+            why: data,
+            state: {},
+            changedAt: {},
+            timers: {},
+            note: null,
+          });
         }
         break;
       case "add":
@@ -160,12 +171,16 @@ export class World {
         break;
       case "heal":
         this.groups = null;
-        for (const [link, settings] of this.links) this.links.set(link, { ...settings, cut: false, clog: false });
+        for (const [link, settings] of this.links) {
+          this.links.set(link, { ...settings, cut: false, clog: false });
+        }
         break;
       case "link": {
         const { clients = true, ...settings } = data;
         const ends = (end) => (end != null ? [end] : clients ? ["*"] : trace.nodes);
-        const links = id == null && trace.peer[seq] == null && clients ? [...this.links.keys()] : [];
+        const links = id == null && trace.peer[seq] == null && clients
+          ? [...this.links.keys()]
+          : [];
         for (const from of ends(id)) {
           for (const to of ends(trace.peer[seq]).filter((end) => end !== from || end === "*")) {
             links.push(`${from}>${to}`, ...(data.one_way ? [] : [`${to}>${from}`]));

@@ -4,7 +4,9 @@ addEventListener("DOMContentLoaded", () => {
   const system = matchMedia("(prefers-color-scheme: dark)");
   const follow = () => {
     const { theme } = document.body.dataset;
-    document.body.dataset.jpThemeLight = String(theme === "light" || (theme !== "dark" && !system.matches));
+    document.body.dataset.jpThemeLight = String(
+      theme === "light" || (theme !== "dark" && !system.matches),
+    );
   };
   system.addEventListener("change", follow);
   new MutationObserver(follow).observe(document.body, { attributeFilter: ["data-theme"] });

@@ -1,10 +1,11 @@
 /* Ballots of Paxos: a column for each ballot, a line for each process: who promised, who accepted what, and what was
    chosen by it. */
 import { html } from "../dom.js";
-import { gather, read } from "../gather.js";
+import { gather, readAttribute } from "../gather.js";
 import { Grid } from "../grid.js";
-import { clip, plural, repr, seconds } from "../words.js";
-import { add } from "../views.js";
+import { clip, formatSeconds, plural, repr } from "../words.js";
+
+/** @import { View } from "../types.d.ts" */
 
 /**
  * @typedef {object} Ballot
@@ -32,7 +33,8 @@ class Ballots {
     /** @type {Ballot[]} by number */ this.all = [];
     this.by = new Map();
     this.now = new Map();
-    /** @type {{node: string, value: any, seq: number}[]} who learned what, and when */ this.learned = [];
+    /** @type {{node: string, value: any, seq: number}[]} who learned what, and when */ this
+      .learned = [];
     this.any = false;
   }
 
@@ -55,12 +57,13 @@ class Ballots {
     const now = { ...old };
     const data = trace.data[seq];
     for (const what of ["promised", "accepted", "value", "tried", "chosen"]) {
-      const value = read(trace, id, data, what);
+      const value = readAttribute(trace, id, data, what);
       if (value !== undefined) now[what] = value;
     }
     this.now.set(id, now);
     if (now.promised === undefined && now.accepted === undefined) return;
-    const news = (what) => real(now[what]) && JSON.stringify(now[what]) !== JSON.stringify(old[what]);
+    const news = (what) =>
+      real(now[what]) && JSON.stringify(now[what]) !== JSON.stringify(old[what]);
     if (news("tried")) this._ballot(now.tried, seq).proposer ??= id;
     const had = real(old.accepted) ? { number: old.accepted, value: old.value } : null;
     if (news("promised")) {
@@ -71,7 +74,10 @@ class Ballots {
       const ballot = this._ballot(now.accepted, seq);
       if (!ballot.accepted.has(id)) ballot.accepted.set(id, { seq, value: now.value });
     }
-    if (now.chosen !== null && now.chosen !== undefined && JSON.stringify(now.chosen) !== JSON.stringify(old.chosen)) {
+    if (
+      now.chosen !== null && now.chosen !== undefined &&
+      JSON.stringify(now.chosen) !== JSON.stringify(old.chosen)
+    ) {
       this.learned.push({ node: id, value: now.chosen, seq });
     }
     this.any ||= this.all.length > 0;
@@ -83,7 +89,9 @@ class Ballots {
 function standing(ballot, count, majority) {
   const accepts = [...ballot.accepted.values()].filter(({ seq }) => seq < count);
   const promises =
-    [...ballot.promised].filter(([id, { seq }]) => seq < count && !(ballot.accepted.get(id)?.seq === seq)).length;
+    [...ballot.promised].filter(([id, { seq }]) =>
+      seq < count && !(ballot.accepted.get(id)?.seq === seq)
+    ).length;
   const chosen = accepts.length >= majority;
   return {
     promises,
@@ -94,30 +102,34 @@ function standing(ballot, count, majority) {
   };
 }
 
-add({
+/** @type {View} */
+export const ballotsView = {
   name: "ballots",
   title: "Ballots",
-  offered: 5,
-  height: { base: 138, node: 33, most: 570 },
-  wants: (
+  buttonOrder: 5,
+  whyEmpty: (
     trace,
   ) => (gather(trace, Ballots).any
     ? null
     : 'No ballot yet: no node has a public attribute `promised` or `accepted_n` that is set. Run the cluster for longer, or name your attribute: `drawn = {"promised": "my_promise"}`.'),
-  make(trace, { goTo, select, refresh }) {
+  create(trace, { goTo, select, refresh }) {
     const all = gather(trace, Ballots);
     const majority = Math.floor(trace.nodes.length / 2) + 1;
     let columns = [];
     const grid = new Grid({
       label: "Ballots",
       corner: "ballot",
-      wide: 118,
-      onturn: refresh,
+      columnWidth: 118,
+      onpage: refresh,
       onrow: (id) => select({ type: "node", id }),
       onpick: (i, j) => {
         const ballot = columns[j];
         const id = trace.nodes[i];
-        goTo(i < 0 ? ballot.seq : ballot.accepted.get(id)?.seq ?? ballot.promised.get(id)?.seq ?? ballot.seq);
+        goTo(
+          i < 0
+            ? ballot.seq
+            : ballot.accepted.get(id)?.seq ?? ballot.promised.get(id)?.seq ?? ballot.seq,
+        );
       },
     });
     grid.element.append(
@@ -143,11 +155,13 @@ add({
         ? `${promises} of ${majority} promised`
         : "asks";
       return {
-        text: `ballot ${clip(shown(ballot.number), 9)}\n${ballot.proposer ? `by ${ballot.proposer}` : "by ?"}${
-          value === undefined ? "" : ` · ${clip(shown(value), 9)}`
-        }\n${state}`,
-        goes: true,
-        title: `Go to ballot ${shown(ballot.number)}${value === undefined ? "" : `: ${shown(value)}`}, ${state}`,
+        text: `ballot ${clip(shown(ballot.number), 9)}\n${
+          ballot.proposer ? `by ${ballot.proposer}` : "by ?"
+        }${value === undefined ? "" : ` · ${clip(shown(value), 9)}`}\n${state}`,
+        clickable: true,
+        title: `Go to ballot ${shown(ballot.number)}${
+          value === undefined ? "" : `: ${shown(value)}`
+        }, ${state}`,
         kind: `${chosen ? "lk-is-won" : ""} ${all.all[at] === ballot ? "lk-is-here" : ""} ${
           future ? "lk-is-future" : ""
         }`,
@@ -160,21 +174,23 @@ add({
         gather(trace, Ballots);
         let at = all.all.length - 1;
         while (at > 0 && all.all[at].seq >= scene.count) at -= 1;
-        const [from, to] = grid.window(all.all.length, at);
+        const [from, to] = grid.visibleRange(all.all.length, at);
         columns = all.all.slice(from, to);
         const standings = columns.map((ballot) => standing(ballot, scene.count, majority));
         const values = new Set(
-          all.all.map((ballot) => standing(ballot, scene.count, majority)).filter(({ chosen }) => chosen).map((
+          all.all.map((ballot) => standing(ballot, scene.count, majority)).filter(({ chosen }) =>
+            chosen
+          ).map((
             { value },
           ) => JSON.stringify(value)),
         );
         const rows = scene.nodes.map(({ id, look, attributes, up }) => {
-          const chosen = read(trace, id, attributes, "chosen");
-          const promised = read(trace, id, attributes, "promised");
+          const chosen = readAttribute(trace, id, attributes, "chosen");
+          const promised = readAttribute(trace, id, attributes, "promised");
           return {
             id,
             kind: `lk-row-${look}`,
-            sub: !up
+            subtitle: !up
               ? "crashed"
               : chosen !== null && chosen !== undefined
               ? `✓ ${clip(shown(chosen), 12)}`
@@ -188,7 +204,11 @@ add({
           columns.map((ballot) => {
             const made = head(ballot, scene, at);
             return values.size > 1 && standing(ballot, scene.count, majority).chosen
-              ? { ...made, kind: `${made.kind} lk-is-alarm`, title: "Two different values were chosen!" }
+              ? {
+                ...made,
+                kind: `${made.kind} lk-is-alarm`,
+                title: "Two different values were chosen!",
+              }
               : made;
           }),
           (i, j) => {
@@ -199,26 +219,31 @@ add({
               return {
                 sign: "●",
                 text: clip(shown(accept.value), 13),
-                goes: true,
+                clickable: true,
                 kind: standings[j].chosen ? "lk-is-winner" : "lk-is-voted",
-                title: `${id} accepted ballot ${shown(columns[j].number)}: ${shown(accept.value)}, at ${
-                  seconds(trace.time[accept.seq])
-                }`,
+                title: `${id} accepted ballot ${shown(columns[j].number)}: ${
+                  shown(accept.value)
+                }, at ${formatSeconds(trace.time[accept.seq])}`,
               };
             }
             if (promise && promise.seq < scene.count) {
-              const told = promise.had ? `had ${shown(promise.had.number)}: ${shown(promise.had.value)}` : "promised";
+              const told = promise.had
+                ? `had ${shown(promise.had.number)}: ${shown(promise.had.value)}`
+                : "promised";
               return {
                 sign: "○",
                 text: clip(told, 14),
-                goes: true,
+                clickable: true,
                 kind: "lk-is-stood",
-                title: `${id} promised ballot ${shown(columns[j].number)} at ${seconds(trace.time[promise.seq])}${
-                  promise.had ? `; it ${told}` : ""
-                }`,
+                title: `${id} promised ballot ${shown(columns[j].number)} at ${
+                  formatSeconds(trace.time[promise.seq])
+                }${promise.had ? `; it ${told}` : ""}`,
               };
             }
-            return { text: "·", kind: `lk-is-none ${columns[j].seq >= scene.count ? "lk-is-future" : ""}` };
+            return {
+              text: "·",
+              kind: `lk-is-none ${columns[j].seq >= scene.count ? "lk-is-future" : ""}`,
+            };
           },
           {
             before: from ? plural(from, "earlier ballot") : "",
@@ -233,7 +258,9 @@ add({
           return `ballot ${shown(ballot.number)} by ${ballot.proposer ?? "?"}: ${
             chosen
               ? `${shown(value)} chosen by ${accepts}`
-              : `${promises} promised, ${accepts} accepted${value === undefined ? "" : ` ${shown(value)}`}`
+              : `${promises} promised, ${accepts} accepted${
+                value === undefined ? "" : ` ${shown(value)}`
+              }`
           }`;
         });
         const learned = all.learned.filter(({ seq }) => seq < scene.count).map(({ node, value }) =>
@@ -243,37 +270,4 @@ add({
       },
     };
   },
-  words: {
-    zh: {
-      "Ballots": "提案编号",
-      "ballot": "提案编号",
-      'No ballot yet: no node has a public attribute `promised` or `accepted_n` that is set. Run the cluster for longer, or name your attribute: `drawn = {"promised": "my_promise"}`.':
-        '还没有提案：没有节点设置了公开属性 `promised` 或 `accepted_n`。请继续运行集群，或指明属性：`drawn = {"promised": "my_promise"}`。',
-      "○ promised, “had 3”: it reported that it had accepted ballot 3": "○ 已承诺，“曾接受 3”：此前已接受编号 3 并告知",
-      "● accepted": "● 已接受",
-      "✓ chosen: accepted by a majority ({#} of {#})": "✓ 已选定：被多数派（{2} 中的 {1}）接受",
-      "ballot {=}": "编号 {}",
-      "by {}": "由 {} 提出",
-      "by ?": "提出者未知",
-      "✓ {=} chosen": "✓ 已选定 {}",
-      "preempted: {#} accepted": "被超越：{} 个接受",
-      "preempted: {#} promised": "被超越：{} 个承诺",
-      "{#} of {#} accepted": "{2} 中 {1} 个接受",
-      "{#} of {#} promised": "{2} 中 {1} 个承诺",
-      "asks": "询问中",
-      "promised": "已承诺",
-      "promised {=}": "已承诺 {}",
-      "had {=}: {=}": "曾接受 {}：{}",
-      "it had {=}: {=}": "此前已接受 {}：{}",
-      "Go to ballot {=}, {*}": "跳到编号 {}，{}",
-      "Go to ballot {=}: {=}, {*}": "跳到编号 {}：{}，{}",
-      "Two different values were chosen!": "选定了两个不同的值！",
-      "{} accepted ballot {=}: {=}, at {#} s": "{} 接受编号 {}：{}（{} s）",
-      "{} promised ballot {=} at {#} s": "{1} 在 {3} s 承诺编号 {2}",
-      "ballot {=} by {}: {=} chosen by {#}": "{2} 提出的编号 {1}：{3} 被 {4} 个选定",
-      "ballot {=} by {}: {#} promised, {#} accepted": "{2} 提出的编号 {1}：{3} 个承诺，{4} 个接受",
-      "ballot {=} by {}: {#} promised, {#} accepted {=}": "{2} 提出的编号 {1}：{3} 个承诺，{4} 个接受 {5}",
-      "{} learned {=}": "{} 得知 {}",
-    },
-  },
-});
+};

@@ -3,15 +3,16 @@ import { Picture } from "../cluster.js";
 import { Crowd } from "../crowd.js";
 import { html } from "../dom.js";
 import { plural } from "../words.js";
-import { add } from "../views.js";
+
+/** @import { View } from "../types.d.ts" */
 
 const DRAWN_ONE_BY_ONE = 120; /* nodes; more are a crowd of dots */
 
-/** The picture of very many nodes. @param {import("../trace.js").Trace} trace @param {import("../views.js").Handlers}
- * handlers @returns {import("../views.js").Panel} */
-function crowd(trace, { node, select, palette, refresh }) {
+/** The picture of very many nodes. @param {import("../trace.js").Trace} trace @param {import("../types.d.ts").Handlers}
+ * handlers @returns {import("../types.d.ts").Panel} */
+function crowd(trace, { clickNode, select, palette, refresh }) {
   const dots = new Crowd(trace, {
-    onnode: node,
+    onnode: clickNode,
     onmessage: (seq) => select({ type: "message", id: seq }),
     onclear: () => select(null),
     palette,
@@ -23,7 +24,9 @@ function crowd(trace, { node, select, palette, refresh }) {
     resize: () => dots.resize(Math.round(holder.clientWidth), Math.round(holder.clientHeight)),
     draw: (scene, emphasis) => dots.draw(scene, emphasis),
     text: ({ counts }) =>
-      `${plural(counts.nodes, "node")}, ${counts.crashed} crashed, ${plural(counts.flying, "message")} in flight`,
+      `${plural(counts.nodes, "node")}, ${counts.crashed} crashed, ${
+        plural(counts.flying, "message")
+      } in flight`,
     focus: () => {
       dots.finder.focus({ preventScroll: true });
       return true;
@@ -31,34 +34,35 @@ function crowd(trace, { node, select, palette, refresh }) {
   };
 }
 
-add({
+/** @type {View} */
+export const clusterView = {
   name: "cluster",
   title: "Cluster",
-  height: { base: 500 },
-  stage: true,
+  isStage: true,
   bare: true,
-  quick: true,
-  wants: () => null,
-  make(trace, handlers) {
+  everyFrame: true,
+  whyEmpty: () => null,
+  create(trace, handlers) {
     if (trace.nodes.length > DRAWN_ONE_BY_ONE) return crowd(trace, handlers);
-    const { node, select, fault, faultsOff, palette } = handlers;
+    const { clickNode, select, fault, whyNoFaults, palette } = handlers;
     const picture = new Picture(trace, {
-      onnode: node,
+      onnode: clickNode,
       onmessage: (seq) => select({ type: "message", id: seq }),
       onclear: () => select(null),
       onlink: (link) => select({ type: "link", id: link }),
       onsplit: (groups) => fault("partition", groups),
-      maySplit: () => !faultsOff(),
+      maySplit: () => !whyNoFaults(),
       palette,
     });
     const canvas = html("div", { class: "lk-canvas" }, picture.parts);
     return {
       element: html("div", { class: "lk-stage" }, canvas),
       resize: () => picture.resize(Math.round(canvas.clientWidth), Math.round(canvas.clientHeight)),
-      draw: (scene, { marked, ...emphasis }) =>
-        picture.draw(scene, { ...emphasis, markedNodes: marked.nodes, markedFlights: marked.flights }),
+      draw: (scene, emphasis) => picture.draw(scene, emphasis),
       text: ({ counts }) =>
-        `${plural(counts.nodes, "node")}, ${counts.crashed} crashed, ${plural(counts.flying, "message")} in flight`,
+        `${plural(counts.nodes, "node")}, ${counts.crashed} crashed, ${
+          plural(counts.flying, "message")
+        } in flight`,
       focus: (id) => {
         const shape = picture.shapes.get(id);
         shape?.body.focus({ preventScroll: true });
@@ -66,4 +70,4 @@ add({
       },
     };
   },
-});
+};

@@ -5,9 +5,9 @@ import { html, setText, svg } from "../dom.js";
 import { gather } from "../gather.js";
 import { Grid } from "../grid.js";
 import { Lanes } from "../lanes.js";
-import { t } from "../language.js";
-import { clip, plural, seconds } from "../words.js";
-import { add } from "../views.js";
+import { clip, formatSeconds, plural } from "../words.js";
+
+/** @import { View } from "../types.d.ts" */
 
 /**
  * @typedef {object} Mark  from then on a node knows this of a transaction
@@ -51,8 +51,11 @@ const SAID = {
   none: "no record",
 };
 
-const lookOf = (word) => (typeof word === "string" ? LOOKS.find(([, pattern]) => pattern.test(word))?.[0] : undefined);
-const isRecord = (value) => value !== null && typeof value === "object" && !Array.isArray(value) && !value.$;
+const lookOf = (
+  word,
+) => (typeof word === "string" ? LOOKS.find(([, pattern]) => pattern.test(word))?.[0] : undefined);
+const isRecord = (value) =>
+  value !== null && typeof value === "object" && !Array.isArray(value) && !value.$;
 
 class Transactions {
   constructor() {
@@ -89,7 +92,9 @@ class Transactions {
     if (trace.kind[seq] === "crash") {
       for (const { id, marks } of this.all) {
         const last = marks.get(node)?.at(-1)?.look;
-        if (last && !["commit", "abort", "none"].includes(last)) this._mark(node, id, seq, "crashed", "down");
+        if (last && !["commit", "abort", "none"].includes(last)) {
+          this._mark(node, id, seq, "crashed", "down");
+        }
       }
       this.words.delete(node);
     }
@@ -113,7 +118,9 @@ class Transactions {
     }
     if (this.back.delete(node)) {
       for (const { id, marks } of this.all) {
-        if (marks.get(node)?.at(-1)?.look === "down") this._mark(node, id, seq, "no record", "none");
+        if (marks.get(node)?.at(-1)?.look === "down") {
+          this._mark(node, id, seq, "no record", "none");
+        }
       }
     }
   }
@@ -127,43 +134,56 @@ class Transactions {
       const key = `${node} ${id}`;
       const before = this.votes.get(key) ?? new Set();
       if (!this.votes.has(key)) this._mark(node, id, seq, "asks", "asks");
-      for (const voter of voters) if (!before.has(voter)) this._transaction(id, seq).votes.push({ seq, node, voter });
+      for (const voter of voters) {
+        if (!before.has(voter)) this._transaction(id, seq).votes.push({ seq, node, voter });
+      }
       this.votes.set(key, new Set(voters));
     }
   }
 }
 
 /** @param {Transaction} transaction @param {string} node @param {number} count @returns {Mark | undefined} */
-const known = (transaction, node, count) => transaction.marks.get(node)?.findLast(({ seq }) => seq < count);
+const known = (transaction, node, count) =>
+  transaction.marks.get(node)?.findLast(({ seq }) => seq < count);
 const title = ({ id }) => (id === "" ? "the transaction" : `T${id}`);
 
 /** What a transaction has come to. */
 function outcome(transaction, count) {
   const looks = new Set(
-    [...transaction.marks.keys()].map((node) => known(transaction, node, count)?.look).filter(Boolean),
+    [...transaction.marks.keys()].map((node) => known(transaction, node, count)?.look).filter(
+      Boolean,
+    ),
   );
-  if (looks.has("commit") && looks.has("abort")) return { look: "alarm", text: "‼ commit and abort" };
+  if (looks.has("commit") && looks.has("abort")) {
+    return { look: "alarm", text: "‼ commit and abort" };
+  }
   if (looks.has("commit")) {
-    return { look: "commit", text: looks.has("doubt") ? "✓ commit, not yet known to all" : "✓ commit" };
+    return {
+      look: "commit",
+      text: looks.has("doubt") ? "✓ commit, not yet known to all" : "✓ commit",
+    };
   }
   if (looks.has("abort")) {
-    return { look: "abort", text: looks.has("doubt") ? "✗ abort, not yet known to all" : "✗ abort" };
+    return {
+      look: "abort",
+      text: looks.has("doubt") ? "✗ abort, not yet known to all" : "✗ abort",
+    };
   }
   return { look: "doubt", text: looks.size ? "? undecided" : "not started yet" };
 }
 
-add({
+/** @type {View} */
+export const commitView = {
   name: "commit",
   title: "Atomic commit",
-  offered: 6,
-  height: { base: 218, node: 59, most: 900 },
-  quick: true,
-  wants: (
+  buttonOrder: 6,
+  everyFrame: true,
+  whyEmpty: (
     trace,
   ) => (gather(trace, Transactions).all.length
     ? null
     : 'No transaction yet: no node has a public attribute that records yes, commit or abort for a transaction, such as `log = {1: "yes"}` or `decision = {1: "commit"}`. Run the cluster for longer.'),
-  make(trace, { goTo, seek, refresh, select }) {
+  create(trace, { goTo, seek, refresh, select }) {
     const all = gather(trace, Transactions);
     const participants = trace.nodes;
     /** @type {Transaction[]} */ let columns = [];
@@ -173,8 +193,8 @@ add({
     const grid = new Grid({
       label: "What every node knows about each transaction",
       corner: "transaction",
-      wide: 104,
-      onturn: refresh,
+      columnWidth: 104,
+      onpage: refresh,
       onrow: (id) => select({ type: "node", id }),
       onpick: (i, j) => {
         const marks = columns[j].marks.get(trace.nodes[i]);
@@ -182,12 +202,14 @@ add({
         goTo(
           i < 0
             ? columns[j].seq
-            : known(columns[j], trace.nodes[i], trace.length)?.seq ?? marks?.[0].seq ?? columns[j].seq,
+            : known(columns[j], trace.nodes[i], trace.length)?.seq ?? marks?.[0].seq ??
+              columns[j].seq,
         );
         chosen = columns[j];
       },
     });
-    /** @type {Transaction | null} chosen by the reader; else the last that has begun */ let chosen = null;
+    /** @type {Transaction | null} chosen by the reader; else the last that has begun */ let chosen =
+      null;
     const head = html("p", { class: "lk-note" });
     const paint = (area) => {
       if (!current) return [];
@@ -201,18 +223,21 @@ add({
           const end = i + 1 < marks.length ? trace.time[marks[i + 1].seq] : trace.now;
           const wide = Math.max(3, Math.min(area.x(end) - x, done ? 74 : Infinity));
           const room = Math.floor((wide - 8) / 6.1);
-          const text = t(`${SIGNS[look]} ${look === "doubt" ? `${word}, in doubt` : SAID[look]}`.trim());
+          const text = `${SIGNS[look]} ${look === "doubt" ? `${word}, in doubt` : SAID[look]}`
+            .trim();
           return svg(
             "g",
             { class: `lk-phase lk-phase-${look} lk-goes`, onclick: () => goTo(seq) },
             svg("rect", { x, y: y - half, width: wide, height: 2 * half, rx: 3 }),
-            half > 6 && room > 1 ? svg("text", { x: x + 5, y, dy: "0.35em" }, clip(text, room)) : null,
+            half > 6 && room > 1
+              ? svg("text", { x: x + 5, y, dy: "0.35em" }, clip(text, room))
+              : null,
             svg(
               "title",
               {},
               `${node}: ${SAID[look]}${
                 word === look || ["down", "asks", "none"].includes(look) ? "" : ` (“${word}”)`
-              } from ${seconds(trace.time[seq])}`,
+              } from ${formatSeconds(trace.time[seq])}`,
             ),
           );
         });
@@ -221,7 +246,7 @@ add({
             "g",
             { class: "lk-phase-vote lk-goes", onclick: () => goTo(seq) },
             svg("path", { d: `M${area.x(trace.time[seq])} ${y - half - 3}v${2 * half + 6}` }),
-            svg("title", {}, `the vote of ${voter} arrives at ${seconds(trace.time[seq])}`),
+            svg("title", {}, `the vote of ${voter} arrives at ${formatSeconds(trace.time[seq])}`),
           )
         );
         return [...bars, ...votes];
@@ -244,7 +269,7 @@ add({
       "… collects votes, one tick per vote received · ? voted yes, in doubt: can neither commit nor abort · ◐ ready to commit · ✓ commit · ✗ abort · × crashed",
     );
     const overview = (scene, at) => {
-      const [from, to] = grid.window(all.all.length, at);
+      const [from, to] = grid.visibleRange(all.all.length, at);
       columns = all.all.slice(from, to);
       const heads = columns.map((transaction) => {
         const { look, text } = transaction.seq < scene.count
@@ -252,24 +277,30 @@ add({
           : { look: "", text: "not started yet" };
         return {
           text: `${title(transaction)}\n${text}`,
-          goes: true,
+          clickable: true,
           title: `Go to ${title(transaction)}`,
-          kind: `${look === "alarm" ? "lk-is-alarm" : ""} ${transaction === current ? "lk-is-here" : ""} ${
-            transaction.seq >= scene.count ? "lk-is-future" : ""
-          }`,
+          kind: `${look === "alarm" ? "lk-is-alarm" : ""} ${
+            transaction === current ? "lk-is-here" : ""
+          } ${transaction.seq >= scene.count ? "lk-is-future" : ""}`,
         };
       });
       const rows = scene.nodes.map(({ id, look, up }) => ({
         id,
         kind: `lk-row-${look}`,
-        sub: `${all.coordinators.has(id) ? "coordinator" : "participant"}${up ? "" : ", down"}`,
+        subtitle: `${all.coordinators.has(id) ? "coordinator" : "participant"}${
+          up ? "" : ", down"
+        }`,
       }));
       grid.draw(rows, heads, (i, j) => {
         const { id, up } = scene.nodes[i];
         const mark = known(columns[j], id, scene.count);
         if (!mark) return { text: "·", kind: "lk-is-none" };
-        const votes = columns[j].votes.filter((vote) => vote.node === id && vote.seq < scene.count).length;
-        const text = mark.look === "asks" ? `${votes} of ${trace.nodes.length - 1} yes` : SAID[mark.look];
+        const votes = columns[j].votes.filter((vote) =>
+          vote.node === id && vote.seq < scene.count
+        ).length;
+        const text = mark.look === "asks"
+          ? `${votes} of ${trace.nodes.length - 1} yes`
+          : SAID[mark.look];
         const kinds = {
           doubt: "lk-is-stood",
           pre: "lk-is-voted",
@@ -283,8 +314,10 @@ add({
           sign: SIGNS[mark.look],
           text,
           kind: `${kinds[mark.look]} ${up ? "" : "lk-is-future"}`,
-          goes: true,
-          title: `${id}, ${title(columns[j])}: ${SAID[mark.look]} since ${seconds(trace.time[mark.seq])}`,
+          clickable: true,
+          title: `${id}, ${title(columns[j])}: ${SAID[mark.look]} since ${
+            formatSeconds(trace.time[mark.seq])
+          }`,
         };
       }, {
         before: from ? plural(from, "earlier transaction") : "",
@@ -292,7 +325,12 @@ add({
       });
     };
     return {
-      element: html("div", {}, grid.element, html("div", { class: "lk-history" }, head, lanes.element, legend)),
+      element: html(
+        "div",
+        {},
+        grid.element,
+        html("div", { class: "lk-history" }, head, lanes.element, legend),
+      ),
       resize(width) {
         grid.resize(width);
         lanes.resize(width);
@@ -301,7 +339,9 @@ add({
         gather(trace, Transactions);
         let at = all.all.length - 1;
         while (at > 0 && all.all[at].seq >= scene.count) at -= 1;
-        if (chosen && (scene.count <= chosen.seq || scene.time > trace.time[chosen.last] + 0.05)) chosen = null;
+        if (chosen && (scene.count <= chosen.seq || scene.time > trace.time[chosen.last] + 0.05)) {
+          chosen = null;
+        }
         const before = current;
         current = chosen ?? all.all[at];
         const key = `${scene.count} ${trace.length} ${current.id} ${grid.turned} ${grid.room}`;
@@ -310,8 +350,13 @@ add({
         const open = [...current.marks.values()].some((marks) =>
           marks.at(-1).look === "doubt" || marks.at(-1).look === "asks"
         );
-        const end = Math.max(open ? trace.now : trace.time[current.last], trace.time[current.seq] + 0.01);
-        if (current !== before || end > fitted * 1.1) lanes.fit(trace.time[current.seq], fitted = end);
+        const end = Math.max(
+          open ? trace.now : trace.time[current.last],
+          trace.time[current.seq] + 0.01,
+        );
+        if (current !== before || end > fitted * 1.1) {
+          lanes.fit(trace.time[current.seq], fitted = end);
+        }
         setText(
           head,
           `${title(current)} over time: ${
@@ -325,61 +370,12 @@ add({
         const words = past.slice(-3).map((transaction) =>
           `${title(transaction)}: ${outcome(transaction, scene.count).text} (${
             participants.map((node) => ({ node, mark: known(transaction, node, scene.count) }))
-              .filter(({ mark }) => mark).map(({ node, mark }) => `${node} ${SAID[mark.look]}`).join(", ")
+              .filter(({ mark }) => mark).map(({ node, mark }) => `${node} ${SAID[mark.look]}`)
+              .join(", ")
           })`
         );
         return `${plural(past.length, "transaction")} so far. ${words.join("; ")}`;
       },
     };
   },
-  words: {
-    zh: {
-      "Atomic commit": "原子提交",
-      "transaction": "事务",
-      "the transaction": "该事务",
-      "What every node knows about each transaction": "各节点对每个事务的了解",
-      "One transaction over time": "单个事务随时间的过程",
-      "coordinator": "协调者",
-      "participant": "参与者",
-      "{*} over time: {*}": "{} 随时间：{}",
-      "{#} of {#} yes": "{2} 中 {1} 个赞成",
-      "‼ commit and abort": "‼ 既提交又中止",
-      "✓ commit": "✓ 提交",
-      "✗ abort": "✗ 中止",
-      "✓ commit, not yet known to all": "✓ 提交，并非全部知晓",
-      "✗ abort, not yet known to all": "✗ 中止，并非全部知晓",
-      "? undecided": "? 未决",
-      "in doubt": "存疑",
-      "ready to commit": "准备提交",
-      "commit": "提交",
-      "abort": "中止",
-      "collects votes": "收集投票",
-      "no record": "无记录",
-      "? {=}, in doubt": "? {}，存疑",
-      "◐ ready to commit": "◐ 准备提交",
-      "… collects votes": "… 收集投票",
-      "× crashed": "× 已崩溃",
-      "{*} (“{=}”)": "{}（“{}”）",
-      "{} commit": "{} 提交",
-      "{} abort": "{} 中止",
-      "{} in doubt": "{} 存疑",
-      "{} ready to commit": "{} 准备提交",
-      "{} collects votes": "{} 收集投票",
-      "{} no record": "{} 无记录",
-      "{} crashed": "{} 已崩溃",
-      "{}: {*} from {#} s": "{1}：自 {3} s 起{2}",
-      "{}, {*}: {*} since {#} s": "{1}，{2}：自 {4} s 起{3}",
-      "the vote of {} arrives at {#} s": "{} 的投票于 {} s 到达",
-      "{*}: ✓ commit ({*})": "{}：✓ 提交（{}）",
-      "{*}: ✓ commit, not yet known to all ({*})": "{}：✓ 提交，并非全部知晓（{}）",
-      "{*}: ✗ abort ({*})": "{}：✗ 中止（{}）",
-      "{*}: ✗ abort, not yet known to all ({*})": "{}：✗ 中止，并非全部知晓（{}）",
-      "{*}: ? undecided ({*})": "{}：? 未决（{}）",
-      "{*}: ‼ commit and abort ({*})": "{}：‼ 既提交又中止（{}）",
-      'No transaction yet: no node has a public attribute that records yes, commit or abort for a transaction, such as `log = {1: "yes"}` or `decision = {1: "commit"}`. Run the cluster for longer.':
-        '还没有事务：没有节点的公开属性对某事务给出 `yes`、`commit` 或 `abort`，例如 `log = {1: "yes"}` 或 `decision = {1: "commit"}`。请继续运行集群。',
-      "… collects votes, one tick per vote received": "… 收集投票，每到一票一个刻度",
-      "? voted yes, in doubt: can neither commit nor abort": "? 已投赞成票，存疑：既不能提交也不能中止",
-    },
-  },
-});
+};

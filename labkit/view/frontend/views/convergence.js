@@ -2,14 +2,15 @@
    all agree. */
 import { Levels } from "../bins.js";
 import { Choice, choiceRow } from "../choice.js";
-import { html, refill, set, setText, svg } from "../dom.js";
-import { gather, nameOf } from "../gather.js";
+import { html, setAttribute, setChildren, setText, svg } from "../dom.js";
+import { attributeName, gather } from "../gather.js";
 import { outline, SHAPES } from "../glyphs.js";
 import { Carriers } from "../spread.js";
 import { nameLine, Strips } from "../strip.js";
 import { upperBound } from "../trace.js";
-import { clip, plural, repr, seconds } from "../words.js";
-import { add } from "../views.js";
+import { clip, formatSeconds, plural, repr } from "../words.js";
+
+/** @import { View } from "../types.d.ts" */
 
 const GROUPS_DRAWN = 10;
 const NEVER_REPLICAS = new Set(["role", "term", "voted_for"]);
@@ -19,7 +20,9 @@ const NEVER_REPLICAS = new Set(["role", "term", "voted_for"]);
 function canonical(value) {
   if (value === null || typeof value !== "object") return JSON.stringify(value) ?? "null";
   if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
-  return `{${Object.keys(value).sort().map((key) => `${JSON.stringify(key)}:${canonical(value[key])}`).join()}}`;
+  return `{${
+    Object.keys(value).sort().map((key) => `${JSON.stringify(key)}:${canonical(value[key])}`).join()
+  }}`;
 }
 
 /** Follows one attribute at every node that is up: the values, and how many different ones there are. */
@@ -89,7 +92,9 @@ function replicas(trace, attribute) {
 
 /** The attributes that several nodes have. @param {import("../trace.js").Trace} trace */
 function shared(trace) {
-  return [...gather(trace, Carriers).all].filter(([name, { nodes }]) => nodes.size > 1 && !NEVER_REPLICAS.has(name))
+  return [...gather(trace, Carriers).all].filter(([name, { nodes }]) =>
+    nodes.size > 1 && !NEVER_REPLICAS.has(name)
+  )
     .map(([name, { changes }]) => ({ name, changes }));
 }
 
@@ -97,7 +102,7 @@ function shared(trace) {
 function mostLikely(trace, all) {
   const record = Object.fromEntries(all.map(({ name, changes }) => [name, changes]));
   for (const id of trace.nodes) {
-    const name = nameOf(trace, id, record, "replica");
+    const name = attributeName(trace, id, record, "replica");
     if (name !== null) return name;
   }
   return all.reduce((best, one) => (one.changes > best.changes ? one : best)).name;
@@ -126,22 +131,25 @@ function agreement(trace, strip, { seqs, distinct, members }) {
   const parts = [];
   seqs.forEach((seq, i) => {
     if (distinct[i] !== 1 || members[i] < 2) return;
-    const [from, to] = [strip.x(trace.time[seq]), strip.x(i + 1 < seqs.length ? trace.time[seqs[i + 1]] : trace.now)];
+    const [from, to] = [
+      strip.x(trace.time[seq]),
+      strip.x(i + 1 < seqs.length ? trace.time[seqs[i + 1]] : trace.now),
+    ];
     if (to - from > 0.4) parts.push(`M${from.toFixed(1)} ${strip.height - 2}H${to.toFixed(1)}`);
   });
   return parts.join("");
 }
 
-add({
+/** @type {View} */
+export const convergenceView = {
   name: "convergence",
   title: "Convergence of replicas",
-  height: { base: 270, node: 14, most: 530 },
-  wants: (
+  whyEmpty: (
     trace,
   ) => (shared(trace).length
     ? null
     : 'No two nodes have a value to compare yet: a public attribute that all replicas have, such as `value`. Run the cluster for longer, or name your attribute: `drawn = {"replica": "counts"}`.'),
-  make(trace, { goTo, seek, refresh, select }) {
+  create(trace, { goTo, seek, refresh, select }) {
     const what = new Choice("Attribute", refresh);
     const summary = html("p", { class: "lk-summary" });
     const since = html("button", {
@@ -166,7 +174,10 @@ add({
     );
     const look = (scene) => {
       const all = shared(trace);
-      const attribute = what.offer(all.map(({ name }) => ({ value: name, text: name })), mostLikely(trace, all));
+      const attribute = what.offer(
+        all.map(({ name }) => ({ value: name, text: name })),
+        mostLikely(trace, all),
+      );
       const followed = replicas(trace, attribute);
       const groups = new Map();
       const without = [];
@@ -176,11 +187,18 @@ add({
         const number = place < 0 ? -1 : one.values[place];
         if (number < 0) without.push(node);
         else {
-          if (!groups.has(number)) groups.set(number, { value: node.attributes[attribute], ids: [], number });
+          if (!groups.has(number)) {
+            groups.set(number, { value: node.attributes[attribute], ids: [], number });
+          }
           groups.get(number).ids.push(node.id);
         }
       }
-      return { attribute, followed, without, groups: [...groups.values()].sort((a, b) => b.ids.length - a.ids.length) };
+      return {
+        attribute,
+        followed,
+        without,
+        groups: [...groups.values()].sort((a, b) => b.ids.length - a.ids.length),
+      };
     };
     /** Since when there is one value only. */
     const agreedSince = ({ seqs, distinct }, count) => {
@@ -190,7 +208,9 @@ add({
       return seqs[place];
     };
     const said = ({ groups, without, attribute }) => {
-      const absent = without.length ? ` · without one: ${without.map(({ id }) => id).join(", ")}` : "";
+      const absent = without.length
+        ? ` · without one: ${without.map(({ id }) => id).join(", ")}`
+        : "";
       if (!groups.length) return `No replica has \`${attribute}\` now${absent}`;
       const count = groups.reduce((sum, { ids }) => sum + ids.length, 0);
       return `${
@@ -211,8 +231,8 @@ add({
         const agreed = agreedSince(followed, scene.count);
         since.hidden = agreed === null;
         if (agreed !== null) {
-          set(since, "data-seq", agreed);
-          setText(since, `since ${seconds(trace.time[agreed])}`);
+          setAttribute(since, "data-seq", agreed);
+          setText(since, `since ${formatSeconds(trace.time[agreed])}`);
         }
         const key = JSON.stringify([
           groups.map(({ ids, number }) => [number, ids]),
@@ -230,7 +250,7 @@ add({
             }, id);
           const shown = groups.slice(0, GROUPS_DRAWN);
           const rest = groups.slice(GROUPS_DRAWN).flatMap(({ ids }) => ids);
-          refill(
+          setChildren(
             cards,
             shown.map(({ ids, value }, place) =>
               html(
@@ -249,7 +269,12 @@ add({
               ? html(
                 "div",
                 { class: "lk-group", "data-group": "more" },
-                html("div", {}, `${plural(groups.length - GROUPS_DRAWN, "more value")}, each at few: `, rest.map(chip)),
+                html(
+                  "div",
+                  {},
+                  `${plural(groups.length - GROUPS_DRAWN, "more value")}, each at few: `,
+                  rest.map(chip),
+                ),
               )
               : null,
             without.length
@@ -260,7 +285,9 @@ add({
                 html(
                   "div",
                   {},
-                  without.map(({ id, up, boot }) => `${id} ${up ? "has none" : boot ? "crashed" : "not started"}`).join(
+                  without.map(({ id, up, boot }) =>
+                    `${id} ${up ? "has none" : boot ? "crashed" : "not started"}`
+                  ).join(
                     ", ",
                   ),
                 ),
@@ -285,7 +312,9 @@ add({
       text(scene) {
         const found = look(scene);
         const agreed = agreedSince(found.followed, scene.count);
-        return `${said(found)}${agreed === null ? "" : `, since ${seconds(trace.time[agreed])}`}. ${
+        return `${said(found)}${
+          agreed === null ? "" : `, since ${formatSeconds(trace.time[agreed])}`
+        }. ${
           found.groups.slice(0, 5).map(({ ids, value }, place) =>
             `${groupLetter(place)}: ${ids.join(", ")} hold ${clip(repr(value), 60)}`
           ).join("; ")
@@ -293,32 +322,4 @@ add({
       },
     };
   },
-  words: {
-    zh: {
-      "Convergence of replicas": "副本的收敛",
-      "Attribute": "属性",
-      "Different values over time": "不同取值随时间的变化",
-      "values": "取值",
-      "different": "不同",
-      "different; at most {#}": "不同；至多 {}",
-      "at most {#}": "至多 {}",
-      "{#}: all agree": "{}：全部一致",
-      "All {#} replicas agree on {}": "全部 {} 个副本的 {} 一致",
-      "{*}, since {#} s": "{}，自 {} s 起",
-      "since {#} s": "自 {} s 起",
-      "{#} different values of {} at {#} replicas": "{3} 个副本的 {2} 有 {1} 个不同取值",
-      "One replica has {}": "一个副本拥有 {}",
-      "No replica has `{}` now": "现在没有副本拥有 {}",
-      "without one: {=}": "没有的：{}",
-      "{#} more value(s), each at few:": "另有 {} 个取值，各在少数副本：",
-      "{} has none": "{} 没有",
-      "{} not started": "{} 未启动",
-      "{}: {=} hold {=}": "{}：{} 持有 {}",
-      "Same shape and letter: the same value; A is the most common one now. Thick line below: all running replicas agree.":
-        "相同形状和字母：相同取值；A 是现在最常见的。下方粗线：所有运行中的副本一致。",
-      "No two nodes have a value to compare yet": "还没有两个节点有可比较的值",
-      'No two nodes have a value to compare yet: a public attribute that all replicas have, such as `value`. Run the cluster for longer, or name your attribute: `drawn = {"replica": "counts"}`.':
-        '还没有两个节点有可比较的值：所有副本都有的公开属性，如 `value`。请继续运行集群，或指明属性：`drawn = {"replica": "counts"}`。',
-    },
-  },
-});
+};

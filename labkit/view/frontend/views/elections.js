@@ -1,10 +1,11 @@
 /* Elections: a column for each term, a line for each node: who stood, who voted for whom, who won, and when. */
-import { gather, read } from "../gather.js";
+import { gather, readAttribute } from "../gather.js";
 import { html } from "../dom.js";
 import { Grid } from "../grid.js";
-import { leads, upperBound } from "../trace.js";
-import { plural, seconds } from "../words.js";
-import { add } from "../views.js";
+import { isLeaderRole, upperBound } from "../trace.js";
+import { formatSeconds, plural } from "../words.js";
+
+/** @import { View } from "../types.d.ts" */
 
 /**
  * @typedef {object} Term
@@ -45,21 +46,25 @@ class Terms {
     const data = trace.data[seq];
     const now = { ...before };
     for (const what of ["role", "term", "vote"]) {
-      const value = read(trace, id, data, what);
+      const value = readAttribute(trace, id, data, what);
       if (value !== undefined) now[what] = value;
     }
     this.now.set(id, now);
     if (typeof now.term === "number") this.members.add(id);
-    if (typeof now.term !== "number" || (now.term === 0 && !leads(now.role))) return;
+    if (typeof now.term !== "number" || (now.term === 0 && !isLeaderRole(now.role))) return;
     const term = this._term(now.term, seq);
     const entered = now.term !== before.term;
-    if (/candidate/i.test(now.role ?? "") && (entered || now.role !== before.role) && !term.stood.has(id)) {
+    if (
+      /candidate/i.test(now.role ?? "") && (entered || now.role !== before.role) &&
+      !term.stood.has(id)
+    ) {
       term.stood.set(id, seq);
     }
     if (
-      typeof now.vote === "string" && !term.votes.some(({ voter, candidate }) => voter === id && candidate === now.vote)
+      typeof now.vote === "string" &&
+      !term.votes.some(({ voter, candidate }) => voter === id && candidate === now.vote)
     ) term.votes.push({ voter: id, candidate: now.vote, seq });
-    if (leads(now.role) && (entered || now.role !== before.role)) {
+    if (isLeaderRole(now.role) && (entered || now.role !== before.role)) {
       if (!term.stood.has(id)) term.stood.set(id, seq);
       term.won.push({ node: id, seq });
     }
@@ -77,17 +82,17 @@ function termAt(term, count) {
   };
 }
 
-add({
+/** @type {View} */
+export const electionsView = {
   name: "elections",
   title: "Elections",
-  offered: 3,
-  height: { base: 138, node: 33, most: 570 },
-  wants: (
+  buttonOrder: 3,
+  whyEmpty: (
     trace,
   ) => (gather(trace, Terms).all.length
     ? null
     : 'No election yet: no node has a public attribute `term` above 0 with a `role` or `voted_for`. Run the cluster for longer, or name your attribute: `drawn = {"vote": "my_vote"}`.'),
-  make(trace, { goTo, select, refresh }) {
+  create(trace, { goTo, select, refresh }) {
     const terms = gather(trace, Terms);
     let shown = [];
     /** @type {string[]} */
@@ -95,8 +100,8 @@ add({
     const grid = new Grid({
       label: "Elections by term",
       corner: "term",
-      wide: 92,
-      onturn: refresh,
+      columnWidth: 92,
+      onpage: refresh,
       onrow: (id) => select({ type: "node", id }),
       onpick: (i, j) => {
         const term = shown[j];
@@ -104,7 +109,9 @@ add({
         goTo(
           i < 0
             ? (term.won[0]?.seq ?? term.seq)
-            : term.won.find(({ node }) => node === id)?.seq ?? term.votes.find(({ voter }) => voter === id)?.seq ??
+            : term.won.find(({ node }) => node === id)?.seq ?? term.votes.find(({ voter }) =>
+              voter === id
+            )?.seq ??
               term.stood.get(id) ?? term.seq,
         );
       },
@@ -120,7 +127,11 @@ add({
       if (won.length > 1) return `${won.join(", ")}: ${won.length} winners!`;
       if (won.length) return `${won[0]} won`;
       if (!stood.length && !votes.length) return "not started yet";
-      return stood.length > 1 ? `${stood.length} stand` : stood.length ? `${stood[0]} stands` : "open";
+      return stood.length > 1
+        ? `${stood.length} stand`
+        : stood.length
+        ? `${stood[0]} stands`
+        : "open";
     };
     return {
       element: grid.element,
@@ -129,17 +140,17 @@ add({
         gather(trace, Terms);
         let at = terms.all.length - 1;
         while (at > 0 && terms.all[at].seq >= scene.count) at -= 1;
-        const [from, to] = grid.window(terms.all.length, at);
+        const [from, to] = grid.visibleRange(terms.all.length, at);
         shown = terms.all.slice(from, to);
         const tallies = shown.map((term) => termAt(term, scene.count));
         const columns = shown.map((term, j) => {
           const tally = tallies[j];
           const open = !tally.won.length && shown[j + 1]?.seq < scene.count;
           const said = open && tally.stood.length ? "no winner" : outcome(tally);
-          const when = seconds(trace.time[tally.won.length ? term.won[0].seq : term.seq]);
+          const when = formatSeconds(trace.time[tally.won.length ? term.won[0].seq : term.seq]);
           return {
             text: `term ${term.term}\n${said}\n${when}`,
-            goes: true,
+            clickable: true,
             title: `Go to term ${term.term}: ${said}`,
             kind: `${tally.won.length > 1 ? "lk-is-alarm" : tally.won.length ? "lk-is-won" : ""} ${
               from + j === at ? "lk-is-here" : ""
@@ -150,7 +161,7 @@ add({
         members = nodes.map(({ id }) => id);
         const rows = nodes.map((node) => ({
           id: node.id,
-          sub: node.up ? node.role ?? "" : node.boot ? "crashed" : "",
+          subtitle: node.up ? node.role ?? "" : node.boot ? "crashed" : "",
           kind: `lk-row-${node.look}`,
         }));
         grid.draw(rows, columns, (i, j) => {
@@ -166,7 +177,7 @@ add({
               text: plural(cast, "vote"),
               kind: `${won.length > 1 ? "lk-is-alarm" : "lk-is-winner"}${future}`,
               title: `${id} won term ${shown[j].term} with ${plural(cast, "vote")}`,
-              goes: true,
+              clickable: true,
             };
           }
           if (twice) {
@@ -175,7 +186,7 @@ add({
               text: `→ ${mine.map(({ candidate }) => candidate).join(", ")}`,
               kind: "lk-is-alarm",
               title: `${id} voted ${mine.length} times in term ${shown[j].term}`,
-              goes: true,
+              clickable: true,
             };
           }
           if (stood.includes(id)) {
@@ -183,8 +194,10 @@ add({
               sign: "▲",
               text: plural(cast, "vote"),
               kind: `lk-is-stood${future}`,
-              title: `${id} stood in term ${shown[j].term}: ${plural(cast, "vote")}, including its own`,
-              goes: true,
+              title: `${id} stood in term ${shown[j].term}: ${
+                plural(cast, "vote")
+              }, including its own`,
+              clickable: true,
             };
           }
           if (mine.length) {
@@ -192,9 +205,9 @@ add({
               text: `→ ${mine[0].candidate}`,
               kind: `${won.includes(mine[0].candidate) ? "lk-is-voted" : "lk-is-lost"}${future}`,
               title: `${id} voted for ${mine[0].candidate} in term ${shown[j].term}, at ${
-                seconds(trace.time[mine[0].seq])
+                formatSeconds(trace.time[mine[0].seq])
               }`,
-              goes: true,
+              clickable: true,
             };
           }
           return { text: "·", kind: `lk-is-none${future}` };
@@ -207,43 +220,13 @@ add({
         const past = terms.all.filter((term) => term.seq < scene.count);
         const last = past.slice(-3).map((term) => {
           const tally = termAt(term, scene.count);
-          const votes = tally.votes.map(({ voter, candidate }) => `${voter} for ${candidate}`).join(", ");
+          const votes = tally.votes.map(({ voter, candidate }) => `${voter} for ${candidate}`).join(
+            ", ",
+          );
           return `term ${term.term}: ${outcome(tally)}${votes ? `, votes ${votes}` : ""}`;
         });
         return `${plural(past.length, "term")} so far. ${last.join(". ")}`;
       },
     };
   },
-  words: {
-    zh: {
-      "Elections": "选举",
-      "Elections by term": "各任期的选举",
-      "term": "任期",
-      "{} won": "{} 当选",
-      "{=}: {#} winners!": "{}：{} 个当选者！",
-      "not started yet": "尚未发生",
-      "no winner": "无人当选",
-      "open": "未定",
-      "{#} stand": "{} 个参选",
-      "{} stands": "{} 参选",
-      "♛ won": "♛ 当选",
-      "▲ stood for election": "▲ 参选",
-      "→ voted for": "→ 投票给",
-      "‼ a second vote in one term, or a second winner": "‼ 同一任期重复投票或出现第二个当选者",
-      'No election yet: no node has a public attribute `term` above 0 with a `role` or `voted_for`. Run the cluster for longer, or name your attribute: `drawn = {"vote": "my_vote"}`.':
-        '还没有选举：没有节点的公开属性 `term` 大于 0 且带有 `role` 或 `voted_for`。请继续运行集群，或指明属性：`drawn = {"vote": "my_vote"}`。',
-      "Go to {*}": "跳到 {}",
-      "Go to term {#}: {*}": "跳到任期 {}：{}",
-      "{} won term {#} with {#} vote(s)": "{} 以 {3} 票赢得任期 {2}",
-      "{} voted {#} times in term {#}": "{1} 在任期 {3} 投了 {2} 次票",
-      "{} stood in term {#}: {#} vote(s), including its own": "{} 在任期 {} 参选：{} 票，含自己的一票",
-      "{} voted for {} in term {#}, at {#} s": "{1} 在任期 {3} 投票给 {2}（{4} s）",
-      "{} for {}": "{}→{}",
-      "votes {} for {}": "得票 {}→{}",
-      "No election yet": "还没有选举",
-      "No ballot yet": "还没有提案",
-      "No transaction yet": "还没有事务",
-      "No client has sent a request yet": "还没有客户端发出请求",
-    },
-  },
-});
+};

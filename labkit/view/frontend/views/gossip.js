@@ -1,12 +1,13 @@
 /* Spread of a rumour: the nodes in the order in which it reached them, round by round, and the share that knows it
    over time. */
 import { Choice, choiceRow } from "../choice.js";
-import { html, refill, set, setText } from "../dom.js";
-import { gather, nameOf } from "../gather.js";
+import { html, setAttribute, setChildren, setText } from "../dom.js";
+import { attributeName, gather } from "../gather.js";
 import { Carriers, knows, spreadOf } from "../spread.js";
 import { Strip, StripAxis } from "../strip.js";
-import { clip, plural, seconds } from "../words.js";
-import { add } from "../views.js";
+import { clip, formatSeconds, plural } from "../words.js";
+
+/** @import { View } from "../types.d.ts" */
 
 const OFFERED_AT_MOST = 60;
 const NOT_RUMOURS = new Set(["role", "term", "voted_for"]);
@@ -15,9 +16,9 @@ const NOT_RUMOURS = new Set(["role", "term", "voted_for"]);
  * {import("../trace.js").Trace} trace */
 function offered(trace) {
   const { all } = gather(trace, Carriers);
-  const attributes = [...all].filter(([name, { nodes }]) => nodes.size > 1 && !NOT_RUMOURS.has(name)).map(([name]) =>
-    name
-  );
+  const attributes = [...all].filter(([name, { nodes }]) =>
+    nodes.size > 1 && !NOT_RUMOURS.has(name)
+  ).map(([name]) => name);
   return [
     ...attributes.map((name) => ({ value: name, text: name })),
     ...[...trace.types.keys()].map((name) => ({ value: `> ${name}`, text: `message ${name}` })),
@@ -30,23 +31,24 @@ function usual(trace, options) {
   const { all } = gather(trace, Carriers);
   const record = Object.fromEntries([...all].filter(([, { nodes }]) => nodes.size > 1));
   for (const id of trace.nodes) {
-    const name = nameOf(trace, id, record, "rumour");
+    const name = attributeName(trace, id, record, "rumour");
     if (name !== null && options.some(({ value }) => value === name)) return name;
   }
-  return (options.find(({ value }) => all.get(value)?.list) ?? options.find(({ value }) => value.startsWith("> ")) ??
+  return (options.find(({ value }) => all.get(value)?.list) ??
+    options.find(({ value }) => value.startsWith("> ")) ??
     options[0]).value;
 }
 
-add({
+/** @type {View} */
+export const gossipView = {
   name: "gossip",
   title: "Spread of a rumour",
-  height: { base: 390, node: 4, most: 590 },
-  wants: (
+  whyEmpty: (
     trace,
   ) => (offered(trace).length
     ? null
     : 'Nothing is spreading yet: a public attribute that several nodes have, a set such as `rumours` or a number such as `version`; or a message. Run the cluster for longer, or name your attribute: `drawn = {"rumour": "facts"}`.'),
-  make(trace, { seek, goTo, refresh, select }) {
+  create(trace, { seek, goTo, refresh, select }) {
     const what = new Choice("What", refresh);
     const which = new Choice("Rumour", refresh);
     const curve = new Strip({ height: 84, onseek: seek });
@@ -80,40 +82,55 @@ add({
       const spread = spreadOf(trace, what.offer(options, usual(trace, options)));
       const all = [...spread.rumours.values()];
       const shown = all.slice(-OFFERED_AT_MOST);
-      const widest = shown.reduce((best, one) => (best === null || one.by.size > best.by.size ? one : best), null);
+      const widest = shown.reduce(
+        (best, one) => (best === null || one.by.size > best.by.size ? one : best),
+        null,
+      );
       which.element.hidden = shown.length < 2;
       rumour = shown.length
         ? spread.rumours.get(
-          which.offer(shown.map(({ key, text }) => ({ value: key, text: clip(text, 34) })), widest.key),
+          which.offer(
+            shown.map(({ key, text }) => ({ value: key, text: clip(text, 34) })),
+            widest.key,
+          ),
         )
         : null;
     };
     /** Every change of how many know: seq and the number after it. */
     const changes = () => {
-      const steps = [...rumour.by.values()].flatMap(({ seqs }) => seqs.map((seq, i) => ({ seq, by: i % 2 ? -1 : 1 })))
+      const steps = [...rumour.by.values()].flatMap(({ seqs }) =>
+        seqs.map((seq, i) => ({ seq, by: i % 2 ? -1 : 1 }))
+      )
         .sort((a, b) => a.seq - b.seq);
       let know = 0;
       return steps.map(({ seq, by }) => ({ seq, know: know += by }));
     };
     const told = (id, { from, seqs }) =>
-      `${id} learnt it at ${seconds(trace.time[seqs[0]])}${from === null ? ", by itself" : ` from ${from}`}`;
+      `${id} learnt it at ${formatSeconds(trace.time[seqs[0]])}${
+        from === null ? ", by itself" : ` from ${from}`
+      }`;
     const at = (count) => trace.nodes.filter((id) => knows(rumour?.by.get(id), count));
     const milestones = (count) => {
-      const reached = (share) => changes().find(({ seq, know }) => seq < count && know >= share * trace.nodes.length);
+      const reached = (share) =>
+        changes().find(({ seq, know }) => seq < count && know >= share * trace.nodes.length);
       return [{ share: 0.5, word: "half" }, { share: 1, word: "all" }].map(({ share, word }) => ({
         word,
         found: reached(share),
       })).filter(({ found }) => found)
-        .map(({ word, found }) => `${word} at ${seconds(trace.time[found.seq])}`);
+        .map(({ word, found }) => `${word} at ${formatSeconds(trace.time[found.seq])}`);
     };
     const said = (scene) => {
       if (!rumour) return "No node has a rumour to spread yet.";
       const knowing = at(scene.count);
       const first = [...rumour.by].find(([, { seqs }]) => seqs[0] < scene.count);
-      const began = first ? `began at ${first[0]}, ${seconds(trace.time[first[1].seqs[0]])}` : "no node knows it yet";
-      return `${knowing.length} of ${plural(trace.nodes.length, "node")} know ${clip(rumour.text, 40)} (${
-        Math.round((100 * knowing.length) / trace.nodes.length)
-      } %) · ${[began, ...milestones(scene.count)].join(" · ")}`;
+      const began = first
+        ? `began at ${first[0]}, ${formatSeconds(trace.time[first[1].seqs[0]])}`
+        : "no node knows it yet";
+      return `${knowing.length} of ${plural(trace.nodes.length, "node")} know ${
+        clip(rumour.text, 40)
+      } (${Math.round((100 * knowing.length) / trace.nodes.length)} %) · ${
+        [began, ...milestones(scene.count)].join(" · ")
+      }`;
     };
     const drawRounds = (scene) => {
       const groups = new Map();
@@ -122,22 +139,31 @@ add({
         if (!groups.has(knowing.round)) groups.set(knowing.round, []);
         groups.get(knowing.round).push([id, knowing]);
       }
-      const rest = scene.nodes.filter(({ id }) => !(rumour?.by.get(id)?.seqs[0] < scene.count)).map((
-        { id },
-      ) => [id, null]);
+      const rest = scene.nodes.filter(({ id }) => !(rumour?.by.get(id)?.seqs[0] < scene.count)).map(
+        (
+          { id },
+        ) => [id, null],
+      );
       const lines = [
-        ...[...groups].sort((a, b) => a[0] - b[0]).map(([round, members]) => [`round ${round}`, members]),
+        ...[...groups].sort((a, b) => a[0] - b[0]).map((
+          [round, members],
+        ) => [`round ${round}`, members]),
         ...(rest.length ? [["not yet", rest]] : []),
       ];
       const down = new Set(scene.nodes.filter((node) => !node.up && node.boot).map(({ id }) => id));
       const key = JSON.stringify(
         lines.map((
           [name, members],
-        ) => [name, members.map(([id, knowing]) => [id, down.has(id), knowing && knows(knowing, scene.count)])]),
+        ) => [
+          name,
+          members.map((
+            [id, knowing],
+          ) => [id, down.has(id), knowing && knows(knowing, scene.count)]),
+        ]),
       );
       if (rounds.dataset.key === key && rounds.dataset.rumour === rumour?.key) return;
       [rounds.dataset.key, rounds.dataset.rumour] = [key, rumour?.key];
-      refill(
+      setChildren(
         rounds,
         lines.map(([name, members]) =>
           html(
@@ -156,7 +182,9 @@ add({
                   : "lk-forgot";
                 const words = knowing === null
                   ? `${id} does not know it`
-                  : `${told(id, knowing)}${kind === "lk-forgot" ? "; it has since forgotten it" : ""}`;
+                  : `${told(id, knowing)}${
+                    kind === "lk-forgot" ? "; it has since forgotten it" : ""
+                  }`;
                 return html(
                   "button",
                   {
@@ -170,7 +198,9 @@ add({
                   knowing === null ? null : html(
                     "small",
                     {},
-                    `${seconds(trace.time[knowing.seqs[0]])}${knowing.from === null ? "" : ` ← ${knowing.from}`}`,
+                    `${formatSeconds(trace.time[knowing.seqs[0]])}${
+                      knowing.from === null ? "" : ` ← ${knowing.from}`
+                    }`,
                   ),
                 );
               }),
@@ -204,47 +234,22 @@ add({
               kind: "lk-points",
               d: points.length > 80
                 ? ""
-                : points.map(([x, y]) => `M${x} ${y}m-2.6 0a2.6 2.6 0 1 0 5.2 0a2.6 2.6 0 1 0 -5.2 0`).join(""),
+                : points.map(([x, y]) =>
+                  `M${x} ${y}m-2.6 0a2.6 2.6 0 1 0 5.2 0a2.6 2.6 0 1 0 -5.2 0`
+                ).join(""),
             },
           ];
         }, `Share of nodes that know: ${said(scene)}`);
         axis.draw(Math.max(trace.now, 1e-6), curve.width);
-        set(share, "data-nodes", most);
+        setAttribute(share, "data-nodes", most);
         drawRounds(scene);
       },
       text(scene) {
         find();
-        return `${said(scene)}. ${at(scene.count).map((id) => told(id, rumour.by.get(id))).slice(0, 12).join("; ")}`;
+        return `${said(scene)}. ${
+          at(scene.count).map((id) => told(id, rumour.by.get(id))).slice(0, 12).join("; ")
+        }`;
       },
     };
   },
-  words: {
-    zh: {
-      "Spread of a rumour": "流言的传播",
-      "Rumour": "流言",
-      "What": "内容",
-      "all know": "全部知晓",
-      "message {}": "消息 {}",
-      "round {#}": "第 {} 轮",
-      "not yet": "尚未知晓",
-      "No node has a rumour to spread yet.": "还没有人有可传播的内容。",
-      "{#} of {#} node(s) know {=} ({#} %)": "{2} 个节点中 {1} 个知晓 {3}（{4} %）",
-      "began at {}, {#} s": "始于 {}，{} s",
-      "no node knows it yet": "尚无人知晓",
-      "half at {#} s": "半数于 {} s",
-      "all at {#} s": "全部于 {} s",
-      "{} learnt it at {#} s from {}": "{1} 于 {2} s 从 {3} 得知",
-      "{} learnt it at {#} s, by itself": "{} 于 {} s 自行得知",
-      "it has since forgotten it": "此后已遗忘",
-      "{} does not know it": "{} 不知晓",
-      "Share of nodes that know: {*}": "知晓的节点比例：{}",
-      "Round: hops from the origin": "轮：距起点的跳数",
-      "filled: knows": "实心：知晓",
-      "dashed: does not know yet": "虚线：尚不知晓",
-      "struck out: knew and forgot": "划去：曾知晓而遗忘",
-      "Nothing is spreading yet": "还没有传播",
-      'Nothing is spreading yet: a public attribute that several nodes have, a set such as `rumours` or a number such as `version`; or a message. Run the cluster for longer, or name your attribute: `drawn = {"rumour": "facts"}`.':
-        '还没有传播：多个节点共有的公开属性，如集合 `rumours` 或数 `version`；或一条消息。请继续运行集群，或指明属性：`drawn = {"rumour": "facts"}`。',
-    },
-  },
-});
+};

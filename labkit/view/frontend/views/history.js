@@ -1,12 +1,13 @@
 /* The history: what clients asked, each operation a bar from its invocation to its answer. With a checker's verdict:
    the instant at which each
    operation seems to take effect, in order; or how far an order gets, and the operation that has no place in it. */
-import { html, refill, setText, svg } from "../dom.js";
+import { html, setChildren, setText, svg } from "../dom.js";
 import { gather } from "../gather.js";
 import { Lanes } from "../lanes.js";
 import { upperBound } from "../trace.js";
-import { call, clip, plural, seconds, told } from "../words.js";
-import { add } from "../views.js";
+import { clip, formatArguments, formatCall, formatSeconds, plural } from "../words.js";
+
+/** @import { View } from "../types.d.ts" */
 
 /** @typedef {{client: string, invoked: number, completed: number | null, kind: "pending" | "ok" | "info"}} Operation
  * seqs of the two events */
@@ -57,18 +58,28 @@ class Operations {
  * @param {import("../trace.js").Trace} trace @param {Operation[]} order @returns {number[]} */
 function instants(trace, order) {
   const earliest = [];
-  order.forEach(({ invoked }, i) => earliest.push(Math.max(trace.time[invoked], earliest[i - 1] ?? 0)));
+  order.forEach(({ invoked }, i) =>
+    earliest.push(Math.max(trace.time[invoked], earliest[i - 1] ?? 0))
+  );
   const latest = new Array(order.length);
   for (let i = order.length - 1; i >= 0; i -= 1) {
     const { completed, kind, invoked } = order[i];
-    const end = kind === "ok" ? trace.time[completed] : Math.max(earliest[i], trace.time[invoked]) + 0.02;
+    const end = kind === "ok"
+      ? trace.time[completed]
+      : Math.max(earliest[i], trace.time[invoked]) + 0.02;
     latest[i] = Math.min(end, latest[i + 1] ?? Infinity);
   }
   const times = [];
   for (let i = 0, end; i < order.length; i = end) {
-    for (end = i + 1; end < order.length && earliest[end] === earliest[i] && latest[end] === latest[i]; end += 1);
+    for (
+      end = i + 1;
+      end < order.length && earliest[end] === earliest[i] && latest[end] === latest[i];
+      end += 1
+    );
     const room = Math.max(0, latest[i] - earliest[i]) / (end - i + 1);
-    for (let k = i; k < end; k += 1) times.push(Math.max(times[k - 1] ?? 0, earliest[k] + room * (k - i + 1)));
+    for (let k = i; k < end; k += 1) {
+      times.push(Math.max(times[k - 1] ?? 0, earliest[k] + room * (k - i + 1)));
+    }
   }
   return times;
 }
@@ -83,44 +94,52 @@ function places(trace, operations) {
     order.forEach((operation, i) => points.set(operation, { number: i + 1, time: times[i], key }));
     return order;
   });
-  return { points, orders, wrong: evidence?.wrong == null ? null : operations.by.get(evidence.wrong) ?? null };
+  return {
+    points,
+    orders,
+    wrong: evidence?.wrong == null ? null : operations.by.get(evidence.wrong) ?? null,
+  };
 }
 
-add({
+/** @type {View} */
+export const historyView = {
   name: "history",
   title: "Client history",
-  height: { base: 120, client: 40, most: 600 },
-  quick: true,
-  wants: (
+  everyFrame: true,
+  whyEmpty: (
     trace,
   ) => (gather(trace, Operations).all.length
     ? null
     : 'No client has sent a request yet: `cluster.client("c1").call("n1", request)` starts an operation.'),
-  make(trace, { goTo, seek, refresh, select }) {
+  create(trace, { goTo, seek, refresh, select }) {
     const operations = gather(trace, Operations);
     let seen = -1;
     let placed = places(trace, operations);
     let chosen = null;
     let now = 0;
     const words = (operation) => {
-      const request = call(trace.data[operation.invoked]);
+      const request = formatCall(trace.data[operation.invoked]);
       if (operation.kind === "ok") return `${request}${answer(operation)}`;
       return `${request} → ?`;
     };
     const answer = ({ completed }) => {
-      const text = told(trace.data[completed]);
+      const text = formatArguments(trace.data[completed]);
       return text ? ` → ${text}` : "";
     };
     const choose = (operation) => {
-      const again = operation === chosen && operation.completed !== null && now > operation.invoked &&
+      const again = operation === chosen && operation.completed !== null &&
+        now > operation.invoked &&
         now <= operation.completed;
       chosen = operation;
       goTo(again ? operation.completed : operation.invoked);
     };
     const step = (direction) => {
       const index = upperBound(operations.all, now - 1, ({ invoked }) => invoked);
-      const next = direction > 0 ? index : (chosen && operations.all[index - 1] === chosen ? index - 2 : index - 1);
-      const operation = operations.all[direction > 0 && chosen === operations.all[index] ? index + 1 : next];
+      const next = direction > 0
+        ? index
+        : (chosen && operations.all[index - 1] === chosen ? index - 2 : index - 1);
+      const operation =
+        operations.all[direction > 0 && chosen === operations.all[index] ? index + 1 : next];
       if (operation) choose(operation);
     };
     const bar = (operation, area, rows) => {
@@ -148,7 +167,9 @@ add({
           onclick: () => choose(operation),
         },
         svg("rect", { x, y: y - half, width: wide, height: 2 * half, rx: 4 }),
-        operation.kind === "ok" ? null : svg("path", { d: `M${x + wide} ${y}h14m-4 -4l4 4l-4 4`, class: "lk-op-open" }),
+        operation.kind === "ok"
+          ? null
+          : svg("path", { d: `M${x + wide} ${y}h14m-4 -4l4 4l-4 4`, class: "lk-op-open" }),
         half > 6 && room > 3
           ? svg(
             "text",
@@ -169,7 +190,9 @@ add({
         ({ invoked }) => trace.time[invoked],
       );
       const last = upperBound(operations.all, area.to, ({ invoked }) => trace.time[invoked]);
-      const open = operations.all.slice(0, first).filter((operation) => operation.completed === null);
+      const open = operations.all.slice(0, first).filter((operation) =>
+        operation.completed === null
+      );
       const shown = [...open, ...operations.all.slice(first, last)].slice(-400);
       const drawn = shown.map((operation) => bar(operation, area, rows));
       const spot = (operation) => {
@@ -185,7 +208,8 @@ add({
           ? svg("polyline", {
             class: "lk-op-order",
             "stroke-dasharray": ["2 3", "6 3", "1 4", "8 2 2 2"][i % 4],
-            points: near.map((operation) => spot(operation).map((v) => v.toFixed(1)).join(",")).join(" "),
+            points: near.map((operation) => spot(operation).map((v) => v.toFixed(1)).join(","))
+              .join(" "),
           })
           : null;
       });
@@ -209,7 +233,9 @@ add({
       onrow: (id) => select({ type: "node", id }),
       version: () => `${chosen?.invoked} ${seen}`,
       high: (rows) => (rows <= 6 ? 40 : rows <= 16 ? 30 : rows <= 30 ? 16 : 9),
-      wish: (pixels) => (operations.done ? (operations.spent / operations.done) * Math.max(4, pixels / 120) : 1),
+      wish: (
+        pixels,
+      ) => (operations.done ? (operations.spent / operations.done) * Math.max(4, pixels / 120) : 1),
     });
     const verdict = html("p", { class: "lk-verdict" });
     const detail = html("p", { class: "lk-note", "aria-live": "polite" });
@@ -219,7 +245,7 @@ add({
     if (evidence) {
       const signs = { holds: "✓ ", violated: "✗ ", unknown: "? " };
       verdict.classList.add(`lk-verdict-${evidence.outcome}`);
-      refill(
+      setChildren(
         verdict,
         html(
           "b",
@@ -229,9 +255,11 @@ add({
           }${evidence.consistency} (${evidence.model})`,
         ),
         " ",
-        html("span", { translate: "no" }, evidence.why),
+        html("span", {}, evidence.why),
         " ",
-        placed.wrong ? turn("Show", "Go to the operation that fits no order", () => choose(placed.wrong)) : null,
+        placed.wrong
+          ? turn("Show", "Go to the operation that fits no order", () => choose(placed.wrong))
+          : null,
       );
     } else verdict.hidden = true;
     return {
@@ -263,9 +291,11 @@ add({
           chosen
             ? [
               `${chosen.client} asks ${trace.peer[chosen.invoked]}: ${words(chosen)}`,
-              `from ${seconds(trace.time[chosen.invoked])}`,
+              `from ${formatSeconds(trace.time[chosen.invoked])}`,
               chosen.kind === "ok"
-                ? `answered after ${seconds(trace.time[chosen.completed] - trace.time[chosen.invoked])}`
+                ? `answered after ${
+                  formatSeconds(trace.time[chosen.completed] - trace.time[chosen.invoked])
+                }`
                 : chosen.kind === "info"
                 ? "outcome unknown"
                 : "no answer yet",
@@ -275,7 +305,9 @@ add({
                 ? `takes effect at position ${point.number}`
                 : "",
             ].filter(Boolean).join(" · ")
-            : `${plural(upperBound(operations.all, now - 1, ({ invoked }) => invoked), "operation")} so far.${
+            : `${
+              plural(upperBound(operations.all, now - 1, ({ invoked }) => invoked), "operation")
+            } so far.${
               evidence
                 ? " Numbered points: the order in which they take effect."
                 : " Pass a verdict to see where each takes effect: Replay(trace, evidence=verdict)."
@@ -283,45 +315,16 @@ add({
         );
       },
       text(scene) {
-        const past = operations.all.slice(0, upperBound(operations.all, scene.count - 1, ({ invoked }) => invoked));
-        const last = past.slice(-4).map((operation) => `${operation.client} ${words(operation)}`).join("; ");
-        return `${plural(past.length, "operation")} so far${last ? `: ${past.length > 4 ? "… " : ""}${last}` : ""}.${
-          evidence ? ` ${evidence.outcome}: ${evidence.why}` : ""
-        }`;
+        const past = operations.all.slice(
+          0,
+          upperBound(operations.all, scene.count - 1, ({ invoked }) => invoked),
+        );
+        const last = past.slice(-4).map((operation) => `${operation.client} ${words(operation)}`)
+          .join("; ");
+        return `${plural(past.length, "operation")} so far${
+          last ? `: ${past.length > 4 ? "… " : ""}${last}` : ""
+        }.${evidence ? ` ${evidence.outcome}: ${evidence.why}` : ""}`;
       },
     };
   },
-  words: {
-    zh: {
-      "Client history": "客户端历史",
-      "The clients' operations": "客户端的操作",
-      "‹ operation": "‹ 操作",
-      "operation ›": "操作 ›",
-      "Go to the previous operation": "跳到上一个操作",
-      "Go to the next operation": "跳到下一个操作",
-      "{#} operation(s) so far: {=}": "至今 {} 个操作：{}",
-      "{#} operation(s) so far: {=}.": "至今 {} 个操作：{}。",
-      "Pass a verdict to see where each takes effect: {=}": "提供判定即可查看每个操作的生效时刻：{}",
-      "Numbered points: the order in which they take effect.": "带编号的点：操作生效的顺序。",
-      "Go to the operation that fits no order": "跳到无法安放的操作",
-      'No client has sent a request yet: `cluster.client("c1").call("n1", request)` starts an operation.':
-        '还没有客户端发出请求：`cluster.client("c1").call("n1", request)` 产生一个操作。',
-      "{} asks {}: {=}": "{} 请求 {}：{}",
-      "from {#} s": "自 {} s",
-      "answered after {#} s": "{} s 后得到回答",
-      "outcome unknown": "结果未知",
-      "no answer yet": "尚无回答",
-      "it fits no valid order": "它在任何顺序中都无法安放",
-      "takes effect at position {#}": "第 {} 个生效",
-      "✓ {*} ({=})": "✓ {}（{}）",
-      "✗ not {*} ({=})": "✗ 不满足{}（{}）",
-      "? {*} ({=})": "? {}（{}）",
-      "linearizable": "线性一致性",
-      "sequential": "顺序一致性",
-      "causal": "因果一致性",
-      "violated: {=}": "违反：{}",
-      "holds: {=}": "成立：{}",
-      "unknown: {=}": "未知：{}",
-    },
-  },
-});
+};

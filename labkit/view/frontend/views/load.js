@@ -1,13 +1,14 @@
 /* Load: how much waits at each server and how much it serves, now and over the run; a server that is slow, paused or
    down. */
 import { Levels } from "../bins.js";
-import { html, refill, set, setText } from "../dom.js";
-import { gather, nameOf } from "../gather.js";
+import { html, setAttribute, setChildren, setText } from "../dom.js";
+import { attributeName, gather } from "../gather.js";
 import { requestOf } from "../glyphs.js";
 import { nameLine, Strips } from "../strip.js";
 import { upperBound } from "../trace.js";
 import { plural } from "../words.js";
-import { add } from "../views.js";
+
+/** @import { View } from "../types.d.ts" */
 
 const BOXES_AT_MOST = 10; /* requests drawn one by one; more become a bar */
 
@@ -69,11 +70,12 @@ class Queues {
   take(trace, seq) {
     const kind = trace.kind[seq];
     const id = trace.node[seq];
-    if (!trace.spans.has(id)) return;
+    if (!trace.roleSpans.has(id)) return;
     const server = this._server(id);
     if (kind === "state") this._state(trace, id, trace.data[seq], server);
-    else if (kind === "wait" && !["clog", "withhold"].includes(trace.data[seq])) server.door.add(trace.match[seq]);
-    else if (kind === "deliver" || kind === "drop") {
+    else if (kind === "wait" && !["clog", "withhold"].includes(trace.data[seq])) {
+      server.door.add(trace.match[seq]);
+    } else if (kind === "deliver" || kind === "drop") {
       server.door.delete(trace.match[seq]);
       if (kind === "deliver") this._asked(trace, seq, server);
     } else if (kind === "send") this._answered(trace, seq, server);
@@ -92,7 +94,7 @@ class Queues {
 
   _state(trace, id, data, server) {
     for (const what of ["waiting", "active"]) {
-      const name = nameOf(trace, id, data, what);
+      const name = attributeName(trace, id, data, what);
       if (name === null) continue;
       server.named[what] = amount(data[name]);
       this.byAttributes = server.serves = true;
@@ -101,12 +103,12 @@ class Queues {
 
   /** Who asks what: of a client all is one, as it sends nothing but requests. */
   _key(trace, name, peer) {
-    return trace.spans.has(peer) ? `${peer} ${name}` : peer;
+    return trace.roleSpans.has(peer) ? `${peer} ${name}` : peer;
   }
 
   _asked(trace, seq, { open }) {
     const [name, peer] = [trace.name(seq), trace.peer[seq]];
-    if (trace.spans.has(peer) && !this.asking.has(name)) return;
+    if (trace.roleSpans.has(peer) && !this.asking.has(name)) return;
     const key = this._key(trace, name, peer);
     open.set(key, (open.get(key) ?? 0) + 1);
   }
@@ -143,7 +145,9 @@ function queues(trace) {
   const key = names.join(" ");
   if (!queueKinds.has(key)) {
     const answered = new Map();
-    for (const name of names) if (requestOf(name, names)) answered.set(name, requestOf(name, names));
+    for (const name of names) {
+      if (requestOf(name, names)) answered.set(name, requestOf(name, names));
+    }
     queueKinds.set(
       key,
       class extends Queues {
@@ -174,13 +178,16 @@ function drawBoxes(element, { waiting, active }, most) {
   element.dataset.drawn = key;
   const parts = [["lk-box-active", active], ["lk-box-waiting", waiting]];
   if (most <= BOXES_AT_MOST) {
-    refill(
+    setChildren(
       element,
       parts.map(([kind, count]) =>
-        Array.from({ length: Math.ceil(Number(count)) }, () => html("i", { class: `lk-box ${kind}` }))
+        Array.from(
+          { length: Math.ceil(Number(count)) },
+          () => html("i", { class: `lk-box ${kind}` }),
+        )
       ),
     );
-  } else {refill(
+  } else {setChildren(
       element,
       parts.map(([kind, count]) => (count
         ? html("i", {
@@ -207,16 +214,16 @@ function troubleSpans(trace, strip, { troubles }) {
   return Object.entries(held).map(([kind, d]) => ({ kind, d }));
 }
 
-add({
+/** @type {View} */
+export const loadView = {
   name: "load",
   title: "Load of every server",
-  height: { base: 100, node: 29, most: 570 },
-  wants: (
+  whyEmpty: (
     trace,
   ) => (queues(trace).any
     ? null
     : 'No server has any work yet: a public attribute `queue` (or `waiting`), a list or a number, and `active` for what is being served; or requests that are answered, as `Get` is by `GetReply`. Run the cluster for longer, or name your attribute: `drawn = {"waiting": "my_list"}`.'),
-  make(trace, { seek, select }) {
+  create(trace, { seek, select }) {
     const strips = new Strips({
       label: "Load of every server over time",
       onseek: seek,
@@ -227,7 +234,8 @@ add({
     const words = (
       { waiting, active },
     ) => (waiting || active
-      ? [active ? `${active} served` : "", waiting ? `${waiting} waiting` : ""].filter(Boolean).join(", ")
+      ? [active ? `${active} served` : "", waiting ? `${waiting} waiting` : ""].filter(Boolean)
+        .join(", ")
       : "idle");
     return {
       element,
@@ -246,7 +254,11 @@ add({
           nameLine(name, node.id, node.up ? now.trouble : node.boot ? "✕ crashed" : "not started");
           name.classList.toggle("lk-in-trouble", !node.up || Boolean(now.trouble));
           if (said.children.length !== 2) {
-            refill(said, html("span", { class: "lk-boxes", "aria-hidden": "true" }), html("span", {}));
+            setChildren(
+              said,
+              html("span", { class: "lk-boxes", "aria-hidden": "true" }),
+              html("span", {}),
+            );
           }
           const boxes = /** @type {HTMLElement} */ (said.children[0]);
           boxes.hidden = !now.waiting && !now.active;
@@ -261,11 +273,13 @@ add({
           ], `${node.id}: ${words(now)}`);
         });
         strips.drawAxis(Math.max(trace.now, 1e-6));
-        set(note, "data-top", most);
+        setAttribute(note, "data-top", most);
         setText(
           note,
           `Filled: being served · striped: waiting. The chart shows their sum, with a maximum of ${most} · dashed line: slow or paused · ×××: crashed${
-            all.byAttributes ? "" : " · inferred from messages: requests that a server has not answered yet"
+            all.byAttributes
+              ? ""
+              : " · inferred from messages: requests that a server has not answered yet"
           }`,
         );
       },
@@ -277,30 +291,14 @@ add({
         }));
         return `${plural(busy.length, "server")}: ${
           busy.map(({ id, now }) =>
-            `${id} ${now.trouble === "crashed" ? "crashed" : `${words(now)}${now.trouble ? `, ${now.trouble}` : ""}`}`
+            `${id} ${
+              now.trouble === "crashed"
+                ? "crashed"
+                : `${words(now)}${now.trouble ? `, ${now.trouble}` : ""}`
+            }`
           ).join("; ")
         }`;
       },
     };
   },
-  words: {
-    zh: {
-      "Load of every server": "各服务器的负载",
-      "Load of every server over time": "各服务器负载随时间的变化",
-      "idle": "空闲",
-      "{#} served": "正在服务 {} 个",
-      "{#} waiting": "{} 个等待",
-      "{} idle": "{}：空闲",
-      "{} {#} served": "{}：正在服务 {} 个",
-      "{} {#} waiting": "{}：{} 个等待",
-      "Filled: being served": "实心：正在服务",
-      "striped: waiting. The chart shows their sum, with a maximum of {#}": "条纹：等待。随时间合计，满高为 {}",
-      "dashed line: slow or paused": "虚线：变慢或暂停",
-      "×××: crashed": "×××：已崩溃",
-      "inferred from messages: requests that a server has not answered yet": "根据消息：已请求而未回答的数量",
-      "No server has any work yet": "还没有服务器有工作",
-      'No server has any work yet: a public attribute `queue` (or `waiting`), a list or a number, and `active` for what is being served; or requests that are answered, as `Get` is by `GetReply`. Run the cluster for longer, or name your attribute: `drawn = {"waiting": "my_list"}`.':
-        '还没有服务器有工作：公开属性 `queue`（或 `waiting`），列表或数，以及表示正在服务的 `active`；或有回答的请求，如 `Get` 由 `GetReply` 回答。请继续运行集群，或指明属性：`drawn = {"waiting": "my_list"}`。',
-    },
-  },
-});
+};

@@ -3,10 +3,11 @@
    applied is a mark on the box; an entry that the leader's log does not have at this place has another shape. */
 import { html, setText } from "../dom.js";
 import { commandOf, entriesOf, termOf } from "../entries.js";
-import { gather, read } from "../gather.js";
+import { gather, readAttribute } from "../gather.js";
 import { Grid } from "../grid.js";
 import { clip, plural, repr } from "../words.js";
-import { add } from "../views.js";
+
+/** @import { View } from "../types.d.ts" */
 
 const WIDE = 92; /* pixels of a box with the command */
 const SMALL = 27; /* pixels of a box with the term alone, where a log is long */
@@ -22,7 +23,7 @@ class LogChanges {
   take(trace, seq) {
     if (trace.kind[seq] !== "state") return;
     const id = trace.node[seq];
-    if (!Array.isArray(read(trace, id, trace.data[seq], "log"))) return;
+    if (!Array.isArray(readAttribute(trace, id, trace.data[seq], "log"))) return;
     this.any ||= true;
     if (!this.of.has(id)) this.of.set(id, []);
     this.of.get(id).push(seq);
@@ -36,9 +37,12 @@ const DISCARDED = Symbol("discarded");
 function same(one, other) {
   if (one === other) return one !== undefined;
   if (one === DISCARDED || other === DISCARDED) return one !== undefined && other !== undefined;
-  if (one === null || other === null || typeof one !== "object" || typeof other !== "object") return false;
+  if (one === null || other === null || typeof one !== "object" || typeof other !== "object") {
+    return false;
+  }
   const names = Object.keys(one);
-  return names.length === Object.keys(other).length && names.every((name) => same(one[name], other[name]));
+  return names.length === Object.keys(other).length &&
+    names.every((name) => same(one[name], other[name]));
 }
 
 /** Each log at a moment; of a node that is down, what its disk holds. Other nodes, such as clients, have none. */
@@ -47,11 +51,11 @@ function logsAt(trace, scene) {
   return scene.nodes.filter(({ id }) => of.has(id)).map((node) => {
     const source = node.up ? node.attributes : node.record.disk;
     const number = (what) => {
-      const value = read(trace, node.id, node.attributes, what);
+      const value = readAttribute(trace, node.id, node.attributes, what);
       return typeof value === "number" ? value : null;
     };
     const gone = Array(node.up ? number("discarded") ?? 0 : 0).fill(DISCARDED);
-    const entries = [...gone, ...entriesOf(read(trace, node.id, source, "log"))];
+    const entries = [...gone, ...entriesOf(readAttribute(trace, node.id, source, "log"))];
     return { node, entries, commit: number("commit"), applied: number("applied") };
   });
 }
@@ -66,25 +70,25 @@ function reference(logs) {
   return logs.reduce((best, one) => (better(one, best) > 0 ? one : best));
 }
 
-add({
+/** @type {View} */
+export const logsView = {
   name: "logs",
   title: "Logs",
-  offered: 4,
-  height: { base: 110, node: 33, most: 540 },
-  wants: (
+  buttonOrder: 4,
+  whyEmpty: (
     trace,
   ) => (gather(trace, LogChanges).any
     ? null
     : 'No node has a log yet: a public attribute `log`, a list of entries. Run the cluster for longer, or say which attribute it is: `drawn = {"log": "my_log"}`.'),
-  make(trace, { goTo, select, refresh }) {
+  create(trace, { goTo, select, refresh }) {
     let all = [];
     let first = 0;
     let count = 0;
     const grid = new Grid({
       label: "Replicated logs",
       corner: "index",
-      wide: WIDE,
-      onturn: refresh,
+      columnWidth: WIDE,
+      onpage: refresh,
       onrow: (id) => select({ type: "node", id }),
       onpick: (i, j) => {
         const seq = origin(all[i].node.id, first + j, all[i].entries[first + j]);
@@ -112,7 +116,7 @@ add({
       let found;
       for (let i = changes.length - 1; i >= 0; i -= 1) {
         if (changes[i] >= count) continue;
-        const log = read(trace, id, trace.data[changes[i]], "log");
+        const log = readAttribute(trace, id, trace.data[changes[i]], "log");
         if (!same(log[index], entry) && !log.some((one) => same(one, entry))) break;
         found = changes[i];
       }
@@ -124,15 +128,18 @@ add({
       draw(scene) {
         look(scene);
         const longest = Math.max(...all.map(({ entries }) => entries.length));
-        const small = longest > grid.fits(WIDE);
-        grid.widen(small ? SMALL : WIDE);
-        const [from, to] = grid.window(longest, longest - 1);
+        const small = longest > grid.columnsThatFit(WIDE);
+        grid.setColumnWidth(small ? SMALL : WIDE);
+        const [from, to] = grid.visibleRange(longest, longest - 1);
         [first, count] = [from, scene.count];
-        const columns = Array.from({ length: to - from }, (_, j) => ({ text: String(from + j + 1) }));
+        const columns = Array.from(
+          { length: to - from },
+          (_, j) => ({ text: String(from + j + 1) }),
+        );
         const rows = all.map(({ node, entries, commit }, i) => ({
           id: node.id,
           kind: `lk-row-${node.look}`,
-          sub: !node.up
+          subtitle: !node.up
             ? (entries.length ? "crashed, on disk" : "crashed")
             : `${node === compared.node && node.look === "leader" ? "♛ " : ""}${
               commit === null ? "" : `commit ${commit}`
@@ -172,13 +179,15 @@ add({
             text: small
               ? String(term ?? "•")
               : `${term === null ? "" : `${term} `}${clip(commandOf(entry), other ? 8 : 9)}`,
-            kind: `lk-is-entry ${done ? "lk-is-done" : ""} lk-is-hue-${(term ?? 0) % 6} ${sure ? "lk-is-sure" : ""} ${
-              other ? "lk-is-other" : ""
-            } ${node.changed.has("log") && index === entries.length - 1 ? "lk-is-new" : ""}`,
+            kind: `lk-is-entry ${done ? "lk-is-done" : ""} lk-is-hue-${(term ?? 0) % 6} ${
+              sure ? "lk-is-sure" : ""
+            } ${other ? "lk-is-other" : ""} ${
+              node.changed.has("log") && index === entries.length - 1 ? "lk-is-new" : ""
+            }`,
             title: `${node.id}, index ${index + 1}${term === null ? "" : `, term ${term}`}: ${
               commandOf(entry)
             }\n${state}\n${clip(repr(entry), 300)}`,
-            goes: true,
+            clickable: true,
           };
         }, {
           before: from ? `${from} earlier ${from === 1 ? "entry" : "entries"}` : "",
@@ -198,46 +207,13 @@ add({
         return all.map(({ node, entries, commit }, i) =>
           `${node.id}: ${plural(entries.length, "entry").replace("entrys", "entries")}${
             commit === null ? "" : `, ${commit} committed`
-          }${differing[i] < entries.length ? `, differs from ${compared.node.id} from index ${differing[i] + 1}` : ""}`
+          }${
+            differing[i] < entries.length
+              ? `, differs from ${compared.node.id} from index ${differing[i] + 1}`
+              : ""
+          }`
         ).join("; ");
       },
     };
   },
-  words: {
-    zh: {
-      "Logs": "日志",
-      "Replicated logs": "复制日志",
-      "index": "索引",
-      "ends at {#}": "止于 {}",
-      "{}'s log ends at {#}": "{} 的日志止于 {}",
-      "index {#}": "索引 {}",
-      "term {#}": "任期 {}",
-      "{}, index {#}: {=}": "{}，索引 {}：{}",
-      "{}, index {#}, term {#}: {=}": "{}，索引 {}，任期 {}：{}",
-      "committed": "已提交",
-      "applied": "已应用",
-      "stored": "已存储",
-      "discarded": "已丢弃",
-      "{} has discarded index {#}": "{} 已丢弃索引 {}",
-      "crashed, on disk": "已崩溃，在磁盘上",
-      'No node has a log yet: a public attribute `log`, a list of entries. Run the cluster for longer, or say which attribute it is: `drawn = {"log": "my_log"}`.':
-        '还没有节点拥有日志，即公开属性 `log`（条目列表）。请继续运行集群，或指明属性：`drawn = {"log": "my_log"}`。',
-      "Number: the entry's term": "数字：条目的任期",
-      "dashed: only stored": "虚线：仅存储",
-      "✓ committed": "✓ 已提交",
-      "✓✓ applied": "✓✓ 已应用",
-      "solid: committed": "实线：已提交",
-      "with a bar: applied": "带横条：已应用",
-      "≠ and italic: not what {} has at this index": "≠ 与斜体：与 {} 在此索引处不同",
-      "≠ and italic: not what {}, the leader, has at this index": "≠ 与斜体：与领导者 {} 在此索引处不同",
-      "commit {#}": "提交 {}",
-      "♛ commit {#}": "♛ 提交 {}",
-      "{#} committed": "{} 个已提交",
-      "differs": "不同",
-      "differs from the log of {}": "与 {} 的日志不同",
-      "differs from {} from index {#}": "自索引 {2} 起与 {1} 不同",
-      "(none)": "（空）",
-      "No node has a log yet": "还没有节点拥有日志",
-    },
-  },
-});
+};

@@ -1,17 +1,18 @@
 /* Message rates: how many of each type over time, what was lost and what came twice; and how long flights and
    operations take. */
 import { Bins, percentiles } from "../bins.js";
-import { html, refill, set, setText, svg } from "../dom.js";
+import { html, setAttribute, setChildren, setText, svg } from "../dom.js";
 import { gather } from "../gather.js";
 import { outline } from "../glyphs.js";
-import { t } from "../language.js";
 import { nameLine, Strips } from "../strip.js";
 import { upperBound } from "../trace.js";
-import { clip, plural, seconds } from "../words.js";
-import { add } from "../views.js";
+import { clip, formatSeconds, plural } from "../words.js";
+
+/** @import { View } from "../types.d.ts" */
 
 const TYPES_DRAWN = 8;
-const WINDOWS_AT_MOST = 80; /* of the whole run: enough to see its course, and each with enough to count */
+const WINDOWS_AT_MOST =
+  80; /* of the whole run: enough to see its course, and each with enough to count */
 const TAKEN = ["flights", "operations"];
 const PERCENTS = [50, 95, 99];
 
@@ -30,7 +31,11 @@ class Traffic {
     this.bins = new Bins(() => ({ sent: new Map(), flights: [], operations: [] }), (one, next) => {
       const sent = new Map(one.sent);
       for (const [name, count] of next.sent) sent.set(name, (sent.get(name) ?? 0) + count);
-      return { sent, flights: one.flights.concat(next.flights), operations: one.operations.concat(next.operations) };
+      return {
+        sent,
+        flights: one.flights.concat(next.flights),
+        operations: one.operations.concat(next.operations),
+      };
     }, WINDOWS_AT_MOST);
   }
 
@@ -44,8 +49,9 @@ class Traffic {
       sent.set(name, (sent.get(name) ?? 0) + 1);
     } else if (kind === "duplicate") this.doubled.push(seq);
     else if (kind === "drop") this.lost.push(seq);
-    else if (kind === "deliver" && trace.match[seq] >= 0) this._took(trace, seq, "flights", trace.match[seq]);
-    else if (kind === "invoke") this.open.set(`${trace.node[seq]} ${trace.id[seq]}`, seq);
+    else if (kind === "deliver" && trace.match[seq] >= 0) {
+      this._took(trace, seq, "flights", trace.match[seq]);
+    } else if (kind === "invoke") this.open.set(`${trace.node[seq]} ${trace.id[seq]}`, seq);
     else if (kind === "ok" || kind === "info") {
       const call = `${trace.node[seq]} ${trace.id[seq]}`;
       if (kind === "info") this.unanswered.push(seq);
@@ -75,7 +81,9 @@ function perSecond(rate) {
 
 /** @param {number} time  seconds */
 function milliseconds(time) {
-  return time >= 1 ? `${time.toFixed(2)} s` : `${(time * 1000).toPrecision(3).replace(/\.0+$/, "")} ms`;
+  return time >= 1
+    ? `${time.toFixed(2)} s`
+    : `${(time * 1000).toPrecision(3).replace(/\.0+$/, "")} ms`;
 }
 
 /** A line through the windows that have a value, broken where they have none. */
@@ -87,28 +95,41 @@ function percentileLine(strip, values, wide, most) {
       return "";
     }
     const y = strip.y(value, most).toFixed(1);
-    const part = `${open ? "L" : "M"}${strip.x(i * wide).toFixed(1)} ${y}H${strip.x((i + 1) * wide).toFixed(1)}`;
+    const part = `${open ? "L" : "M"}${strip.x(i * wide).toFixed(1)} ${y}H${
+      strip.x((i + 1) * wide).toFixed(1)
+    }`;
     open = true;
     return part;
   }).join("");
 }
 
-add({
+/** @type {View} */
+export const ratesView = {
   name: "rates",
   title: "Message rates and latencies",
-  height: { base: 460 },
-  wants: (trace) => (trace.sends.length ? null : "No message has been sent yet: run the cluster for longer."),
-  make(trace, { seek }) {
+  whyEmpty: (
+    trace,
+  ) => (trace.sends.length ? null : "No message has been sent yet: run the cluster for longer."),
+  create(trace, { seek }) {
     const counts = new Strips({ label: "Messages sent, by type", tall: 22, onseek: seek });
     const times = new Strips({ label: "Latencies", tall: 54, onseek: seek });
     const note = html("p", { class: "lk-note" });
     const heading = html("h4", { class: "lk-strips-head" }, "Latency");
-    const element = html("div", { class: "lk-charts" }, counts.element, note, heading, times.element);
+    const element = html(
+      "div",
+      { class: "lk-charts" },
+      counts.element,
+      note,
+      heading,
+      times.element,
+    );
     /* how many of these had happened before the cursor */
     const past = (seqs, count) => upperBound(seqs, count - 1);
     const rows = () => {
       const traffic = gather(trace, Traffic);
-      const names = [...traffic.sent.keys()].sort((a, b) => traffic.sent.get(b).length - traffic.sent.get(a).length);
+      const names = [...traffic.sent.keys()].sort((a, b) =>
+        traffic.sent.get(b).length - traffic.sent.get(a).length
+      );
       return [
         ...names.slice(0, TYPES_DRAWN),
         ...(traffic.lost.length ? ["\u00d7 lost"] : []),
@@ -121,7 +142,10 @@ add({
       const { seqs, took } = gather(trace, Traffic).taken[what];
       const upTo = past(seqs, count);
       if (sorted[what]?.upTo !== upTo) {
-        sorted[what] = { upTo, values: percentiles(Float64Array.from(took.slice(0, upTo)).sort(), PERCENTS) };
+        sorted[what] = {
+          upTo,
+          values: percentiles(Float64Array.from(took.slice(0, upTo)).sort(), PERCENTS),
+        };
       }
       return { count: upTo, values: sorted[what].values };
     };
@@ -129,13 +153,19 @@ add({
       const { count: done, values } = percentilesAt(what, count);
       const lines = values.map((value, i) => `p${PERCENTS[i]} ${milliseconds(value)}`);
       return done
-        ? `${lines.join(" · ")} of ${what === "flights" ? plural(done, "flight") : plural(done, "operation")}`
+        ? `${lines.join(" · ")} of ${
+          what === "flights" ? plural(done, "flight") : plural(done, "operation")
+        }`
         : `no ${what} ended yet`;
     };
     const reasons = (seqs, count) => {
       const by = new Map();
-      for (const seq of seqs.slice(0, past(seqs, count))) by.set(trace.data[seq], (by.get(trace.data[seq]) ?? 0) + 1);
-      return [...by].sort((a, b) => b[1] - a[1]).map(([reason, many]) => `${reason} ${many}`).join(", ");
+      for (const seq of seqs.slice(0, past(seqs, count))) {
+        by.set(trace.data[seq], (by.get(trace.data[seq]) ?? 0) + 1);
+      }
+      return [...by].sort((a, b) => b[1] - a[1]).map(([reason, many]) => `${reason} ${many}`).join(
+        ", ",
+      );
     };
     const drawTimes = (what, { bins, taken, unanswered }, scene) => {
       const { name, words, strip } = times.lines.get(what);
@@ -144,10 +174,12 @@ add({
       nameLine(
         name,
         what,
-        count ? `${count.toLocaleString("en")} so far${unknown ? `, ${unknown} unknown` : ""}` : "none so far",
+        count
+          ? `${count.toLocaleString("en")} so far${unknown ? `, ${unknown} unknown` : ""}`
+          : "none so far",
       );
       if (words.children.length !== 3) {
-        refill(
+        setChildren(
           words,
           PERCENTS.map((percent) => html("span", { class: `lk-key lk-key-p${percent}` })),
         );
@@ -158,10 +190,13 @@ add({
       strip.draw(trace, scene.time, String(taken[what].seqs.length), () => {
         const found = bins.all.map((
           bin,
-        ) => (bin[what].length ? percentiles(Float64Array.from(bin[what]).sort(), PERCENTS) : null));
+        ) => (bin[what].length
+          ? percentiles(Float64Array.from(bin[what]).sort(), PERCENTS)
+          : null)
+        );
         const most = Math.max(...found.map((all) => all?.[2] ?? 0));
-        set(strip.element, "data-top", milliseconds(most));
-        set(name.children[1], "title", `Full height: ${milliseconds(most)}`);
+        setAttribute(strip.element, "data-top", milliseconds(most));
+        setAttribute(name.children[1], "title", `Full height: ${milliseconds(most)}`);
         return PERCENTS.map((percent, i) => ({
           kind: `lk-curve lk-curve-p${percent}`,
           d: percentileLine(strip, found.map((all) => all?.[i]), bins.width, most),
@@ -189,7 +224,7 @@ add({
             const glyph = glyphs.get(name);
             if (line.name.dataset.drawn !== name) {
               line.name.dataset.drawn = name;
-              refill(
+              setChildren(
                 line.name,
                 svg(
                   "svg",
@@ -204,21 +239,32 @@ add({
               );
             }
             const rate = (past(seqs, scene.count) - past(seqs, from)) / span;
-            setText(line.words, `${past(seqs, scene.count).toLocaleString("en")} · ${perSecond(rate)}`);
+            setText(
+              line.words,
+              `${past(seqs, scene.count).toLocaleString("en")} · ${perSecond(rate)}`,
+            );
             line.strip.draw(trace, scene.time, String(most), () => [{
               kind: `lk-area lk-${glyph.color} ${glyph.hollow ? "lk-area-hollow" : ""}`,
-              d: line.strip.steps(bins.all.map(({ sent }) => sent.get(name) ?? 0), bins.width, most),
+              d: line.strip.steps(
+                bins.all.map(({ sent }) => sent.get(name) ?? 0),
+                bins.width,
+                most,
+              ),
             }], `${name}: ${plural(past(seqs, scene.count), "message")} so far`);
           } else {
             const lost = name.endsWith("lost");
             const all = lost ? traffic.lost : traffic.doubled;
             if (line.name.dataset.drawn !== name) {
               line.name.dataset.drawn = name;
-              refill(line.name, html("b", { class: "lk-line-sign" }, name[0]), html("span", {}, name.slice(2)));
+              setChildren(
+                line.name,
+                html("b", { class: "lk-line-sign" }, name[0]),
+                html("span", {}, name.slice(2)),
+              );
             }
-            const why = lost ? t(reasons(all, scene.count)) : "";
+            const why = lost ? reasons(all, scene.count) : "";
             setText(line.words, `${past(all, scene.count)}${why ? ` · ${clip(why, 26)}` : ""}`);
-            set(line.words, "title", why);
+            setAttribute(line.words, "title", why);
             line.strip.draw(trace, scene.time, "", () => {
               const at = all.map((seq) => trace.time[seq]);
               return [{
@@ -237,9 +283,11 @@ add({
         const others = traffic.sent.size - Math.min(TYPES_DRAWN, traffic.sent.size);
         setText(
           note,
-          `Sent so far · rate in the last ${span} s. Full height: ${perSecond(most / bins.width)}, in windows of ${
-            seconds(bins.width)
-          }${others ? ` · ${plural(others, "rarer type")} not drawn` : ""}`,
+          `Sent so far · rate in the last ${span} s. Full height: ${
+            perSecond(most / bins.width)
+          }, in windows of ${formatSeconds(bins.width)}${
+            others ? ` · ${plural(others, "rarer type")} not drawn` : ""
+          }`,
         );
         const kinds = TAKEN.filter((what) => traffic.taken[what].seqs.length);
         times.fit(kinds);
@@ -250,51 +298,12 @@ add({
       text(scene) {
         const { sent, lost, doubled } = gather(trace, Traffic);
         const by = [...sent].map(([name, seqs]) => `${past(seqs, scene.count)} ${name}`).join(", ");
-        return `${by} sent; ${past(lost, scene.count)} lost, ${past(doubled, scene.count)} duplicated. Flights: ${
-          latency("flights", scene.count)
-        }. Operations: ${latency("operations", scene.count)}`;
+        return `${by} sent; ${past(lost, scene.count)} lost, ${
+          past(doubled, scene.count)
+        } duplicated. Flights: ${latency("flights", scene.count)}. Operations: ${
+          latency("operations", scene.count)
+        }`;
       },
     };
   },
-  words: {
-    zh: {
-      "Message rates and latencies": "消息速率与延迟",
-      "Latencies": "延迟",
-      "Latency": "延迟",
-      "Latency of flights: {*}": "传输延迟：{}",
-      "Latency of operations: {*}": "操作延迟：{}",
-      "Messages sent, by type": "已发送消息，按类型",
-      "flights": "传输",
-      "operations": "操作",
-      "Flights": "传输",
-      "Operations": "操作",
-      "{=} sent": "已发送 {}",
-      "{#} lost": "丢失 {}",
-      "{#} duplicated": "重复 {}",
-      "{#} messages lost so far": "至今丢失 {} 条消息",
-      "{#} messages duplicated so far": "至今重复 {} 条消息",
-      "{}: {#} message(s) so far": "{}：至今 {} 条消息",
-      "p{#} {#} ms": "p{} {} 毫秒",
-      "p{#} {#} ms of {#} flight(s)": "p{} {} 毫秒（共 {} 次传输）",
-      "p{#} {#} ms of {#} operation(s)": "p{} {} 毫秒（共 {} 个操作）",
-      "p{#} {#} s of {#} flight(s)": "p{} {} s（共 {} 次传输）",
-      "p{#} {#} s of {#} operation(s)": "p{} {} s（共 {} 个操作）",
-      "no flights ended yet": "尚无传输结束",
-      "no operations ended yet": "尚无操作结束",
-      "{#} unknown": "{} 个未知",
-      "Full height: {*}": "满高：{}",
-      "Sent so far": "至今发送数",
-      "rate in the last {#} s. Full height: {=}, in windows of {#} s": "最近 {} s 的速率。满高：{}，窗口 {} s",
-      "{#} rarer type(s) not drawn": "{} 种较少的类型未画出",
-      "loss {#}": "丢失 {}",
-      "partition {#}": "分区 {}",
-      "cut {#}": "切断 {}",
-      "down {#}": "停机 {}",
-      "corrupt {#}": "损坏 {}",
-      "fault {#}": "手动丢弃 {}",
-      "queue {#}": "队列满 {}",
-      "No message has been sent yet: run the cluster for longer.": "还没有发送消息：请继续运行集群。",
-      "No message has been sent yet": "还没有发送消息",
-    },
-  },
-});
+};

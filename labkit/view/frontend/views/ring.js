@@ -1,10 +1,11 @@
 /* Hash ring: the nodes' tokens on the circle, the stretch that each owns, the keys where they lie, and what changed
    hands last. */
-import { html, refill, set, setText, svg } from "../dom.js";
-import { gather, read } from "../gather.js";
+import { html, setAttribute, setChildren, setText, svg } from "../dom.js";
+import { gather, readAttribute } from "../gather.js";
 import { arcs, circleSize, handedOver, keysIn, Members, ownerOf, shares } from "../hashring.js";
-import { clip, plural, seconds } from "../words.js";
-import { add } from "../views.js";
+import { clip, formatSeconds, plural } from "../words.js";
+
+/** @import { View } from "../types.d.ts" */
 
 const R = 100; /* radius of the circle, in the picture's own units */
 const LABELS_AT_MOST = 26;
@@ -25,7 +26,9 @@ function arcPath({ from, to }, size, radius) {
   const middle = (from + to) / 2;
   const large = to - from > size / 2 && !whole ? 1 : 0;
   return whole
-    ? `M${point(from)}A${radius} ${radius} 0 0 1 ${point(middle)}A${radius} ${radius} 0 0 1 ${point(to)}`
+    ? `M${point(from)}A${radius} ${radius} 0 0 1 ${point(middle)}A${radius} ${radius} 0 0 1 ${
+      point(to)
+    }`
     : `M${point(from)}A${radius} ${radius} 0 ${large} 1 ${point(to)}`;
 }
 
@@ -50,7 +53,8 @@ function roomFor(taken, text, letterWide, position, size, radii, inward) {
   const free =
     tries.find(({ left, y, dot }) =>
       taken.every((other) =>
-        Math.abs(other.y - y) > 9 || other.left > left + wide + dot || left > other.left + other.wide
+        Math.abs(other.y - y) > 9 || other.left > left + wide + dot ||
+        left > other.left + other.wide
       )
     ) ?? tries[0];
   taken.push({ left: free.left - 2, y: free.y, wide: wide + free.dot + 4 });
@@ -73,12 +77,12 @@ function transferWords(moved, size) {
 }
 
 /** Every key that is stored, and where. @param {import("../trace.js").Trace} trace @param
- * {Iterable<import("../world.js").NodeRecord>} records
+ * {Iterable<import("../types.d.ts").NodeRecord>} records
  * @returns {Map<string, {key: string, at: number | null, holders: string[]}>} */
 function keysOf(trace, records) {
   const stored = new Map();
   for (const { id, up, state } of records) {
-    for (const { key, at } of up ? keysIn(read(trace, id, state, "keys")) : []) {
+    for (const { key, at } of up ? keysIn(readAttribute(trace, id, state, "keys")) : []) {
       if (!stored.has(key)) stored.set(key, { key, at, holders: [] });
       stored.get(key).holders.push(id);
     }
@@ -87,19 +91,25 @@ function keysOf(trace, records) {
 }
 
 /** All there is to say of the circle at a moment. @param {import("../trace.js").Trace} trace @param
- * {import("../scene.js").Scene} scene */
+ * {import("../types.d.ts").Scene} scene */
 function circleAt(trace, scene) {
   const members = gather(trace, Members);
   const tokens = members.at(scene.count);
   const stored = keysOf(trace, scene.nodes.map(({ record }) => record));
   const size = circleSize(members, Math.max(0, ...[...stored.values()].map(({ at }) => at ?? 0)));
-  const keys = [...stored.values()].map((one) => ({ ...one, owner: one.at === null ? null : ownerOf(tokens, one.at) }))
+  const keys = [...stored.values()].map((one) => ({
+    ...one,
+    owner: one.at === null ? null : ownerOf(tokens, one.at),
+  }))
     .map((one) => ({ ...one, wrong: one.owner !== null && !one.holders.includes(one.owner) }));
   const changed = members.lastChange(trace, scene.count);
   const before = changed === null ? [] : members.at(changed);
   const moved = handedOver(before, tokens, size);
   const had = changed === null ? new Map() : keysOf(trace, trace.world(changed).nodes.values());
-  const [was, is] = [new Set(before.map(({ node }) => node)), new Set(tokens.map(({ node }) => node))];
+  const [was, is] = [
+    new Set(before.map(({ node }) => node)),
+    new Set(tokens.map(({ node }) => node)),
+  ];
   return {
     tokens,
     size,
@@ -117,30 +127,35 @@ function circleAt(trace, scene) {
 /** The last change in words; "" if there was none. */
 function changeWords(trace, { changed, before, tokens, moved, size, had, stored, joined, left }) {
   if (changed === null || !before.length) return "";
-  const who =
-    [joined.length ? `${joined.join(", ")} joined` : "", left.length ? `${left.join(", ")} left` : ""].filter(Boolean)
-      .join(", ") || "tokens moved";
+  const who = [
+    joined.length ? `${joined.join(", ")} joined` : "",
+    left.length ? `${left.join(", ")} left` : "",
+  ].filter(Boolean)
+    .join(", ") || "tokens moved";
   const total = moved.reduce((sum, { from, to }) => sum + (to - from) / size, 0);
   const keys = [...had.values()];
-  const away = keys.filter(({ at }) => at !== null && ownerOf(before, at) !== ownerOf(tokens, at)).length;
+  const away =
+    keys.filter(({ at }) => at !== null && ownerOf(before, at) !== ownerOf(tokens, at)).length;
   const gone = keys.filter(({ key }) => !stored.has(key)).map(({ key }) => key);
-  return `${who} at ${seconds(trace.time[changed])}: ${percent(total)} of the ring changed owner${
+  return `${who} at ${formatSeconds(trace.time[changed])}: ${
+    percent(total)
+  } of the ring changed owner${
     moved.length ? ` (${transferWords(moved, size)})` : ""
   }, with ${away} of ${plural(keys.length, "key")}${
     gone.length ? `; ${gone.length} of them stored nowhere now: ${clip(gone.join(", "), 40)}` : ""
   }`;
 }
 
-add({
+/** @type {View} */
+export const ringView = {
   name: "ring",
   title: "Hash ring",
-  height: { base: 560 },
-  wants: (
+  whyEmpty: (
     trace,
   ) => (gather(trace, Members).seqs.length
     ? null
     : 'No node is on a ring yet: a public attribute `tokens`, its positions on the circle (one or more numbers), and `keys`, what it stores, as {key: position}. Run the cluster for longer, or name your attribute: `drawn = {"tokens": "vnodes"}`.'),
-  make(trace, { select, goTo }) {
+  create(trace, { select, goTo }) {
     const picture = svg("svg", { class: "lk-circle", viewBox: "-175 -150 350 300", role: "img" });
     const list = html("div", { class: "lk-shares" });
     const change = html("button", {
@@ -162,12 +177,16 @@ add({
       ),
     );
     const places = new Map(trace.nodes.map((id, i) => [id, i]));
-    const look = (id) => `lk-hue-${places.get(id) % 6} lk-dash-${Math.floor(places.get(id) / 6) % 3}`;
+    const look = (id) =>
+      `lk-hue-${places.get(id) % 6} lk-dash-${Math.floor(places.get(id) / 6) % 3}`;
     const drawCircle = ({ tokens, size, keys, moved }, selected) => {
       const all = arcs(tokens, size);
       const longest = new Map();
       for (const arc of all) {
-        if (!longest.has(arc.node) || arc.to - arc.from > longest.get(arc.node).to - longest.get(arc.node).from) {
+        if (
+          !longest.has(arc.node) ||
+          arc.to - arc.from > longest.get(arc.node).to - longest.get(arc.node).from
+        ) {
           longest.set(arc.node, arc);
         }
       }
@@ -177,16 +196,26 @@ add({
         ? [...longest.values()]
         : all.filter(({ node }) => node === selected);
       const many = tokens.length > 60;
-      set(picture, "viewBox", named.length ? "-175 -150 350 300" : "-125 -125 250 250");
-      const kind = (id) => `${look(id)} ${selected && places.has(selected) && selected !== id ? "lk-faint" : ""}`;
+      setAttribute(picture, "viewBox", named.length ? "-175 -150 350 300" : "-125 -125 250 250");
+      const kind = (id) =>
+        `${look(id)} ${selected && places.has(selected) && selected !== id ? "lk-faint" : ""}`;
       const [outside, inside] = [[], []];
       const label = (text, position, extra) => {
-        const { x, y, anchor } = roomFor(outside, text, 6.2, position, size, [R + 23, R + 34, R + 45], false);
-        return svg("text", { class: extra, x: x.toFixed(1), y: (y + 3).toFixed(1), "text-anchor": anchor }, text);
+        const { x, y, anchor } = roomFor(outside, text, 6.2, position, size, [
+          R + 23,
+          R + 34,
+          R + 45,
+        ], false);
+        return svg("text", {
+          class: extra,
+          x: x.toFixed(1),
+          y: (y + 3).toFixed(1),
+          "text-anchor": anchor,
+        }, text);
       };
       const known = keys.filter(({ at }) => at !== null);
       const ordered = [...known].sort((a, b) => a.at - b.at);
-      refill(
+      setChildren(
         picture,
         all.map((arc) =>
           svg(
@@ -200,7 +229,9 @@ add({
             svg(
               "title",
               {},
-              `${arc.node} owns ${percent((arc.to - arc.from) / size)}, up to ${Number(arc.to.toPrecision(6))}`,
+              `${arc.node} owns ${percent((arc.to - arc.from) / size)}, up to ${
+                Number(arc.to.toPrecision(6))
+              }`,
             ),
           )
         ),
@@ -238,16 +269,25 @@ add({
           const title = svg(
             "title",
             {},
-            `${key} at ${Number(at.toPrecision(6))}: belongs to ${owner ?? "nobody"}, stored at ${holders.join(", ")}`,
+            `${key} at ${Number(at.toPrecision(6))}: belongs to ${owner ?? "nobody"}, stored at ${
+              holders.join(", ")
+            }`,
           );
           const sign = wrong
             ? svg("path", {
               class: "lk-key-wrong",
-              d: `M${x - 3.4} ${y - 3.4}L${x + 3.4} ${y + 3.4}M${x + 3.4} ${y - 3.4}L${x - 3.4} ${y + 3.4}`,
+              d: `M${x - 3.4} ${y - 3.4}L${x + 3.4} ${y + 3.4}M${x + 3.4} ${y - 3.4}L${x - 3.4} ${
+                y + 3.4
+              }`,
             }, title)
             : svg(
               "circle",
-              { class: "lk-key-dot", cx: x.toFixed(1), cy: y.toFixed(1), r: known.length > 60 ? 1.6 : 3 },
+              {
+                class: "lk-key-dot",
+                cx: x.toFixed(1),
+                cy: y.toFixed(1),
+                r: known.length > 60 ? 1.6 : 3,
+              },
               title,
             );
           return [
@@ -269,7 +309,7 @@ add({
       const widest = Math.max(0.0001, ...share.values());
       list.classList.toggle("lk-charts-dense", scene.nodes.length > 12);
       if (list.children.length !== scene.nodes.length) {
-        refill(
+        setChildren(
           list,
           scene.nodes.map(({ id }) =>
             html(
@@ -292,17 +332,19 @@ add({
         const mine = share.get(id);
         const held = keys.filter(({ holders }) => holders.includes(id));
         setText(name, id);
-        set(bar.firstChild, "style", `width:${(100 * (mine ?? 0) / widest).toFixed(1)}%`);
+        setAttribute(bar.firstChild, "style", `width:${(100 * (mine ?? 0) / widest).toFixed(1)}%`);
         setText(
           words,
           mine === undefined
             ? (up ? "not on the ring" : boot ? "✕ crashed" : "not started")
             : `${percent(mine)} · ${plural(held.length, "key")}`,
         );
-        set(
+        setAttribute(
           list.children[i],
           "title",
-          `${id}: ${plural(tokens.filter(({ node }) => node === id).length, "token")}, ${words.textContent}`,
+          `${id}: ${
+            plural(tokens.filter(({ node }) => node === id).length, "token")
+          }, ${words.textContent}`,
         );
         list.children[i].classList.toggle("lk-selected", selected === id);
       });
@@ -314,10 +356,16 @@ add({
       return [
         `${plural(share.length, "node")} with ${plural(tokens.length, "token")}`,
         share.length
-          ? `the largest share is ${(Math.max(...share) * share.length).toFixed(2)} times the fair share`
+          ? `the largest share is ${
+            (Math.max(...share) * share.length).toFixed(2)
+          } times the fair share`
           : "",
         plural(keys.length, "key"),
-        wrong.length ? `${wrong.length} not at their owner: ${clip(wrong.map(({ key }) => key).join(", "), 40)}` : "",
+        wrong.length
+          ? `${wrong.length} not at their owner: ${
+            clip(wrong.map(({ key }) => key).join(", "), 40)
+          }`
+          : "",
         unplaced ? `${unplaced} without a position` : "",
       ].filter(Boolean).join(" · ");
     };
@@ -337,58 +385,29 @@ add({
         const circle = circleAt(trace, scene);
         const words = changeWords(trace, circle);
         change.hidden = !words;
-        if (circle.changed !== null) set(change, "data-seq", circle.changed);
+        if (circle.changed !== null) setAttribute(change, "data-seq", circle.changed);
         setText(change, words);
         setText(
           left,
           `${balance(circle)}${
-            selected && circle.tokens.some(({ node }) => node === selected) ? without(circle, selected) : ""
+            selected && circle.tokens.some(({ node }) => node === selected)
+              ? without(circle, selected)
+              : ""
           }`,
         );
         drawCircle(circle, selected);
         drawShares(circle, scene, selected);
-        set(picture, "aria-label", balance(circle));
+        setAttribute(picture, "aria-label", balance(circle));
       },
       text(scene) {
         const circle = circleAt(trace, scene);
-        const share = [...shares(circle.tokens, circle.size)].map(([id, part]) => `${id} owns ${percent(part)}`).join(
+        const share = [...shares(circle.tokens, circle.size)].map(([id, part]) =>
+          `${id} owns ${percent(part)}`
+        ).join(
           ", ",
         );
         return [balance(circle), share, changeWords(trace, circle)].filter(Boolean).join("; ");
       },
     };
   },
-  words: {
-    zh: {
-      "Hash ring": "哈希环",
-      "{#} node(s) with {#} token(s)": "{} 个节点，{} 个令牌",
-      "the largest share is {#} times the fair share": "最大份额是平均份额的 {} 倍",
-      "{#} not at their owner: {=}": "{} 个不在其所有者处：{}",
-      "{#} without a position": "{} 个没有位置",
-      "if {} left: {*}": "若 {} 离开：{}",
-      "{=} and {#} more": "{}，另有 {} 个",
-      "{=} joined": "{} 加入",
-      "{=} left": "{} 离开",
-      "tokens moved": "令牌移动",
-      "{} owns {#} %": "{} 拥有 {} %",
-      "{} owns {#} %, up to {#}": "{} 拥有 {} %，直到 {}",
-      "{*} at {#} s: {#} % of the ring changed owner, with {#} of {#} key(s)":
-        "{2} s，{1}：环的 {3} % 易手，涉及 {5} 个键中的 {4} 个",
-      "{*} at {#} s: {#} % of the ring changed owner ({*}), with {#} of {#} key(s)":
-        "{2} s，{1}：环的 {3} % 易手（{4}），涉及 {6} 个键中的 {5} 个",
-      "{#} of them stored nowhere now: {=}": "其中 {} 个现在无处存储：{}",
-      "{=} at {#}: belongs to {*}, stored at {=}": "{}，位置 {}：属于 {}，存于 {}",
-      "nobody": "无",
-      "not on the ring": "不在环上",
-      "{}: {#} token(s), {*}": "{}：{} 个令牌，{}",
-      "A position belongs to the next token clockwise": "位置属于顺时针方向的下一个令牌",
-      "tick: a token": "刻度：令牌",
-      "dot: a key at its owner": "圆点：在其所有者处的键",
-      "✕: its owner does not have it": "✕：其所有者没有它",
-      "dashed band outside: most recently changed owner": "外侧虚线带：最近易手的部分",
-      "No node is on a ring yet": "还没有节点在环上",
-      'No node is on a ring yet: a public attribute `tokens`, its positions on the circle (one or more numbers), and `keys`, what it stores, as {key: position}. Run the cluster for longer, or name your attribute: `drawn = {"tokens": "vnodes"}`.':
-        '还没有节点在环上：公开属性 `tokens`（它在环上的位置，一个或多个数）和 `keys`（它存储的内容，形如 `{键: 位置}`）。请继续运行集群，或指明属性：`drawn = {"tokens": "vnodes"}`。',
-    },
-  },
-});
+};

@@ -2,17 +2,18 @@
 import { SpaceTime } from "../spacetime.js";
 import { upperBound } from "../trace.js";
 import { plural } from "../words.js";
-import { add } from "../views.js";
 
-add({
+/** @import { View } from "../types.d.ts" */
+
+/** @type {View} */
+export const spacetimeView = {
   name: "spacetime",
   title: "All messages",
-  offered: 1,
-  height: { base: 60, node: 25, client: 25, most: 260 },
+  buttonOrder: 1,
   bare: true,
-  quick: true,
-  wants: () => null,
-  make(trace, { seek, select, refresh, palette }) {
+  everyFrame: true,
+  whyEmpty: () => null,
+  create(trace, { seek, select, refresh, palette }) {
     const diagram = new SpaceTime(trace, {
       onseek: seek,
       onmessage: (seq) => select({ type: "message", id: seq }),
@@ -31,11 +32,11 @@ add({
           glyphs,
           playing,
         }),
-      light: () => diagram.toggleCauses(),
+      toggleCauses: () => diagram.toggleCauses(),
       text: (scene) =>
         `${plural(upperBound(trace.sends, scene.count - 1), "message")} sent so far among ${
           plural(trace.nodes.length, "node")
         }`,
     };
   },
-});
+};

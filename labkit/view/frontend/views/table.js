@@ -1,7 +1,8 @@
 /* Every node's public state, a row a node; what changed is marked by shade and by a line. */
-import { html, refill, set, setText } from "../dom.js";
+import { html, setAttribute, setChildren, setText } from "../dom.js";
 import { brief, repr } from "../words.js";
-import { add } from "../views.js";
+
+/** @import { View } from "../types.d.ts" */
 
 const FIRST = ["role", "term"];
 const COLUMNS_AT_MOST = 12;
@@ -40,22 +41,27 @@ class StateTable {
     this.rows = new Map(
       ids.map((id) => [
         id,
-        this.rows.get(id) ?? html("tr", { onclick: () => this.onnode(id) }, html("th", { scope: "row" }, id)),
+        this.rows.get(id) ??
+          html("tr", { onclick: () => this.onnode(id) }, html("th", { scope: "row" }, id)),
       ]),
     );
-    refill(this.body, ...this.rows.values());
+    setChildren(this.body, ...this.rows.values());
     this.columns = "";
   }
 
   /** Of very many nodes, the rows that can be seen; the rest is empty space of the same height. */
   _window() {
     if (this.ids.length <= ROWS_AT_MOST || !this.scrolled) return;
-    this.scrolled = false; /* to ask where it stands makes the browser lay out the page: only when it has moved */
+    this.scrolled =
+      false; /* to ask where it stands makes the browser lay out the page: only when it has moved */
     const high = this.rows.values().next().value.offsetHeight || 26;
     const half = Math.floor(ROWS_AT_MOST / 2);
     const first = Math.max(
       0,
-      Math.min(Math.floor(this.element.scrollTop / high / 10) * 10 - half + 10, this.ids.length - ROWS_AT_MOST),
+      Math.min(
+        Math.floor(this.element.scrollTop / high / 10) * 10 - half + 10,
+        this.ids.length - ROWS_AT_MOST,
+      ),
     );
     if (first === this.first) return;
     this.first = first;
@@ -70,14 +76,18 @@ class StateTable {
     this.body.append(space(this.ids.length - ROWS_AT_MOST - first));
   }
 
-  /** @param {import("../scene.js").Scene} scene @param {string | null} selected */
+  /** @param {import("../types.d.ts").Scene} scene @param {string | null} selected */
   draw(scene, selected) {
     this._window();
     const names = this._columns();
     for (const node of scene.nodes) {
       const row = this.rows.get(node.id);
       if (!row) continue;
-      set(row, "class", `lk-row-${node.look}${selected === node.id ? " lk-selected" : ""}`);
+      setAttribute(
+        row,
+        "class",
+        `lk-row-${node.look}${selected === node.id ? " lk-selected" : ""}`,
+      );
       names.forEach((name, i) => {
         const cell = row.children[i + 1];
         if (name === "role") this._role(cell, node);
@@ -89,7 +99,7 @@ class StateTable {
             cell.title = value == null ? "" : repr(value);
           }
         }
-        set(cell, "class", node.changed.has(name) ? "lk-changed" : "");
+        setAttribute(cell, "class", node.changed.has(name) ? "lk-changed" : "");
       });
     }
   }
@@ -105,9 +115,11 @@ class StateTable {
     if (key !== this.columns) {
       this.columns = key;
       const hasRole = known.includes("role");
-      refill(
+      setChildren(
         this.head,
-        ...["node", ...names].map((name) => html("th", { scope: "col", title: name }, this._headOf(name, hasRole))),
+        ...["node", ...names].map((name) =>
+          html("th", { scope: "col", title: name }, this._headOf(name, hasRole))
+        ),
       );
       for (const row of this.rows.values()) {
         while (row.children.length > 1) row.lastChild.remove();
@@ -124,28 +136,27 @@ class StateTable {
       type: "button",
       class: "lk-head",
       title: `To the next change of ${name}; then the arrows step by its changes`,
-      translate: "no",
       onclick: () => this.oncolumn(name),
     }, name.replaceAll("_", " "));
   }
 
-  /** @param {HTMLElement} cell @param {import("../scene.js").SceneNode} node */
+  /** @param {HTMLElement} cell @param {import("../types.d.ts").SceneNode} node */
   _role(cell, node) {
     if (!cell.firstChild) cell.append(html("i", { class: "lk-dot" }), html("span"));
-    set(cell.children[0], "class", `lk-dot lk-dot-${node.look}`);
+    setAttribute(cell.children[0], "class", `lk-dot lk-dot-${node.look}`);
     const words = { down: node.error ? "error" : "crashed", new: "not started" };
     setText(cell.children[1], words[node.look] ?? (node.paused ? "paused" : node.role ?? "up"));
   }
 }
 
-add({
+/** @type {View} */
+export const tableView = {
   name: "table",
   title: "Every variable",
-  height: { base: 60, node: 26, most: 450 },
-  offered: 2,
+  buttonOrder: 2,
   bare: true,
-  wants: () => null,
-  make(trace, { select, stepBy, refresh }) {
+  whyEmpty: () => null,
+  create(trace, { select, stepBy, refresh }) {
     const states = new StateTable(trace, {
       onnode: (id) => select({ type: "node", id }),
       oncolumn: (name) => stepBy({ kind: "change", name }, 1),
@@ -153,7 +164,8 @@ add({
     });
     return {
       element: states.element,
-      draw: (scene, { selected }) => states.draw(scene, selected?.type === "node" ? String(selected.id) : null),
+      draw: (scene, { selected }) =>
+        states.draw(scene, selected?.type === "node" ? String(selected.id) : null),
     };
   },
-});
+};

@@ -1,0 +1,2 @@
+/* Generated from labkit/view/frontend by "make frontend". Do not edit. */
+function c(n){let o=document.getElementById(n).textContent.trim(),t=Uint8Array.from(atob(o),a=>a.charCodeAt(0)),e=new Blob([t]).stream().pipeThrough(new DecompressionStream("deflate"));return new Response(e).json()}async function s(){let[n,o]=await c("labkit-player"),t=document.createElement("style");t.textContent=n,document.head.append(t);let e=document.createElement("script");e.type="module",e.textContent=o,document.head.append(e)}s();

@@ -1,0 +1,597 @@
+/*
+ * The types that the frontend's modules share. A module imports them in a comment:
+ *
+ *     @import { Scene, View } from "./types.d.ts"
+ *
+ * Classes, such as Trace and Film, are imported in the same way from their own modules.
+ *
+ * Three terms occur everywhere. A `seq` is the index of an event in the trace. A `count` is a
+ * number of events that have happened, namely those with a seq below it. A `time` is in virtual
+ * seconds, unless its comment says otherwise.
+ */
+import type { Film } from "./film.js";
+import type { Trace } from "./trace.js";
+
+/* --- Values of the simulated program --- */
+
+/** Any JSON value of the learner's program. An object with a key "$" is a message of that class. */
+// deno-lint-ignore no-explicit-any
+export type Value = any;
+
+/** Named values, such as a node's public attributes or the contents of its disk. */
+export type Values = Record<string, Value>;
+
+/* --- The trace (see docs/trace.md) --- */
+
+/** Events, stored by column. docs/trace.md says what each column means for each kind of event. */
+export interface EventColumns {
+  /** When the event happened. Never decreases. */
+  time: number[];
+  /** "send", "deliver", "crash" and so on. */
+  kind: string[];
+  /** The node or client at which the event happened. */
+  node: (string | null)[];
+  /** The other party, such as the receiver of a "send" or the sender of a "deliver". */
+  peer: (string | null)[];
+  /** The number of the message, timer, boot or operation. */
+  id: (number | null)[];
+  /** When the message is planned to arrive, or the timer to fire. */
+  due: (number | null)[];
+  /** The payload, such as the message or the changed attributes. */
+  data: Value[];
+}
+
+/** Everything about a run except its events. */
+export interface TraceHeader {
+  /** The cluster's title. */
+  title?: string;
+  /** How much of the player is shown. */
+  layout?: Layout;
+  /** The seed of the run. */
+  seed?: number | null;
+  /** The ids of all nodes, without clients. */
+  nodes?: string[];
+  /** The nodes that were added during the run. */
+  joined?: string[];
+  /** The links of the topology, or null if every node reaches every other. */
+  edges?: [string, string][] | null;
+  /** Where the nodes are drawn, in the order of `nodes`. */
+  positions?: Position[];
+  /** The highlighted events. */
+  marks?: Mark[];
+  /** For each node, the `drawn` dictionary of its class. */
+  drawn?: Record<string, Record<string, string>>;
+  /** A checker's verdict on the clients' history. */
+  evidence?: Evidence | null;
+  /** The beginning of the run that a recording omits. */
+  left_out?: OmittedEvents | null;
+  /** How far the run has advanced. */
+  now?: number;
+  /** The captions. */
+  story?: Story;
+  /** Identifies a live view, so that it can recognize recordings of itself. */
+  run?: string | null;
+}
+
+/** How much of the player is shown; see `Replay` in labkit/view/replay.py. */
+export type Layout = "full" | "compact" | "minimal";
+
+/** The x and y of a node, each between -1 and 1. */
+export type Position = [number, number];
+
+/** A highlighted event. */
+export interface Mark {
+  /** The event. */
+  seq: number;
+  /** When it happened. */
+  time: number;
+  /** The sentence that is shown for it. */
+  label: string;
+  /** Why it is highlighted, usually "violation". */
+  kind: string;
+  /** The nodes that it concerns. */
+  nodes?: string[];
+}
+
+/** A checker's verdict on a history. An operation is identified by the seq of its invocation. */
+export interface Evidence {
+  /** The property that was checked, such as "linearizable". */
+  consistency: string;
+  /** The name of the sequential model, such as "kv". */
+  model: string;
+  /** The result of the check, such as "violated". */
+  outcome: string;
+  /** The checker's explanation. */
+  why: string;
+  /** For each object, its operations in an order that explains their results, as far as one exists. */
+  orders: { key: string | null; operations: number[] }[];
+  /** The operation that fits no order. */
+  wrong: number | null;
+}
+
+/** The beginning of a long run that its recording omits. */
+export interface OmittedEvents {
+  /** How many events are omitted. */
+  events: number;
+  /** The time at which the recording begins. */
+  until: number;
+}
+
+/** A node's role from `time` until its next span begins. */
+export interface RoleSpan {
+  /** When the span begins. */
+  time: number;
+  /** The role, or null if the node has none. */
+  role: string | null;
+  /** Whether the node is running. */
+  up: boolean;
+}
+
+/* --- Recordings and forks --- */
+
+/** The document in a saved page, as labkit/view/replay.py writes it. */
+export interface Recording extends TraceHeader {
+  /** The events of the run that is shown first. */
+  events: EventColumns;
+  /** Where the player opens: at the event `seq`, or at `time` if that is null. */
+  at: { seq: number | null; time: number };
+  /** A constant speed in virtual seconds per real second, or null for the film's own pace. */
+  speed: number | null;
+  /** The names of the views to open. */
+  views: string[];
+  /** The saved bookmarks. */
+  bookmarks?: Bookmark[];
+  /** All runs by number, if the first one was forked. */
+  runs?: RecordedRun[];
+  /** The number of the run that is shown first. */
+  shown?: number;
+}
+
+/** One run in a tree of forks. */
+export interface RunEntry {
+  /** Its number. The original run is 0. */
+  run: number;
+  /** The run from which it was forked, or null for the original run. */
+  parent: number | null;
+  /** The time of the fork. */
+  at: number;
+  /** How many events it shares with its parent. */
+  count: number;
+  /** A description of what was done differently at the fork. */
+  what: string;
+  /** How far it has advanced, if that is known. */
+  now?: number;
+}
+
+/** A run of a recording, stored as its difference from another run. */
+export interface RecordedRun extends RunEntry {
+  /** The run that supplies its first events. */
+  base: number;
+  /** How many events the base supplies. */
+  from: number;
+  /** The remaining events. */
+  events: EventColumns;
+  /** The highlighted events. */
+  marks: Mark[];
+  /** The captions. */
+  story: Story;
+}
+
+/** A moment that the reader has named. */
+export interface Bookmark {
+  /** The name that the reader gave it. */
+  name: string;
+  /** The cursor's time. */
+  time: number;
+  /** The cursor's event count, which tells apart the steps of one instant. */
+  count: number;
+  /** The number of its run. Absent for the original run. */
+  run?: number;
+}
+
+/* --- The story, which labkit/view/director writes --- */
+
+/** A template and its values, such as `["{} needs {} more vote(s).", "n1", 2]`. */
+export type Phrase = [template?: string, ...values: Value[]];
+
+/** The narration of a run. */
+export interface Story {
+  /** The captions, in order. Together they cover the run without overlap. */
+  captions?: Caption[];
+  /** For each node, the attribute that is drawn with it. */
+  carries?: Record<string, Carry>;
+  /** Errors in the course's caption code, to be shown to the reader. */
+  problems?: string[];
+  /** What the last frame says. */
+  outcome?: Outcome | null;
+  /** For each node or client, every change in the result of the `watch` function. */
+  watched?: Record<string, [time: number, text: string, colour: string | null][]>;
+}
+
+/** A sentence, and the stretch of the run during which it is shown. */
+export interface Caption {
+  /** When the stretch begins. */
+  from: number;
+  /** When it ends. */
+  to: number;
+  /** How many real seconds it takes at the normal pace. */
+  seconds: number;
+  /** What it describes. In "quiet" nothing changes; in "same" earlier steps repeat. */
+  kind: "step" | "loss" | "fault" | "violation" | "quiet" | "same";
+  /** The sentence. */
+  words: Phrase;
+  /** A second sentence that explains the first. */
+  why?: Phrase;
+  /** When the described event happens, if later than `from`. */
+  at?: number;
+  /** How many of the real seconds pass before `at`. */
+  lead?: number;
+  /** Set on a gap in which so much changes that the previous caption must not stay up. */
+  headline?: boolean;
+  /** The nodes that it concerns, the most important one first. */
+  nodes?: string[];
+  /** The messages that it concerns, each with the text of its label. */
+  messages?: [id: number, label: string][];
+  /** For each node that collects votes, those that it has and those that arrive before `to`. */
+  votes?: Record<string, Tally & { later?: [voter: string, time: number][] }>;
+  /** Its importance, relative to other captions. */
+  weight: number;
+  /** The name of the chapter that it begins. */
+  chapter?: Phrase;
+  /** A new name for the current chapter, used once the event has happened. */
+  title?: Phrase;
+}
+
+/** The votes that a node has collected. */
+export interface Tally {
+  /** The nodes that have voted for it. */
+  from: string[];
+  /** How many votes it needs in all. */
+  need: number;
+}
+
+/** Which of a node's attributes is drawn with the node, and how. */
+export interface Carry {
+  /** Blocks below the node ("log", "queue", "cells"), the node's fill, or text. */
+  kind: "log" | "queue" | "cells" | "fill" | "text";
+  /** The attribute's name. For "cells" it may be a list of names. */
+  of: string | string[];
+  /** For a log, the attribute that counts its committed entries. */
+  upto?: string;
+  /** For a log, the attribute that counts the entries discarded from its front. */
+  discarded?: string;
+  /** For cells, the attribute that lists the keys whose values are still undecided. */
+  open?: string;
+  /** Whether only the attribute's keys are drawn. */
+  keys?: boolean;
+  /** For a fill, the value that the attribute must equal or contain. */
+  has?: Value;
+  /** The values that the attribute takes, which select the node's colour. The first has none. */
+  values?: Value[];
+}
+
+/** The conclusion that is shown at the end of an animation. */
+export interface Outcome {
+  /** When it appears. */
+  from: number;
+  /** When it disappears. Absent if it stays. */
+  to?: number;
+  /** The headline, followed by the details. */
+  phrases: Phrase[];
+}
+
+/** Consecutive captions that form one block of the timeline. */
+export interface Chapter {
+  /** The index of its first caption. */
+  first: number;
+  /** The index of its last caption. */
+  last: number;
+  /** Its heading. */
+  name: Phrase;
+  /** When it begins. */
+  from: number;
+  /** When it ends. */
+  to: number;
+  /** Where it begins, in real seconds from the start of the film. */
+  start: number;
+  /** How many real seconds it takes. */
+  seconds: number;
+}
+
+/* --- The state of the cluster (world.js) --- */
+
+/** What the events so far say about one node. Records are replaced, never modified. */
+export interface NodeRecord {
+  /** The node's id. */
+  id: string;
+  /** False before the node joins the cluster and after it is removed. */
+  member: boolean;
+  /** Whether it is running. */
+  up: boolean;
+  /** How many times it has started. */
+  boot: number;
+  /** Its public attributes. */
+  state: Values;
+  /** For each attribute, the seq of its last change. */
+  changedAt: Record<string, number>;
+  /** The pending timers by id, with the times at which they were set and will fire. */
+  timers: Record<string, { name: string; set: number; due: number }>;
+  /** The durable contents of its disk. */
+  disk: Values;
+  /** Its latest `self.note(...)`. */
+  note: { text: string; seq: number; time: number } | null;
+  /** The exception that made it crash. */
+  error: { error: string; where: string; seq: number } | null;
+  /** Why it is down: "fault", "error" or "removed". */
+  why: string | null;
+  /** Whether it is paused. */
+  paused: boolean;
+  /** The fault settings of its disk. */
+  faulty: Values | null;
+  /** The seconds that it takes for each event, if it was made slow. */
+  slow: Value;
+  /** The offset and rate of its clock, if they were changed. */
+  clock: { offset?: number; rate?: number } | null;
+}
+
+/** The fault settings of links, such as `loss` or `cut`, by "from>to". "*" stands for any node. */
+export type Links = Map<string, Values>;
+
+/* --- What is drawn at one moment (scene.js) --- */
+
+/** Everything that is visible at one moment. */
+export interface Scene {
+  /** The cursor's time. */
+  time: number;
+  /** How many events have happened. */
+  count: number;
+  /** The seqs of the latest step: its first event, and one past its last. */
+  step: [number, number];
+  /** The nodes, in the order of `trace.nodes`. */
+  nodes: SceneNode[];
+  /** The messages to draw. */
+  flights: Flight[];
+  /** How many messages are omitted from `flights` to keep drawing fast. */
+  hidden: number;
+  /** The sides of the partition, or null if there is none. */
+  groups: string[][] | null;
+  /** The fault settings of the links. */
+  links: Links;
+  /** The running nodes that consider themselves leaders. */
+  leaders: { id: string; term: number | null }[];
+  /** How many nodes are members, crashed, or outside the largest side, and how many messages fly. */
+  counts: { nodes: number; crashed: number; cutOff: number; flying: number };
+  /** The mark on an event of the latest step. */
+  mark: Mark | null;
+}
+
+/** A node as it appears in a scene. */
+export interface SceneNode {
+  /** The node's id. */
+  id: string;
+  /** Whether it is running. */
+  up: boolean;
+  /** How many times it has started. */
+  boot: number;
+  /** Whether it is running but paused. */
+  paused: boolean;
+  /** The style in which it is drawn. A "new" node has not started yet. */
+  look: "leader" | "candidate" | "member" | "down" | "new";
+  /** Its role, if it has one. */
+  role: string | null;
+  /** Its term, if it has one. */
+  term: number | null;
+  /** The text below its name, such as "term 3". */
+  label: string;
+  /** The value of the attribute chosen as its label, without the attribute's name. */
+  short: string;
+  /** The text on its badge. */
+  badge: string;
+  /** Its public attributes. */
+  attributes: Values;
+  /** The attributes that changed in this step or very recently. */
+  changed: Set<string>;
+  /** The timer that is drawn as an arc, with the seconds and the fraction of it that remain. */
+  timer: { name: string; due: number; left: number; fraction: number } | null;
+  /** The text of its speech bubble. */
+  note: string | null;
+  /** The exception that made it crash. */
+  error: { error: string; where: string } | null;
+  /** The index of its side in `Scene.groups`, or -1 if there is no partition. */
+  group: number;
+  /** Its full state. */
+  record: NodeRecord;
+}
+
+/** A message that is in flight, or that has just been lost. */
+export interface Flight {
+  /** The event that sent it. */
+  seq: number;
+  /** The sender. */
+  from: string;
+  /** The receiver. */
+  to: string;
+  /** The message's type. */
+  name: string;
+  /** 0 at the sender, 1 at the receiver. */
+  progress: number;
+  /** Whether it is shown as lost. */
+  lost: boolean;
+  /** 0 while it flies. Rises to 1 while the cross that marks its loss fades. */
+  fading: number;
+  /** Whether it is a copy that the network made. */
+  duplicate: boolean;
+}
+
+/** The symbol of a message type. */
+export interface Glyph {
+  /** One of SHAPES in glyphs.js. */
+  shape: string;
+  /** A key of the palette. */
+  color: string;
+  /** Whether only the outline is drawn, as for replies. */
+  hollow: boolean;
+}
+
+/** The theme's CSS colours by name, such as "text" or "fault", for drawing on a canvas. */
+export type Palette = Record<string, string>;
+
+/** A position in pixels. */
+export interface Point {
+  x: number;
+  y: number;
+}
+
+/* --- The reader's choices --- */
+
+/** What the inspector shows. A message's id is the seq of its send; a link's is "n1>n2" or "*>*". */
+export type Selection =
+  | { type: "node"; id: string }
+  | { type: "message"; id: number }
+  | { type: "link"; id: string };
+
+/** Forward or backward in time. */
+export type Direction = 1 | -1;
+
+/** What the arrow keys step by. */
+export interface Unit {
+  /** "event", "message", "change", "moment" (a caption), "violation" or "bookmark". */
+  kind: string;
+  /** For messages: only those of this type. */
+  type?: string;
+  /** For messages: only those from this node to `to`. */
+  from?: string;
+  /** For messages: the receiver that goes with `from`. */
+  to?: string;
+  /** For changes: the attribute. */
+  name?: string;
+  /** For changes: only those at this node. */
+  node?: string;
+}
+
+/** One step in the causal chain that led to an event. */
+export interface Cause {
+  /** The step's first event. */
+  seq: number;
+  /** The node that took the step. */
+  node: string;
+  /** The seq of the send whose message triggered the step, or -1. */
+  send: number;
+  /** A description of the step. */
+  words: string;
+}
+
+/* --- Views (see docs/views.md) --- */
+
+/** A kind of view, such as "logs". */
+export interface View {
+  /** The name by which a reader asks for it: `cluster.view("logs")`. */
+  name: string;
+  /** Its heading, and its entry in the menu. */
+  title: string;
+  /** Whether it is the main picture, with the caption beside it and the timeline below it. */
+  isStage?: boolean;
+  /** The position of its button below the picture. Without one, it is only in the menu. */
+  buttonOrder?: number;
+  /** Whether it is shown without a heading and a border. */
+  bare?: boolean;
+  /** Whether it is drawn in every animation frame, instead of about ten times a second. */
+  everyFrame?: boolean;
+  /** Return a sentence that says why there is nothing to show, or null if there is something. */
+  whyEmpty: (trace: Trace) => string | null;
+  /** Build the view. Called once `whyEmpty` has returned null. */
+  create: (trace: Trace, handlers: Handlers) => Panel;
+}
+
+/** An instance of a view on a page. */
+export interface Panel {
+  /** Its root element. */
+  element: HTMLElement;
+  /** Called before the first drawing, and whenever the width in pixels changes. */
+  resize?: (width: number) => void;
+  /** Show a scene. The result must not depend on earlier calls: the cursor may jump anywhere. */
+  draw: (scene: Scene, emphasis: Emphasis) => void;
+  /** Describe what is shown in a sentence, for screen readers. */
+  text?: (scene: Scene) => string;
+  /** Switch the highlighting of an event's causal past and future on or off. */
+  toggleCauses?: () => void;
+  /** Move the keyboard focus to a node. Returns false if the node is not shown. */
+  focus?: (id: string) => boolean;
+}
+
+/** What a view may ask of the player. */
+export interface Handlers {
+  /** Move the cursor to a time. */
+  seek: (time: number) => void;
+  /** Pause at the end of the step that contains an event. */
+  goTo: (seq: number) => void;
+  /** Show something in the inspector, or close it. */
+  select: (selected: Selection | null) => void;
+  /** Request a new drawing. */
+  refresh: () => void;
+  /** Return the theme's colours. */
+  palette: () => Palette;
+  /** Report a click on a node, which selects it or puts it on one side of a new partition. */
+  clickNode: (id: string) => void;
+  /** Inject a fault, such as "crash", into the running cluster. */
+  fault: (action: string, args: Value[]) => void;
+  /** Return why no fault can be injected, or null if one can. */
+  whyNoFaults: () => string | null;
+  /** Choose what the arrow keys step by, and take a step if a direction is given. */
+  stepBy: (unit: Unit, direction?: Direction) => void;
+}
+
+/** What a view needs to know besides the scene, mostly about what to highlight. */
+export interface Emphasis {
+  /** What the inspector shows. */
+  selected: Selection | null;
+  /** The nodes, and the messages by the seq of their send, that the current violation concerns. */
+  marked: { nodes: Set<string>; flights: Set<number> };
+  /** The symbol of each message type. */
+  glyphs: Map<string, Glyph>;
+  /** For each node with a fault that is requested but not yet visible, a text such as "crashing…". */
+  pending: Map<string, string>;
+  /** The nodes that the reader has picked so far for one side of a new partition. */
+  partitionSide: Set<string>;
+  /** Whether the run is playing. */
+  playing: boolean;
+  /** The caption at the cursor. */
+  caption: Caption | undefined;
+  /** The whole story. */
+  film: Film;
+  /** The steps that led to the caption, latest first. Empty unless the reader asked for them. */
+  causes: Cause[];
+  /** Whether the reader prefers reduced motion, in which case messages do not move. */
+  reducedMotion: boolean;
+}
+
+/* --- The page (dom.js) --- */
+
+/**
+ * The attributes of a new element. A name such as "onclick" adds an event listener. True gives an
+ * empty attribute; false, null and undefined give none.
+ */
+export type Attributes =
+  & {
+    [Name in keyof HTMLElementEventMap as `on${Name}`]?: (event: HTMLElementEventMap[Name]) => void;
+  }
+  & Record<string, unknown>;
+
+/** The content of an element. Lists are flattened; false, null and undefined are skipped. */
+export type Child = Node | string | number | false | null | undefined | Child[];
+
+/** The part of anywidget's model that labkit uses. `State` lists the traits of the Python widget. */
+export interface WidgetModel<State, Message = unknown> {
+  /** Return the value of a trait. */
+  get<Name extends keyof State>(name: Name): State[Name];
+  /** Change a trait. The kernel learns of it after `save_changes`. */
+  set<Name extends keyof State>(name: Name, value: State[Name]): void;
+  /** Send the changed traits to the kernel. */
+  save_changes(): void;
+  /** Send a custom message to the kernel. */
+  send(message: object): void;
+  /** Listen to "change:<trait>", or to "msg:custom" for the kernel's messages. */
+  on(event: string, listener: (message: Message) => void): void;
+  /** Remove a listener. */
+  off(event: string, listener: (message: Message) => void): void;
+}
