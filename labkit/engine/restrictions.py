@@ -24,8 +24,8 @@ from typing import Any, NoReturn
 from labkit.errors import LabkitError
 
 _SOCKETS = (
-    "nodes communicate with self.send and self.call, or with asyncio.open_connection and "
-    "asyncio.start_server"
+    "nodes communicate with self.send and self.call; to run them on real sockets, use "
+    "labkit.transport"
 )
 _PROGRAMS = "a simulated node cannot start programs"
 _HOST = "nodes are identified by their ids, not by addresses"
@@ -34,6 +34,7 @@ _FILES = "a simulated node has no access to real pipes or files; store data in s
 
 LOOP = {
     **dict.fromkeys(("add_reader", "add_writer", "remove_reader", "remove_writer"), _SOCKETS),
+    **dict.fromkeys(("create_connection", "create_server", "start_tls"), _SOCKETS),
     **dict.fromkeys(
         ("sock_accept", "sock_connect", "sock_recv", "sock_recv_into", "sock_recvfrom"), _SOCKETS
     ),
@@ -50,7 +51,6 @@ LOOP = {
     "create_datagram_endpoint": (
         "use self.send: like a datagram, a message may be lost, duplicated or reordered"
     ),
-    "start_tls": "streams between simulated nodes are not encrypted; leave TLS out",
     "call_soon_threadsafe": "a node is simulated in one thread; use call_soon",
     "set_default_executor": (
         "there are no threads; run_in_executor and to_thread run the function immediately"

@@ -87,9 +87,6 @@ class World(Protocol):
     def verify(self, signer: str, digest: str, signature: str) -> bool:
         """Whether this is the signature of `signer` on the digest."""
 
-    def open_streams(self) -> None:
-        """Raises LabkitError where nodes cannot have streams."""
-
     def open_parts(self) -> None:
         """Raises LabkitError where nodes cannot have parts."""
 

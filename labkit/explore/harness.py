@@ -267,11 +267,6 @@ class Harness:
     def verify(self, signer: str, digest: str, signature: str) -> bool:
         return signature == signatures.signature(self.member.seed, signer, digest)
 
-    def open_streams(self) -> None:
-        raise NotSearched(
-            "streams cannot be searched: their retransmissions never end; send messages instead"
-        )
-
     def open_parts(self) -> None:
         raise NotSearched(
             "a node made of parts cannot be searched: search the class of each part separately"

@@ -21,7 +21,6 @@ from typing import Any
 import msgspec
 
 import labkit
-from labkit.engine.connection import Segment
 from labkit.engine.faulty_disk import disk_full
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Network
@@ -31,7 +30,6 @@ from labkit.engine.restrictions import guarded
 from labkit.engine.timers import Timer
 from labkit.engine.values import SCALARS
 from labkit.engine.world import Send
-from labkit.errors import LabkitError
 from labkit.grade import wire
 from labkit.grade.program import (
     Code,
@@ -190,11 +188,7 @@ class _Classes(wire.Makers):
         key = name, *fields
         if key not in self._messages:
             part, _, plain = name.rpartition(".")
-            named = [
-                found
-                for found in _below(Message)
-                if found.__name__ == plain and not issubclass(found, Segment)
-            ]
+            named = [found for found in _below(Message) if found.__name__ == plain]
             fitting = [found for found in named if {*found.__struct_fields__} == {*fields}] or named
             if part in self.parts:
                 module = type(self.parts[part].node).__module__
@@ -328,12 +322,6 @@ class Outbox(Network):
 
     def verify(self, signer: str, digest: str, signature: str) -> bool:
         return bool(self._ask(digest, (signer, signature)))
-
-    def open_streams(self) -> None:
-        raise LabkitError(
-            "streams (asyncio.open_connection, asyncio.start_server) are not there when a "
-            "submission is graded: send messages with self.send and self.call"
-        )
 
     def store(self, process: Any, key: Any, value: Any, deleted: bool) -> None:
         if self._full and not deleted:

@@ -288,12 +288,6 @@ class Host:
     def verify(self, signer: str, digest: str, signature: str) -> bool:
         raise LabkitError(_NO_SIGNATURES)
 
-    def open_streams(self) -> None:
-        raise LabkitError(
-            "streams (asyncio.open_connection, asyncio.start_server) are for simulated nodes: "
-            "nodes on real sockets communicate with self.send and self.call"
-        )
-
     def sender(self, process: Process) -> Send:
         src = self.id
         loop = self.time.loop

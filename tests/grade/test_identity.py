@@ -301,5 +301,5 @@ class Wanting(Node):
         cluster = builder(child)(size=2, seed=1)
         cluster.run(2.0)
         errors = {event.node: event.data["error"] for event in cluster.trace.select("error")}
-    assert "streams" in errors["n2"] and "self.send" in errors["n2"]
+    assert "create_server is not possible" in errors["n2"] and "self.send" in errors["n2"]
     assert "time.sleep is not possible in a simulated node" in errors["n1"]

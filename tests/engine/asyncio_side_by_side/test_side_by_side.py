@@ -66,7 +66,7 @@ def test_every_method_of_a_loop_is_there_or_refused_by_name():
             "starting a thread .* asyncio.create_task",
         ),
         (lambda: ThreadPoolExecutor().submit(print), "starting a thread"),
-        (lambda: socket.socket(), "a real socket .* asyncio.open_connection"),
+        (lambda: socket.socket(), "a real socket .* labkit.transport"),
         (lambda: subprocess.run(["true"]), "starting a program"),
         (lambda: os.system("true"), "starting a program"),
     ],
@@ -83,6 +83,29 @@ def test_what_goes_round_the_loop_is_refused_in_a_node_and_nowhere_else(attempt,
     cluster.run(until=lambda cluster: attempt() or True)
     (note,) = cluster.trace.select("note")
     assert re.match(words, note.data)
+
+
+@pytest.mark.parametrize(
+    "attempt",
+    [
+        lambda: asyncio.open_connection("n2", 80),
+        lambda: asyncio.start_server(print, port=80),
+        lambda: asyncio.get_running_loop().create_connection(asyncio.Protocol, "n2", 80),
+        lambda: asyncio.get_running_loop().create_server(asyncio.Protocol, port=80),
+    ],
+)
+def test_tcp_connections_are_refused_with_the_alternatives(attempt):
+    class Connecting(Node):
+        async def start(self):
+            await attempt()
+
+    cluster = Cluster(Connecting, size=1)
+    cluster.advance(1)
+    (error,) = cluster.trace.select("error")
+    assert re.match(
+        "LabkitError: .* is not possible in a simulated node: .*self.send.*labkit.transport",
+        error.data["error"],
+    )
 
 
 def test_a_task_that_fails_while_nobody_waits_for_it_crashes_the_node():

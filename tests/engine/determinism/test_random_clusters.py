@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from labkit.engine.difference import first_difference
 
-KINDS = ["send", "broadcast", "call", "race", "stream", "disk", "fail"]
+KINDS = ["send", "broadcast", "call", "race", "disk", "fail"]
 FAULTS = ["crash", "restart", "partition", "heal", "clock"]
 moments = st.integers(0, 40).map(lambda n: n / 20)
 programs = st.fixed_dictionaries(

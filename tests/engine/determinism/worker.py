@@ -34,8 +34,6 @@ class Actor(Node):
             self._task = asyncio.create_task(self.ask(to, name))
         elif kind == "race":
             self._task = asyncio.create_task(self.race(name))
-        elif kind == "stream":
-            self._task = asyncio.create_task(self.stream(to, name))
         elif kind == "disk":
             self.disk.autosync = False
             self.disk[name] = sorted(self.heard)
@@ -63,18 +61,6 @@ class Actor(Node):
         await task
         await self.queue.put(task.get_name())
         self.note(f"{await self.queue.get()} {self.queue.qsize()}")
-
-    async def stream(self, to, name):
-        try:
-            async with asyncio.timeout(2):
-                server = await asyncio.start_server(self.serve, port=0)
-                self.note(str(server.sockets[0].getsockname()))
-                await asyncio.open_connection(to, 50000 + len(name))
-        except OSError as error:
-            self.note(f"{type(error).__name__} {error}")
-
-    async def serve(self, reader, writer):
-        writer.write(await reader.read())
 
     @on(Word)
     def hear(self, msg, sender):
