@@ -131,6 +131,15 @@ class Careful(Honest):
             self.last = msg.number
             super().order(msg, sender)
 """
+IGNORES_DUPLICATES = """
+class Careful(Honest):
+    last = 0
+
+    def apply(self, command):
+        if command[0] > self.last:
+            self.last = command[0]
+            super().apply(command)
+"""
 COUNT = """
 class Counting(Worker):
     def map(self, text):
@@ -316,6 +325,7 @@ HONEST = (
             CAREFUL.format(" and self.raft.role == 'leader'"),
             "the rover goes 11 metres",
         ),
+        (ROVER, "ten metres", IGNORES_DUPLICATES, "Ann retries command 1 forever"),
         (
             BASKET,
             "stay where you are",

@@ -56,17 +56,36 @@ def coin(find: Find) -> tuple[str, Trace]:
 
 
 def once(find: Find) -> tuple[str, Trace]:
-    """Check that each command is applied exactly once, even if the leader crashes."""
+    """Check that each command is applied exactly once, even if the leader crashes or replies are lost."""
     computer, ann = find("Careful"), find("Impatient")
     _judge(*_run(computer, ann, 1, 2.0), "")
     for seed in range(1, 9):
         cluster, leader = _run(computer, ann, seed, 2.0, crash=True)
         _judge(cluster, leader, f"Your code works without a crash. But when {leader} crashes, ")
+    _check_with_lost_replies(computer, ann)
     return (
-        "The rover goes ten metres, even when the leader crashes. The record of applied commands is part of the "
-        "replicated state, so the next leader has it too.",
+        "The rover goes ten metres, even when the leader crashes or replies are lost. The record of applied commands "
+        "is part of the replicated state, so the next leader has it too.",
         cluster.trace,
     )
+
+
+def _check_with_lost_replies(computer: type, client: type) -> None:
+    """Lose every reply to Ann's first command for a while, so that only a retry can get one."""
+    cluster = Cluster(nodes=dict.fromkeys(SERVERS, computer) | {"ann": client}, seed=1)
+    cluster.link(None, "ann", one_way=True, cut=True)
+    cluster.run(0.8)
+    cluster.link(None, "ann", one_way=True, cut=False)
+    cluster.run(2.0)
+
+    ann: Any = cluster.nodes["ann"]
+    if ann.done < ORDERS:
+        raise AssertionError(
+            f"When the first replies are lost, Ann retries command {ann.done + 1} forever. "
+            "A duplicate must not be applied again, but it still needs a reply."
+        )
+    if _places(cluster) != [ORDERS]:
+        raise AssertionError("When the first replies are lost, the rover does not go exactly ten metres.")
 
 
 def _judge(cluster: Cluster, leader: str, crashed: str) -> None:
