@@ -1,8 +1,11 @@
 """What learners are told when a step of a unit goes wrong: the cause, in a sentence."""
 
+from itertools import combinations
+
 import nbformat
 import pytest
 
+from labkit import Cluster
 from labkit.catalog import import_file
 from labkit.course.steps import check_step, find_step
 from tests.harness.suites import COURSE
@@ -297,6 +300,8 @@ HONEST = (
             SURE + "(await self.ask(3, Read()))[0]",
             "then Bob's phone shows gate",
         ),
+        (GATE, "ask enough", SURE + "max(await self.ask(4, Read()), key=lambda gate: gate.version)", "does not reply"),
+        (GATE, "write back", HONEST + "await self.ask(5, gate)\n        return gate", "does not reply"),
         (
             GATE,
             "write back",
@@ -460,6 +465,26 @@ HONEST = (
     ],
 )
 def test_a_wrong_step_is_told_what_happened(notebook, step, code, said):
+    card = check_step(find_step(step), run_cells(notebook, code))
+    assert said in card.text
+    assert "✓" not in card.html
+
+
+@pytest.mark.parametrize("crashed", list(combinations(["n1", "n2", "n3", "n4", "n5"], 2)))
+def test_the_honest_phone_writes_and_reads_while_any_two_servers_are_down(crashed):
+    names = run_cells((*GATE, "honest"))
+    nodes = dict.fromkeys(names["SERVERS"], names["Server"]) | {"phone": names["Honest"]}
+    cluster = Cluster(nodes=nodes, seed=1)
+    cluster.start()
+    for server in crashed:
+        cluster.crash(server)
+
+    cluster.client("Dora").call("phone", names["Gate"](version=2, number=40))
+    assert cluster.client("Bob").call("phone", names["Read"]()).number == 40
+
+
+def run_cells(notebook, code=""):
+    """Execute some cells of a unit, given as (stem, *cell ids), and then `code`. Return the globals."""
     names = {"__name__": "__main__", "_ih": [code]}
     name, *cells = notebook
     (unit,) = (unit for unit in COURSE.units if unit.solved.stem == name)
@@ -468,6 +493,4 @@ def test_a_wrong_step_is_told_what_happened(notebook, step, code, said):
         if cell.id in cells:
             exec(cell.source, names)
     exec(code, names)
-    card = check_step(find_step(step), names)
-    assert said in card.text
-    assert "✓" not in card.html
+    return names

@@ -14,7 +14,7 @@ OWNERS = {"phone1": "Dora", "phone2": "Ann", "phone3": "Bob"}
 
 def speaker(cluster: Cluster) -> Replay:
     """A read from one server misses a write to three."""
-    return _gate(cluster, "Is it enough to ask one server?")
+    return _gate(cluster, "Is one reply enough?")
 
 
 def battery(cluster: Cluster) -> Replay:
@@ -34,10 +34,13 @@ def _gate(cluster: Cluster, title: str) -> Replay:
     def gate(step: Step) -> str | None:
         if step.node not in OWNERS:
             return f"{step.node} stores gate {step.changed['gate']}."
-        asked = [one.peer for one in cluster.trace.select("send", node=step.node) if type(one.data).__name__ == "Read"]
-        repairs = " It writes that back to all servers." * any(flight.receiver in cluster.ids for flight in step.sent)
-        servers, gate = join_names(sorted(filter(None, asked))), step.changed["gate"]
-        return f"{OWNERS[step.node]}'s phone asks {servers}, and shows gate {gate}.{repairs}"
+        deliveries = cluster.trace.select("deliver", node=step.node)
+        senders = [event.peer for event in deliveries if event.time <= step.time]
+        servers = join_names(sorted(sender for sender in senders if sender in cluster.ids))
+        caption = f"{OWNERS[step.node]}'s phone hears first from {servers}, and shows gate {step.changed['gate']}."
+        if any(flight.receiver in cluster.ids for flight in step.sent):
+            caption += " It writes that back to all servers."
+        return caption
 
     reads = [f"{one.node} sees gate {one.data.number}" for one in cluster.trace.select("ok") if one.node != "Dora"]
     outcome = f"{', and then '.join(reads)}.", "Dora had changed the gate to 40."

@@ -7,39 +7,65 @@ from labkit.authoring import Call, Finding, Part, Past, Rule, Scenario, StepChec
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 PHONES = {"Dora": "phone1", "Ann": "phone2", "Bob": "phone3"}
-CHANGES = 20  # gate changes in one run
-PATIENCE = 10.0  # seconds that a client waits for its phone
-SLOW = 1.0  # seconds that a message of Ann's phone takes
+CHANGES = 20  # gate changes in one run, before two servers crash
+REPLY_TIMEOUT = 10.0  # seconds that a client waits for its phone
+SLOW = 1.0  # seconds that a message takes on a slow link
 
 
 def ask(s: Scenario, who: str, kind: str, to: str | None = None, **fields: int) -> None:
-    """A client sends a request to its phone, and waits for the reply."""
-    s.call(who, to or PHONES[who], kind, timeout=PATIENCE, **fields)
+    """Send a client's request to its phone, or to the node `to`, and wait for the reply."""
+    s.call(who, to or PHONES[who], kind, timeout=REPLY_TIMEOUT, **fields)
 
 
 def _gate(version: int) -> int:
+    """Return an arbitrary gate number. No two versions in a run have the same one."""
     return 10 + 30 * version % 47
+
+
+def _set_slow_links(s: Scenario, who: str, slow_servers: list[str]) -> None:
+    """Make the links between a client's phone and `slow_servers` slow, and the others normal."""
+    for server in SERVERS:
+        s.cluster.link(PHONES[who], server, latency=SLOW if server in slow_servers else None)
+
+
+def _crash_two_servers(s: Scenario) -> None:
+    """Crash two servers, and then write and read once more."""
+    for server in s.random.sample(SERVERS, 2):
+        s.cluster.crash(server)
+    version = CHANGES + 2
+    ask(s, "Dora", "Gate", version=version, number=_gate(version))
+    ask(s, "Bob", "Read")
+    s.cluster.run(SLOW)  # a missing reply is reported only once its deadline has passed
 
 
 @scenario
 def announced(s: Scenario) -> None:
-    """The gate changes again and again. Dora's phone tells the servers, and then Bob looks at his."""
+    """The gate changes again and again. Bob looks at his phone while two servers still lack it."""
     s.cluster.start()
     for version in range(2, CHANGES + 2):
+        _set_slow_links(s, "Dora", s.random.sample(SERVERS, 2))
         ask(s, "Dora", "Gate", version=version, number=_gate(version))
         ask(s, "Bob", "Read")
+        s.cluster.run(2 * SLOW)  # so that no late reply arrives during the next read
+    _crash_two_servers(s)
 
 
 @scenario
 def half_told(s: Scenario) -> None:
-    """Each write reaches only one server. Ann looks at her phone, which is slow, and then Bob looks at his."""
+    """Each write reaches only one server. Ann looks at her phone, and then Bob looks at his.
+
+    Ann's links to three of the other servers are slow. If her phone waits for fewer than three
+    servers to store the gate, those three still lack it when Bob looks.
+    """
     s.cluster.start()
-    for server in SERVERS:
-        s.cluster.link(PHONES["Ann"], server, latency=SLOW)
     for version in range(2, CHANGES + 2):
-        ask(s, "Dora", "Gate", to=SERVERS[version % 5], version=version, number=_gate(version))
+        updated = SERVERS[version % 5]
+        _set_slow_links(s, "Ann", s.others(updated, among=SERVERS)[:3])
+        ask(s, "Dora", "Gate", to=updated, version=version, number=_gate(version))
         ask(s, "Ann", "Read")
         ask(s, "Bob", "Read")
+        s.cluster.run(2 * SLOW)  # so that no late reply arrives during the next read
+    _crash_two_servers(s)
 
 
 says_a_gate = Rule("Progress", "A phone answers every request with a gate.", "liveness")
@@ -48,8 +74,10 @@ says_a_gate = Rule("Progress", "A phone answers every request with a gate.", "li
 @says_a_gate.on_request()
 def _asked(past: Past, call: Call) -> None:
     hint = "`newest` must return a Gate. Is it waiting for a reply that never arrives?"
+    if past.crashed:
+        hint = "Two of the five servers have crashed. How many replies can a phone wait for?"
     silent = Finding(f"{call.client}'s phone does not reply", [call.client], hint, "no-reply")
-    past.after(PATIENCE, lambda: None if call.reply else silent)
+    past.after(REPLY_TIMEOUT, lambda: None if call.reply else silent)
 
 
 @says_a_gate.on_reply()
@@ -63,6 +91,17 @@ def _no_gate(past: Past, call: Call) -> Finding | None:
 never_goes_back = Rule("No stale reads", "Once a gate has been announced or read, no later read returns an older one.")
 
 
+def _versions_heard(past: Past, call: Call) -> dict[str, int]:
+    """Return the version that each server had sent to a phone when it stopped waiting."""
+    versions = {}
+    for step in past.steps(call.node, since=call.time):
+        if step.message is not None and step.message.sender in SERVERS:
+            versions[step.message.sender] = step.message["version"]
+        if versions and step.sent:  # the phone replies, or starts to write back
+            break
+    return versions
+
+
 @never_goes_back.on_reply()
 def _stale(past: Past, call: Call) -> Finding | None:
     if call.reply is None or call.node in SERVERS:
@@ -74,13 +113,14 @@ def _stale(past: Past, call: Call) -> Finding | None:
         return None
     news = "Dora has announced" if who == "Dora" else f"{who}'s phone has shown"
     text = f"{news} gate {newest['number']}, and then {call.client}'s phone shows gate {call.reply['number']}"
-    heard = {one.sender: one["version"] for one in past.received(call.node, since=call.time) if one.sender in SERVERS}
+    heard = _versions_heard(past, call)
     if newest["version"] in heard.values():
         hint = "Your phone also received the newer gate. Every `Gate` has a `version`: which reply is the newest?"
         return Finding(text, [call.client, who], hint, "not-newest")
     if len(heard) < 3:
         hint = (
-            f"Your phone heard from {len(heard)} of 5 servers. If any three have the newer gate, how many must it ask?"
+            f"Your phone heard from {len(heard)} of 5 servers. If any three have the newer gate, "
+            "how many replies must it wait for?"
         )
         return Finding(text, [call.client, who], hint, "small-quorum")
     hint = f"When {who} saw the new gate, fewer than three servers had it. What must be true before a phone replies?"
@@ -88,11 +128,9 @@ def _stale(past: Past, call: Call) -> Finding | None:
 
 
 def asked_enough(trace: Trace) -> str:
-    reads = [message for message in Past.of(trace).sent(PHONES["Bob"]) if message.receiver in SERVERS]
-    number = len(reads) // CHANGES
     return (
-        f"Bob's phone saw all {CHANGES} changes. It asked {number} servers every time, and any {number} of "
-        "the five include one that has Dora's write."
+        f"Bob's phone saw all {CHANGES} changes, because any three of the five servers include one "
+        "that has Dora's write. It also kept working when two servers crashed."
     )
 
 
