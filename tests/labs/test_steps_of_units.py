@@ -7,6 +7,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.catalog import import_file
+from labkit.check import Past
 from labkit.course.steps import check_step, find_step
 from tests.harness.suites import COURSE
 from tests.notebooks.executor import SOLUTIONS
@@ -47,6 +48,15 @@ class Listener(Node):
     @on(AllWell)
     def hear(self, msg, sender):
         """
+NOTES = ("07-what-may-a-reader-see", "city")
+ONE_TIMESTAMP = """
+class Patient(City):
+    @on(Read)
+    async def read(self, msg, sender):
+        while max(self.times.values(), default=0) < msg.since:
+            await self.sleep(0.1)
+        return City.read(self, msg, sender)
+"""
 ELECTION = ("08-raft-election", "hasty", "mornings", "voter", "kill", "night")
 VOTER = """
 class Voter(Voter):
@@ -231,6 +241,7 @@ HONEST = (
             SHARING + "self.notes[change.name] = change.text",
             "shows “milk” and “oat milk”",
         ),
+        (NOTES, "fresh", ONE_TIMESTAMP, "Ann had written pizza, but Tokyo says 'nothing'"),
         (ELECTION, "one vote each", VOTER.format("return Yes()", 3), "voted for both"),
         (ELECTION, "one vote each", VOTER.format(VOTES, 2), "became leader with only 2 of 5 votes"),
         (ELECTION, "one vote each", VOTER.format("pass", 3), "no server replied Yes"),
@@ -481,6 +492,20 @@ def test_the_honest_phone_writes_and_reads_while_any_two_servers_are_down(crashe
 
     cluster.client("Dora").call("phone", names["Gate"](version=2, number=40))
     assert cluster.client("Bob").call("phone", names["Read"]()).number == 40
+
+
+def test_the_patient_city_answers_a_read_of_an_older_key():
+    names = run_cells((*NOTES, "fresh"))
+    cluster = Cluster(nodes={"paris": names["Patient"], "tokyo": names["Patient"]}, seed=1)
+    import_file(COURSE.units[6], "steps").hop(cluster)
+
+    calls = [call for call in Past.of(cluster.trace).calls if call.client == "Ann"]
+    assert [(call.kind, call.reply["value"]) for call in calls] == [
+        ("Write", "soup"),
+        ("Write", "pizza"),
+        ("Read", "soup"),
+        ("Read", "pizza"),
+    ]
 
 
 def run_cells(notebook, code=""):

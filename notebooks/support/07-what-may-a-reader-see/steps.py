@@ -14,17 +14,33 @@ LONGEST = 9.0  # the longest replication delay, in seconds
 
 
 def hop(cluster: Cluster) -> None:
-    """Ann changes a note in Paris, and reads it in Tokyo. Bob, who has seen nothing, reads there too."""
+    """Ann writes two notes in Paris. She reads the older one there, and the newer one in Tokyo.
+
+    Meanwhile Bob, who has seen neither, writes a third note in Tokyo and reads there too. So Tokyo
+    has a recent timestamp, but not for the key that Ann reads.
+    """
     rng = random.Random(cluster.seed)
     cluster.link("paris", "tokyo", latency=rng.uniform(3.0, LONGEST))
     cluster.run(0.1)
-    ann, bob = cluster.client("Ann"), cluster.client("Bob")
-    written = ann.invoke("paris", request(cluster, "Write", key="dinner", value="pizza"), timeout=None)
-    cluster.run(0.5)
-    since = getattr(written.reply, "time", 0.0)
-    if written.reply is not None:
-        ann.invoke("tokyo", request(cluster, "Read", key="dinner", since=since), timeout=None)
-    bob.invoke("tokyo", request(cluster, "Read", key="dinner", since=0.0), timeout=None)
+    seen: dict[tuple[str, str], float] = {}  # the newest timestamp for each client and key
+
+    def send(name: str, city: str, kind: str, key: str, **fields: Any) -> None:
+        """Play the part of a client's phone, which has one request in progress at a time."""
+        client = cluster.client(name)
+        if client.operations and client.operations[-1].outcome == "pending":
+            return
+        if kind == "Read":
+            fields["since"] = seen.get((name, key), 0.0)
+        operation = client.invoke(city, request(cluster, kind, key=key, **fields), timeout=None)
+        cluster.run(0.1)
+        seen[name, key] = getattr(operation.reply, "time", 0.0)
+
+    send("Ann", "paris", "Write", "lunch", value="soup")
+    send("Ann", "paris", "Write", "dinner", value="pizza")
+    send("Bob", "tokyo", "Write", "breakfast", value="rice")
+    send("Ann", "paris", "Read", "lunch")
+    send("Ann", "tokyo", "Read", "dinner")
+    send("Bob", "tokyo", "Read", "dinner")
     cluster.run(LONGEST + 2 * SOON)
 
 
@@ -34,8 +50,13 @@ read_your_writes = Rule("Read your writes", "A client never reads a value older 
 @read_your_writes.on_reply("Read")
 def _stale(past: Past, call: Call) -> Finding | None:
     if call.reply is not None and (call.reply["time"] or 0.0) < call.request["since"]:
-        text = f"{call.client} had written pizza, but Tokyo says {call.reply.get('value', call.reply['$'])!r}"
-        hint = "Tokyo has not received that write yet, but msg.since tells it that there is a newer write"
+        written = "soup" if call.request["key"] == "lunch" else "pizza"
+        value = call.reply.get("value", call.reply["$"])
+        text = f"{call.client} had written {written}, but {call.node.title()} says {value!r}"
+        hint = (
+            f"{call.node.title()} has not received that write yet, but msg.since tells it that "
+            "there is a newer write for this key"
+        )
         return Finding(text, [call.client], hint)
     return None
 
@@ -48,7 +69,10 @@ def _asked(past: Past, call: Call) -> None:
     patience, hint = (
         (LONGEST + SOON, "") if call.request["since"] else (SOON, "A client that has seen nothing need not wait")
     )
-    text = f"{call.client} asked Tokyo about dinner, and still had no reply {patience:.0f} s later"
+    text = (
+        f"{call.client} asked {call.node.title()} about {call.request['key']}, "
+        f"and still had no reply {patience:.0f} s later"
+    )
     past.after(patience, lambda: None if call.reply else Finding(text, [call.client], hint, call.client))
 
 
