@@ -21,9 +21,10 @@ class ClientHost(Protocol):
     @property
     def now(self) -> float: ...
     def run(self, *, until: Callable[[Any], bool], limit: float) -> bool | None: ...
-    def check_id(self, id: str) -> str: ...
-    def remember(self, do: str, *args: Any) -> None: ...
-    def client_process(self, id: str) -> Any: ...
+
+
+# Called as prepare(client id, receiver, request, timeout). Returns the client's process.
+PrepareRequest = Callable[[str, str, Message, float | None], Any]
 
 
 class Operation:
@@ -65,9 +66,10 @@ class Client:
     A client has at most one pending request. Use several clients for concurrent requests.
     """
 
-    def __init__(self, cluster: ClientHost, id: str):
+    def __init__(self, cluster: ClientHost, id: str, prepare: PrepareRequest):
         self.id = id
         self._cluster = cluster
+        self._prepare = prepare
         self.operations: list[Operation] = []
         self._pending: Operation | None = None
 
@@ -83,9 +85,7 @@ class Client:
                 f"{self.id} is still waiting for a reply from {self._pending.to}; run the cluster "
                 "for longer, or use another client"
             )
-        self._cluster.check_id(to)
-        self._cluster.remember("invoke", self.id, to, msg, timeout)
-        process = self._cluster.client_process(self.id)
+        process = self._prepare(self.id, to, msg, timeout)
         operation = Operation(self.id, len(self.operations) + 1, to, msg, self._cluster.now)
         self.operations.append(operation)
         self._pending = operation

@@ -28,7 +28,7 @@ class FaultInjection:
     if TYPE_CHECKING:  # the cluster's own
 
         def check_id(self, id: Any, clients: bool = False) -> str: ...
-        def check_new_id(self, id: Any) -> None: ...
+        def _check_new_id(self, id: Any) -> None: ...
         def _injection_time(self) -> float: ...
         def do(self, fault: Fault) -> None: ...
 
@@ -66,7 +66,7 @@ class FaultInjection:
             options["peers"] = [
                 self.check_id(peer) for peer in ([peers] if isinstance(peers, str) else peers)
             ]
-        self.check_new_id(id)
+        self._check_new_id(id)
         self.do(Fault(self._injection_time(), "add", id, **options))
 
     def twin(self, id: str) -> None:
@@ -81,7 +81,7 @@ class FaultInjection:
         """
         fault = Fault(self._injection_time(), "twin", self.check_id(id))
         if not self.scripted:
-            self.check_new_id(fault.creates)
+            self._check_new_id(fault.creates)
         self.do(fault)
 
     def remove(self, id: str) -> None:

@@ -18,7 +18,7 @@ from labkit.engine.difference import first_difference, rows
 from labkit.engine.faults import Fault, Faults
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.timetable import Priorities, Timetable
-from labkit.engine.trace import Trace
+from labkit.engine.trace import Trace, have_same_prefix
 from labkit.errors import LabkitError
 
 STEP_LIMIT = 1 << 62  # the original has taken as many
@@ -138,7 +138,7 @@ def _repeat(cluster: Replayable, given: Input) -> None:
 def _compare(cluster: Replayable, other: Replayable) -> None:
     """Raises LabkitError with the first difference, if the fork did not go the same way."""
     size = len(other.trace)
-    if other.trace.begins_like(cluster.trace, size):
+    if have_same_prefix(other.trace, cluster.trace, size):
         return
     difference = first_difference(islice(rows(cluster.trace), size), other.trace)
     raise LabkitError(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from labkit import display
@@ -20,11 +21,12 @@ from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Machine, Network
 from labkit.engine.process import Process
 from labkit.engine.timetable import Priorities, Timetable
-from labkit.engine.trace import Trace
+from labkit.engine.trace import Trace, compact
 from labkit.engine.triggers import FaultTriggers
 from labkit.engine.values import plain
 from labkit.engine.world import ProcessHandle
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
+from labkit.message import Message
 from labkit.node import Node
 
 if TYPE_CHECKING:
@@ -108,7 +110,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.programs = programs
         self.launch = launch or _launch
         self.loop = VirtualLoop()  # type: ignore[abstract]  # what it lacks, it refuses by name
-        self.loop.tidy_up = self.trace.settle
+        self.loop.tidy_up = partial(compact, self.trace)
         self.network = self._make_network(seed, latency, self.trace if trace else None)
         self.network.links.limit(bandwidth)
         self.network.on_failure = self._failed
@@ -118,7 +120,7 @@ class Cluster(FaultInjection, display.Displayable):
         self._steps_left: int | None = None  # of a run with a budget
         self.endless = ""  # the traceback of the step that exceeded that budget, if one did
         self._watchers: list[Callable[[], None]] = []
-        self.unreported: list[tuple[str, float, str]] = []
+        self._unreported: list[tuple[str, float, str]] = []
         self.inputs: list[Input] = []  # what a fork does again
         self._expected: set[str] = set()  # nodes that scheduled faults add
         linked: dict[str, set[str]] = {id: set() for id in self.ids}
@@ -194,7 +196,7 @@ class Cluster(FaultInjection, display.Displayable):
                 self.loop.now = max(self.loop.now, to)
         finally:
             self.trace.now = self.loop.now
-            self.tell()
+            self._notify_watchers()
 
     def limit(self, steps: int, seconds: float, still: int) -> None:
         """Set a budget: `steps` for the whole run, `seconds` of CPU time per step, and `still`
@@ -228,7 +230,7 @@ class Cluster(FaultInjection, display.Displayable):
 
     def _failed(self, process: ProcessHandle) -> None:
         """A node's program raised an error: a crash, by itself."""
-        self.unreported.append((process.id, self.now, process.traceback))
+        self._unreported.append((process.id, self.now, process.traceback))
         self._down(self.network.machines[process.id], "error")
         if self._steps_left is not None and (
             "\nEndlessLoop" in process.traceback or "\nFlood" in process.traceback
@@ -251,14 +253,14 @@ class Cluster(FaultInjection, display.Displayable):
 
     def forget_errors(self) -> None:
         """Discard the nodes' exceptions that have not been printed yet."""
-        self.unreported.clear()
+        self._unreported.clear()
 
     def _report(self) -> None:
         """Print the errors of nodes since the last report, each text once."""
         texts: dict[str, list[tuple[str, float]]] = {}
-        for id, time, text in self.unreported:
+        for id, time, text in self._unreported:
             texts.setdefault(text, []).append((id, time))
-        self.unreported.clear()
+        self._unreported.clear()
         for text, where in texts.items():
             id, time = where[0]
             more = f" (and {len(where) - 1} more with the same error)" if len(where) > 1 else ""
@@ -276,7 +278,7 @@ class Cluster(FaultInjection, display.Displayable):
         expected = self._expected.copy()
         for fault in faults:
             if fault.creates is not None:
-                self.check_new_id(fault.creates, expected)
+                self._check_new_id(fault.creates, expected)
                 expected.add(fault.creates)
             for id in fault.nodes:
                 if id not in expected:
@@ -288,7 +290,7 @@ class Cluster(FaultInjection, display.Displayable):
                 )
         self._expected = expected
         if faults:
-            self.remember("inject", faults)
+            self._log_input("inject", faults)
         for fault in faults:
             if fault.time == 0:
                 self._activate(fault)
@@ -305,7 +307,7 @@ class Cluster(FaultInjection, display.Displayable):
             raise LabkitError(
                 "a run can follow only one schedule, from its start: pass this one to a new cluster"
             )
-        self.remember("follow", schedule)
+        self._log_input("follow", schedule)
         self.schedule = schedule
         self.network.schedule = schedule.scheduler(self.network)
         self.network.record((0.0, "link", None, None, None, None, {"schedule": schedule.withholds}))
@@ -330,16 +332,16 @@ class Cluster(FaultInjection, display.Displayable):
         """Inject a fault now."""
         if self.scripted:
             return
-        self.remember("fault", fault)
+        self._log_input("fault", fault)
         if self.loop.is_running():
             self._activate(fault)
         else:
             with self.loop.running():
                 self._activate(fault)
         self._report()
-        self.tell()
+        self._notify_watchers()
 
-    def remember(self, do: str, *args: Any) -> None:
+    def _log_input(self, do: str, *args: Any) -> None:
         """Internal: log the external input `do` with its `args`, so that a fork can replay it."""
         self.inputs.append(
             Input(self.started, self.now, self.loop.taken, len(self.trace), do, args)
@@ -387,7 +389,10 @@ class Cluster(FaultInjection, display.Displayable):
             return  # as for a message that a scheduled fault does not find
         self.programs[id] = self.programs[like]
         self.ids = (*self.ids, id)
-        self.trace.add_node(id, like)
+        self.trace.nodes = (*self.trace.nodes, id)
+        self.trace.joined = (*self.trace.joined, id)
+        if like in self.trace.drawn:
+            self.trace.drawn[id] = self.trace.drawn[like]
         machine = (
             self.network.add_twin(id, self.network.machines[like])
             if twin
@@ -441,11 +446,13 @@ class Cluster(FaultInjection, display.Displayable):
                 f"{name} is a node of this cluster: give the client a different name, such as 'c1'"
             )
         if name not in self._clients:
-            self._clients[name] = Client(self, name)
+            self._clients[name] = Client(self, name, self._prepare_request)
         return self._clients[name]
 
-    def client_process(self, id: str) -> Any:
-        """Internal: the process of the client `id`, which is booted on first use."""
+    def _prepare_request(self, id: str, to: str, msg: Message, timeout: float | None) -> Any:
+        """Log a request of the client `id`. Return its process, which boots on first use."""
+        self.check_id(to)
+        self._log_input("invoke", id, to, msg, timeout)
         self.start()
         machine = self.network.machines.get(id)
         if machine is None:
@@ -473,7 +480,7 @@ class Cluster(FaultInjection, display.Displayable):
         self._watchers.append(callback)
         return lambda: self._watchers.remove(callback) if callback in self._watchers else None
 
-    def tell(self) -> None:
+    def _notify_watchers(self) -> None:
         """Call the callbacks that were registered with `watch`."""
         self.trace.now = self.now
         for watcher in tuple(self._watchers):
@@ -507,7 +514,7 @@ class Cluster(FaultInjection, display.Displayable):
         )
         raise UnknownNode(f"{why} this cluster; the nodes are {', '.join(self.ids)}{also}")
 
-    def check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
+    def _check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
         """Raises LabkitError if a node `id` cannot be added.
 
         expected: the ids of nodes that will be added before it.

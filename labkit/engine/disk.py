@@ -114,14 +114,8 @@ class Disk(MutableMapping[Any, Any]):
         if self._corners and isinstance(key, str) and key.startswith(self._corners):
             raise LabkitError(f"disk[{key!r}] belongs to a part of this node: choose another key")
         if self._process.alive:
-            place = (
-                key
-                if not self._prefix
-                else self._prefix + key
-                if type(key) is str
-                else (self._prefix, key)
-            )
-            self._process.world.store(self._process, place, value, deleted)
+            stored_key = _with_prefix(key, self._prefix) if self._prefix else key
+            self._process.world.store(self._process, stored_key, value, deleted)
             if self.autosync:
                 self.sync()
 
@@ -129,27 +123,6 @@ class Disk(MutableMapping[Any, Any]):
         """Make all writes so far durable (fsync)."""
         if self._process.alive:
             self._process.world.sync(self._process)
-
-    def corner(self, name: str) -> Disk:
-        """Split off the disk of a part, which owns all keys that start with `name.` from now on."""
-        prefix = f"{name}."
-        stored = {}
-        broken = []
-        for key in list(self._data):
-            if type(key) is str and key.startswith(prefix):
-                inner: Any = key[len(prefix) :]
-            elif type(key) is tuple and len(key) == 2 and str(key[0]).startswith(prefix):
-                # of a key that is no string
-                inner = (key[0][len(prefix) :], key[1]) if key[0] != prefix else key[1]
-            else:
-                continue
-            stored[inner] = self._data.pop(key)
-            if key in self._broken:
-                broken.append(inner)
-        self._corners = (*self._corners, prefix)
-        disk = open_disk(self._process, stored, broken)
-        disk._prefix = self._prefix + prefix
-        return disk
 
     def __iter__(self) -> Iterator[Any]:
         return iter(self._data)
@@ -185,3 +158,41 @@ class CorruptDisk(Disk):
 
 def open_disk(process: Process, stored: dict[Any, Any], broken: Collection[Any]) -> Disk:
     return CorruptDisk(process, stored, broken) if broken else Disk(process, stored)
+
+
+def split_off_part(disk: Disk, name: str) -> Disk:
+    """Return the disk of the part `name`, which takes over all keys with its prefix from `disk`."""
+    prefix = f"{name}."
+    stored = {}
+    broken = []
+    for key in list(disk._data):
+        if _has_prefix(key, prefix):
+            part_key = _without_prefix(key, prefix)
+            stored[part_key] = disk._data.pop(key)
+            if key in disk._broken:
+                broken.append(part_key)
+    disk._corners = (*disk._corners, prefix)
+
+    part_disk = open_disk(disk._process, stored, broken)
+    part_disk._prefix = disk._prefix + prefix
+    return part_disk
+
+
+def _with_prefix(key: Any, prefix: str) -> Any:
+    """Return the key under which a part's `key` is stored: "log.vote", or ("log.", 7)."""
+    return prefix + key if type(key) is str else (prefix, key)
+
+
+def _has_prefix(key: Any, prefix: str) -> bool:
+    if type(key) is str:
+        return key.startswith(prefix)
+    return type(key) is tuple and len(key) == 2 and str(key[0]).startswith(prefix)
+
+
+def _without_prefix(key: Any, prefix: str) -> Any:
+    if type(key) is str:
+        return key[len(prefix) :]
+    path, part_key = key
+    if path == prefix:
+        return part_key
+    return path[len(prefix) :], part_key  # the key of a part inside this part

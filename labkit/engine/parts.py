@@ -16,7 +16,7 @@ import msgspec
 from msgspec.structs import asdict
 
 from labkit.engine import handlers
-from labkit.engine.disk import Disk
+from labkit.engine.disk import Disk, split_off_part
 from labkit.engine.futures import Later
 from labkit.engine.values import changes
 from labkit.engine.world import NodeProgram
@@ -133,7 +133,7 @@ class PartProcess:
             outer.peers if peers is None else tuple(peer for peer in peers if peer != self.identity)
         )
         self.random = random.Random(f"{main.parts.seed}/{self.path}")
-        self.disk: Disk = outer.disk.corner(name)
+        self.disk: Disk = split_off_part(outer.disk, name)
         self.clock = main.clock
         self.sleep = main.sleep
         self.note = main.note

@@ -124,14 +124,6 @@ class Trace(Displayable):
         self._read: tuple[int, list[Any]] = (-1, [])  # the chunk decoded last
         self._checkpoints: list[ClusterState] = []
 
-    def add_node(self, id: str, like: str) -> None:
-        """Internal: record that the node `id` has joined, running the same program as the node
-        `like`.
-        """
-        self.nodes, self.joined = (*self.nodes, id), (*self.joined, id)
-        if like in self.drawn:
-            self.drawn[id] = self.drawn[like]
-
     def members(self, moment: ClusterState) -> tuple[str, ...]:
         """The ids of the nodes that belong to the cluster in the state `moment`, such as
         `trace.at(1.5)`.
@@ -149,17 +141,6 @@ class Trace(Displayable):
         from labkit.engine.part_trace import of_part
 
         return of_part(self, name)
-
-    def settle(self) -> None:
-        """Compact old events if there are many.
-
-        The loop calls this periodically; readers are unaffected.
-        """
-        if len(self._tail) >= 2 * KEPT * _CHUNK:
-            for number in range(KEPT):
-                values = self._tail[number * _CHUNK : (number + 1) * _CHUNK]
-                self._chunks.append(self._put_away(values))
-            del self._tail[: KEPT * _CHUNK]
 
     def _put_away(self, values: list[Any]) -> _Chunk:
         """The next chunk: encoded and written, unless it holds what could not be read back exactly."""
@@ -261,6 +242,15 @@ class Trace(Displayable):
             yield number * EVENTS, self._values(number)
             number += 1
 
+    def _values_between(self, start: int, stop: int) -> list[Any]:
+        """Return the flat values of the events from `start` up to `stop`."""
+        selected: list[Any] = []
+        for first_seq, values in self._parts(start):
+            if first_seq >= stop:
+                break
+            selected += values[max(0, start - first_seq) * WIDTH : (stop - first_seq) * WIDTH]
+        return selected
+
     def raw(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
         """Yield (first seq, flat list of seven values per event) for each chunk, from the one that
         holds the event `start`.
@@ -281,14 +271,6 @@ class Trace(Displayable):
             ):
                 if node is None or values[start + 2] == node:
                     yield Event(first + start // WIDTH, *values[start : start + WIDTH])
-
-    def backwards(self, *kinds: str, node: str | None = None) -> Iterator[Event]:
-        """Like `select(*kinds, node=node)`, but in reverse order."""
-        for number in range(len(self._chunks), -1, -1):
-            values = self._values(number)
-            for start in range(len(values) - WIDTH, -1, -WIDTH):
-                if values[start + 1] in kinds and (node is None or values[start + 2] == node):
-                    yield Event(number * EVENTS + start // WIDTH, *values[start : start + WIDTH])
 
     def message(self, event: Event) -> Any:
         """The message of a send, duplicate, corrupt, wait, deliver or drop `event`.
@@ -316,23 +298,6 @@ class Trace(Displayable):
         values = self._decoded(number)
         events = range(len(values) // WIDTH)
         return number * EVENTS + bisect_right(events, time, key=lambda event: values[event * WIDTH])
-
-    def begins_like(self, other: Trace, count: int) -> bool:
-        """Whether the first `count` events of this trace and of `other` are equal."""
-        if min(len(self), len(other)) < count:
-            return False
-        for number in range(-(-count // EVENTS)):
-            size = min(EVENTS, count - number * EVENTS) * WIDTH
-            mine, theirs = (
-                trace._values(number)[:size]
-                if number < len(trace._chunks)
-                else trace._tail[(number - len(trace._chunks)) * _CHUNK :][:size]
-                for trace in (self, other)
-            )
-            # classes of messages may have been made anew
-            if mine != theirs and _encoded(mine) != _encoded(theirs):
-                return False
-        return True
 
     def at(self, time: float) -> ClusterState:
         """The state of the cluster after all events up to `time`, in virtual seconds."""
@@ -419,11 +384,7 @@ class Trace(Displayable):
         values.
         """
         stop = len(self) if stop is None else min(stop, len(self))
-        part: list[Any] = []
-        for first, values in self._parts(start):
-            if first >= stop:
-                break
-            part += values[max(0, start - first) * WIDTH : (stop - first) * WIDTH]
+        part = self._values_between(start, stop)
         columns = {name: part[index::WIDTH] for index, name in enumerate(COLUMNS)}
         columns["data"] = [plain(data) for data in columns["data"]]
         return columns
@@ -440,43 +401,11 @@ class Trace(Displayable):
 
         Raises LabkitError if it is not a labkit trace.
         """
-        trace = cls.from_header(document)
+        trace = empty_trace(document)
         columns = document["events"]
         for values in zip(*(columns[name] for name in COLUMNS), strict=True):
             trace.record(values)
-        trace.settle()
-        return trace
-
-    @classmethod
-    def from_header(cls, head: Any) -> Trace:
-        """An empty trace with this `header`.
-
-        Raises LabkitError if its format or version is not supported.
-        """
-        if not isinstance(head, dict) or head.get("format") != FORMAT:
-            raise LabkitError(
-                "this is not a labkit trace: its first object is missing {'format': 'labkit-trace'}"
-            )
-        version = head.get("version")
-        if version != VERSION:
-            newer = isinstance(version, int) and version > VERSION
-            advice = (
-                ": it was written by a newer version, so update labkit to read it" if newer else ""
-            )
-            raise LabkitError(
-                f"this trace has version {version!r}; this labkit reads version {VERSION}{advice}"
-            )
-        missing = [name for name in ("title", "seed", "nodes", "edges", "now") if name not in head]
-        if missing:
-            raise LabkitError(f"the header of this trace is missing {', '.join(missing)}")
-        joined = tuple(head.get("joined", ()))
-        first = tuple(id for id in head["nodes"] if id not in joined)
-        trace = cls(title=head["title"], seed=head["seed"], nodes=first, edges=head["edges"])
-        trace.nodes = first + joined
-        trace.joined = joined
-        trace.now = head["now"]
-        trace.marks = list(head.get("marks", []))
-        trace.drawn = dict(head.get("drawn", {}))
+        compact(trace)
         return trace
 
     def save(self, path: str | Path, **page: Any) -> None:
@@ -515,6 +444,71 @@ class Trace(Displayable):
             f"<Trace of {len(self)} events, {self.now:g} s, {len(self.nodes)} nodes, seed "
             f"{self.seed}>"
         )
+
+
+def empty_trace(header: Any) -> Trace:
+    """Return a trace without events that has this `Trace.header`.
+
+    Raises:
+        LabkitError: The header is incomplete, or its format or version is not supported.
+    """
+    _check_header(header)
+    joined = tuple(header.get("joined", ()))
+    initial = tuple(id for id in header["nodes"] if id not in joined)
+
+    # The digest covers only the initial nodes, so the others are added afterwards.
+    trace = Trace(title=header["title"], seed=header["seed"], nodes=initial, edges=header["edges"])
+    trace.nodes = initial + joined
+    trace.joined = joined
+    trace.now = header["now"]
+    trace.marks = list(header.get("marks", []))
+    trace.drawn = dict(header.get("drawn", {}))
+    return trace
+
+
+def _check_header(header: Any) -> None:
+    if not isinstance(header, dict) or header.get("format") != FORMAT:
+        raise LabkitError(
+            "this is not a labkit trace: its first object is missing {'format': 'labkit-trace'}"
+        )
+
+    version = header.get("version")
+    if version != VERSION:
+        problem = f"this trace has version {version!r}; this labkit reads version {VERSION}"
+        if isinstance(version, int) and version > VERSION:
+            problem += ": it was written by a newer version, so update labkit to read it"
+        raise LabkitError(problem)
+
+    missing = [name for name in ("title", "seed", "nodes", "edges", "now") if name not in header]
+    if missing:
+        raise LabkitError(f"the header of this trace is missing {', '.join(missing)}")
+
+
+def compact(trace: Trace) -> None:
+    """Archive the older half of the events in memory, if there are many.
+
+    The event loop calls this periodically. Readers of the trace see no difference.
+    """
+    if len(trace._tail) < 2 * KEPT * _CHUNK:
+        return
+    for number in range(KEPT):
+        values = trace._tail[number * _CHUNK : (number + 1) * _CHUNK]
+        trace._chunks.append(trace._put_away(values))
+    del trace._tail[: KEPT * _CHUNK]
+
+
+def have_same_prefix(first: Trace, second: Trace, count: int) -> bool:
+    """Return whether the first `count` events of two traces are equal."""
+    if min(len(first), len(second)) < count:
+        return False
+    for start in range(0, count, EVENTS):
+        stop = min(start + EVENTS, count)
+        first_values = first._values_between(start, stop)
+        second_values = second._values_between(start, stop)
+        # Messages are unequal if their class was redefined, but their encodings are still equal.
+        if first_values != second_values and _encoded(first_values) != _encoded(second_values):
+            return False
+    return True
 
 
 def _plainly(values: list[Any]) -> bytes | None:

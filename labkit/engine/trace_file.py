@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from labkit.engine.faults import KINDS
-from labkit.engine.trace import COLUMNS, EVENTS, WIDTH, Trace
+from labkit.engine.trace import COLUMNS, EVENTS, WIDTH, Trace, compact, empty_trace
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
 
@@ -36,7 +36,7 @@ def read(path: str | Path) -> Trace:
     before = 0.0
     try:
         with open(path, "rb") as file:
-            trace = Trace.from_header(_object(file.readline()))
+            trace = empty_trace(_object(file.readline()))
             for number, line in enumerate(file, 2):
                 values = _row(line)
                 if values[0] < before:
@@ -47,7 +47,7 @@ def read(path: str | Path) -> Trace:
                 before = values[0]
                 trace.record(values)
                 if number % EVENTS == 0:
-                    trace.settle()
+                    compact(trace)
     except OSError as error:
         raise LabkitError(f"{path} cannot be read as a trace: {error.strerror}") from None
     except (ValueError, LabkitError) as error:

@@ -72,7 +72,7 @@ class TcpCluster(Cluster):
             raise
         self._close_at_exit = weakref.finalize(self, _close_quietly, self._real, network.endpoints)
 
-    def check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
+    def _check_new_id(self, id: Any, expected: Collection[str] = ()) -> None:
         """Raises LabkitError for every `id` and `expected`: nodes cannot be added to a cluster over
         TCP.
         """
@@ -120,7 +120,7 @@ class TcpCluster(Cluster):
                 raise error
         finally:
             self.trace.now = self.now
-            self.tell()
+            self._notify_watchers()
 
     async def run_async(
         self,

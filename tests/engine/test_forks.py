@@ -7,6 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, Message, Node, on
+from labkit.engine.trace import have_same_prefix
 from labkit.protocols.raft import RaftElection
 from tests.engine.faults.broken_nodes import Keeper, Letter
 
@@ -70,7 +71,7 @@ def test_a_fork_at_any_event_shares_all_events_up_to_its_step(number):
     cluster = lived()
     seq = number % len(cluster.trace)
     fork = cluster.fork(at=seq)
-    assert len(fork.trace) > seq and fork.trace.begins_like(cluster.trace, len(fork.trace))
+    assert len(fork.trace) > seq and have_same_prefix(fork.trace, cluster.trace, len(fork.trace))
     assert fork.trace[-1].time == fork.now == cluster.trace[seq].time
 
 
@@ -110,7 +111,7 @@ def test_another_future_is_a_run_like_any_other():
     deeper = fork.fork(at=1.5)
     deeper.restart("n1")
     deeper.run(0.5)
-    assert deeper.up("n1") and deeper.trace.begins_like(fork.trace, fork.trace.count(1.5))
+    assert deeper.up("n1") and have_same_prefix(deeper.trace, fork.trace, fork.trace.count(1.5))
 
 
 def test_within_an_instant_a_fault_can_strike_between_two_deliveries():

@@ -7,6 +7,7 @@ import pytest
 from labkit import Cluster, Message, Node, on
 from labkit.check import ClusterState
 from labkit.engine import trace as module
+from labkit.engine.trace import compact
 
 
 class Entry(Message):
@@ -58,19 +59,18 @@ def short(monkeypatch):
 
 def test_old_events_are_read_as_they_were_written(short, monkeypatch):
     trace = run()
-    trace.settle()
+    compact(trace)
     old = [chunk for chunk in trace._chunks if chunk.values is None]
     assert len(old) >= 3
     monkeypatch.setattr(module, "KEPT", 1000)
     plain = run()
-    plain.settle()
+    compact(plain)
     assert not plain._chunks
     assert list(trace) == list(plain)
     assert isinstance(trace[next(trace.select("send")).seq].data, Append)
     assert [trace[i] for i in (0, 99, 100, 150, len(trace) - 1)] == [
         plain[i] for i in (0, 99, 100, 150, -1)
     ]
-    assert list(trace.backwards("send", "crash")) == list(plain.select("send", "crash"))[::-1]
     assert trace[95:205] == plain[95:205]
     assert trace.columns(95, 205) == plain.columns(95, 205)
     assert trace.document() == plain.document()
@@ -96,7 +96,7 @@ def test_a_chunk_that_could_not_be_read_back_exactly_is_kept_as_it_is(short):
 
     cluster = Cluster(Keeper, size=2, seed=1)
     cluster.run(2.0)
-    cluster.trace.settle()
+    compact(cluster.trace)
     assert {
         event.data
         for event in cluster.trace.select("send")
