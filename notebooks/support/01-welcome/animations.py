@@ -63,15 +63,28 @@ def _story(losses: dict[str, Any]) -> dict[str, Any]:
         return f"{step.node} tells everyone the rumour."
 
     says = {"heard": hears} | losses
-    return {"title": "Will everyone hear the rumour?", "watch": watch, "says": says, "outcome": _outcome}
+    return {
+        "title": "Will everyone hear the rumour?",
+        "watch": watch,
+        "says": says,
+        "outcome": _outcome,
+    }
 
 
 def _outcome(village: Cluster) -> tuple[str, str]:
-    state, drops = village.trace.at(village.now).state, list(village.trace.select("drop"))
+    state = village.trace.at(village.now).state
+    drops = list(village.trace.select("drop"))
     missed = [node for node in village.ids if not state.get(node, {}).get("heard")]
     losses = f"Messages lost: {len(drops)} of {len(list(village.trace.select('send')))}."
     if not missed:
         return "Everyone has heard the rumour.", losses
-    if len(missed) == 1 and missed[0] in state and not any(village.trace.select("deliver", node=missed[0])):
+    if (
+        len(missed) == 1
+        and missed[0] in state
+        and not any(village.trace.select("deliver", node=missed[0]))
+    ):
         return f"{missed[0]} never hears the rumour.", f"No message reached it. {losses}"
-    return f"{join_names(missed)} {'does' if len(missed) == 1 else 'do'} not know the rumour.", losses
+    return (
+        f"{join_names(missed)} {'does' if len(missed) == 1 else 'do'} not know the rumour.",
+        losses,
+    )

@@ -17,13 +17,19 @@ def spread(cluster: Cluster) -> None:
     cluster.run(5.0)
 
 
-everybody_hears = Rule("Dissemination", "Every node eventually hears the rumour from another node.", "liveness")
+everybody_hears = Rule(
+    "Dissemination", "Every node eventually hears the rumour from another node.", "liveness"
+)
 
 
 @everybody_hears.on_change("heard")
 def _untold(past: Past, step: Step) -> Finding | None:
     if step.after["heard"] and step.node != "n1" and not past.received(step.node):
-        return Finding(f"{step.node} knows the rumour without having received it", [step.node], diagnosis="untold")
+        return Finding(
+            f"{step.node} knows the rumour without having received it",
+            [step.node],
+            diagnosis="untold",
+        )
     return None
 
 
@@ -39,14 +45,19 @@ def spoken(trace: Trace) -> str:
     past = Past.of(trace)
     times = [step.time for step in past.steps() if step.changed.get("heard")]
     sent = [message.time for message in past.sent()]
-    said = f"All five heard the rumour within {times[-1]:.1f} s. They sent {len(sent):,} messages in five seconds"
+    said = (
+        f"All five heard the rumour within {times[-1]:.1f} s. They sent {len(sent):,} messages in "
+        "five seconds"
+    )
     if sent[-1] < trace.now - 1:
         return f"{said}, and then stopped. How did they know that everyone had heard it?"
     return f"{said}, and they are still retransmitting. How could they know when to stop?"
 
 
 def patience(find: Callable[[str], Any]) -> str:
-    """Check that Ada gives up on Bob if he has crashed, and show that a slow Bob looks the same to her."""
+    """Check that Ada gives up on Bob if he has crashed, and show that a slow Bob looks the same to
+    her.
+    """
 
     def ada(trouble: Callable[[Cluster], Any], seconds: float = LONG) -> list[tuple[float, str]]:
         cluster = Cluster(nodes={"ada": find("Ada"), "bob": find("Bob")}, seed=1)
@@ -67,13 +78,20 @@ def patience(find: Callable[[str], Any]) -> str:
         'Answer arrives, set self.thinks to "alive"'
     )
     dead = [time for time, thinks in ada(lambda cluster: cluster.crash("bob")) if thinks == "dead"]
-    assert dead, 'An hour after Bob crashed, Ada is still waiting. Set self.thinks to "dead" after a timeout'
+    assert dead, (
+        'An hour after Bob crashed, Ada is still waiting. Set self.thinks to "dead" after a timeout'
+    )
     slow = ada(lambda cluster: cluster.slow("bob", dead[0] * 1.02), dead[0] * 3 + 1)
     answered = next((time for time, thinks in slow if thinks == "alive"), None)
-    came = f"his reply arrived after {answered:.2f} s" if answered else "his reply was still on its way"
+    came = (
+        f"his reply arrived after {answered:.2f} s"
+        if answered
+        else "his reply was still on its way"
+    )
     return (
-        f"Ada gives up on Bob after {dead[0]:g} s. In a second run, Bob was only slow, and {came}. "
-        "Until her timeout expired, the two runs looked identical to Ada. Would a longer timeout help?"
+        f"Ada gives up on Bob after {dead[0]:g} s. In a second run, Bob was only slow, and "
+        f"{came}. Until her timeout expired, the two runs looked identical to Ada. Would a longer "
+        "timeout help?"
     )
 
 

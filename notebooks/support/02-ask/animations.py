@@ -1,4 +1,6 @@
-"""The animations of the unit "Ask, and maybe get an answer". Each is named after the cell that shows it."""
+"""The animations of the unit "Ask, and maybe get an answer". Each is named after the cell that
+shows it.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +16,28 @@ from labkit.view.director import Label, Step
 def cups(cluster: Cluster) -> Replay:
     """A lost reply and a lost request, which look the same to the client."""
     drops = list(cluster.trace.select("drop"))
-    pairs = [(one, other) for one, other in pairwise(drops) if (one.node, other.node) == ("ann", "shop")]
+    pairs = [
+        (one, other) for one, other in pairwise(drops) if (one.node, other.node) == ("ann", "shop")
+    ]
     period: dict[str, Any] = {}
     if pairs:
-        reply, request = next((pair for pair in pairs if pair[1].time - pair[0].time < 0.1), pairs[0])
+        reply, request = next(
+            (pair for pair in pairs if pair[1].time - pair[0].time < 0.1), pairs[0]
+        )
         period = {"start": _ordered_before(cluster, reply.time), "end": request.time + 0.02}
-    says = {"paid": "The shop charges Ann for order {number}.", "cups": "Ann receives order {number}.", "drop": _lost}
-    return Replay(cluster, title="Does Ann get what she pays for?", watch=_watch, says=says, outcome=_outcome, **period)
+    says = {
+        "paid": "The shop charges Ann for order {number}.",
+        "cups": "Ann receives order {number}.",
+        "drop": _lost,
+    }
+    return Replay(
+        cluster,
+        title="Does Ann get what she pays for?",
+        watch=_watch,
+        says=says,
+        outcome=_outcome,
+        **period,
+    )
 
 
 def crash(cluster: Cluster) -> Replay:
@@ -35,19 +52,33 @@ def crash(cluster: Cluster) -> Replay:
             return f"The shop recognizes order {number} and does not charge for it."
         return f"The shop charges Ann for order {number}{' again' * (step.time > crashed)}."
 
-    end = next((one.time for one in cluster.trace.select("deliver", node="shop") if one.time > crashed), cluster.now)
+    end = next(
+        (one.time for one in cluster.trace.select("deliver", node="shop") if one.time > crashed),
+        cluster.now,
+    )
     return Replay(
-        cluster, title="Does the shop remember an order after a crash?", watch=_watch, outcome=_outcome,
-        says={"Order": order, "drop": _lost}, start=_ordered_before(cluster, crashed), end=end,
-    )  # fmt: skip
+        cluster,
+        title="Does the shop remember an order after a crash?",
+        watch=_watch,
+        outcome=_outcome,
+        says={"Order": order, "drop": _lost},
+        start=_ordered_before(cluster, crashed),
+        end=end,
+    )
 
 
 def _ordered_before(cluster: Cluster, time: float) -> float:
-    return max(event.time for event in cluster.trace.select("send", node="ann") if event.time < time)
+    return max(
+        event.time for event in cluster.trace.select("send", node="ann") if event.time < time
+    )
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    return (f"paid: {state.get('paid', 0)}", "amber") if node == "shop" else (f"cups: {state.get('cups', 0)}", "green")
+    return (
+        (f"paid: {state.get('paid', 0)}", "amber")
+        if node == "shop"
+        else (f"cups: {state.get('cups', 0)}", "green")
+    )
 
 
 def _lost(step: Step) -> str | None:
@@ -58,4 +89,7 @@ def _lost(step: Step) -> str | None:
 
 
 def _outcome(cluster: Cluster) -> str:
-    return f"Ann received {cluster.nodes['ann'].cups} coffees and paid for {cluster.nodes['shop'].paid}."
+    return (
+        f"Ann received {cluster.nodes['ann'].cups} coffees and paid for "
+        f"{cluster.nodes['shop'].paid}."
+    )

@@ -5,11 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, labels_only, short
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    Step,
+    labels_only,
+    short,
+)
 
 
 class RpcNarrator(Narrator):
-    """Clients that ask until they have an answer, and a server that must not do the same thing twice."""
+    """Clients that ask until they have an answer, and a server that must not do the same thing
+    twice.
+    """
 
     names = {"data": ("store.data",)}
     needs = ("data",)
@@ -43,7 +54,8 @@ class RpcNarrator(Narrator):
     def tell(self, step: Step) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash", "invoke", "ok"):
             return None
-        node, heard = step.node, step.flight
+        node = step.node
+        heard = step.flight
         if heard is not None and heard.name == "Request":
             return [self.serve(step)]
         asks = [flight for flight in step.sent if flight.name == "Request"]
@@ -61,9 +73,11 @@ class RpcNarrator(Narrator):
 
     def serve(self, step: Step) -> Caption:
         """A request has arrived, maybe not for the first time."""
-        node, flight = step.node, step.flight
+        node = step.node
+        flight = step.flight
         assert flight is not None
-        call, said = (node, flight.sender, str(flight.message["number"])), self.said(flight.message)
+        call = (node, flight.sender, str(flight.message["number"]))
+        said = self.said(flight.message)
         labels = {flight.id: said} | {answer.id: "done" for answer in step.sent}
         before = call in self._done
         if step.sent or self.change(step, "data"):
@@ -71,8 +85,16 @@ class RpcNarrator(Narrator):
         if self.change(step, "data"):
             if before:
                 words: Phrase = "{} executes it again: {}!", node, said
-                return Caption(words, ("It has already executed this request.",), [node], HEADLINE, labels=labels)
-            return Caption(("{} executes it: {}.", node, said), (), [node, flight.sender], labels=labels)
+                return Caption(
+                    words,
+                    ("It has already executed this request.",),
+                    [node],
+                    HEADLINE,
+                    labels=labels,
+                )
+            return Caption(
+                ("{} executes it: {}.", node, said), (), [node, flight.sender], labels=labels
+            )
         if before:
             words = "{} doesn't execute it again.", node
             why: Phrase = ("It has seen this request before.",)

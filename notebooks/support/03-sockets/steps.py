@@ -1,4 +1,6 @@
-"""Checks for the tasks of the unit "The same over real sockets": reading frames, and a FIFO channel."""
+"""Checks for the tasks of the unit "The same over real sockets": reading frames, and a FIFO
+channel.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,9 @@ ORDERS = ["coffee", "tea", {"cake": 2}]
 WORDS = ["I am", "not", "angry"]
 
 
-def arriving(read: Callable[[Any], Coroutine[Any, Any, Any]], stream: bytes, size: int) -> list[Any]:
+def arriving(
+    read: Callable[[Any], Coroutine[Any, Any, Any]], stream: bytes, size: int
+) -> list[Any]:
     """The messages that `read` decodes from a stream that arrives in pieces of `size` bytes."""
     reader = asyncio.StreamReader()
     pieces = [stream[start : start + size] for start in range(0, len(stream), size)]
@@ -30,7 +34,10 @@ def arriving(read: Callable[[Any], Coroutine[Any, Any, Any]], stream: bytes, siz
                 break
             if not pieces:
                 reading.close()
-                raise AssertionError("The whole stream has arrived, but your function is still waiting for more bytes")
+                raise AssertionError(
+                    "The whole stream has arrived, but your function is still waiting for more "
+                    "bytes"
+                )
             reader.feed_data(pieces.pop(0))
     return found
 
@@ -44,17 +51,24 @@ def frames(find: Callable[[str], Any]) -> str:
             found = arriving(find("read_frame"), stream, size)
         except (struct.error, json.JSONDecodeError, UnicodeDecodeError) as error:
             raise AssertionError(
-                f"The stream arrived {cut}, and your function could not decode it ({type(error).__name__}). "
-                "Does it read exactly one frame? `reader.read(n)` may return fewer bytes than `reader.readexactly(n)`"
+                f"The stream arrived {cut}, and your function could not decode it "
+                f"({type(error).__name__}). Does it read exactly one frame? `reader.read(n)` may "
+                "return fewer bytes than `reader.readexactly(n)`"
             ) from None
         except TypeError as error:
             waits = "coroutine" in str(error)
             raise AssertionError(
-                "Every call to `readexactly` needs an `await`" if waits else
-                f"{error}. Convert the four bytes with `struct.unpack`, which returns a one-element tuple"
-            ) from None  # fmt: skip
+                "Every call to `readexactly` needs an `await`"
+                if waits
+                else (
+                    f"{error}. Convert the four bytes with `struct.unpack`, which returns a "
+                    "one-element tuple"
+                )
+            ) from None
         assert found == ORDERS, f"The guest sent {ORDERS}, but your function returned {found}"
-    return "Your function decodes all three orders, whether they arrive in one piece or byte by byte."
+    return (
+        "Your function decodes all three orders, whether they arrive in one piece or byte by byte."
+    )
 
 
 def chat(cluster: Cluster) -> None:
@@ -63,7 +77,11 @@ def chat(cluster: Cluster) -> None:
     cluster.run(0.2)
 
 
-in_order = Rule("FIFO delivery", "n2 hears each word exactly once, in the order in which n1 sent them.", "liveness")
+in_order = Rule(
+    "FIFO delivery",
+    "n2 hears each word exactly once, in the order in which n1 sent them.",
+    "liveness",
+)
 
 
 @in_order.on_change("heard")
@@ -73,17 +91,28 @@ def _out_of_order(past: Past, step: Step) -> Finding | None:
         return None
     text = f"n2 heard “{' '.join(map(str, heard))}”"
     if len(set(map(str, heard))) < len(heard):
-        return Finding(f"{text}, which repeats a word", ["n2"], "Has this number arrived before?", "duplicate")
-    return Finding(f"{text}, which is out of order", ["n2"], "Buffer a word until the earlier ones arrive", "early")
+        return Finding(
+            f"{text}, which repeats a word", ["n2"], "Has this number arrived before?", "duplicate"
+        )
+    return Finding(
+        f"{text}, which is out of order",
+        ["n2"],
+        "Buffer a word until the earlier ones arrive",
+        "early",
+    )
 
 
 @in_order.on_end
 def _incomplete(past: Past) -> Finding | None:
     if not past.sent("n1"):
-        return Finding("n1 never sends anything", ["n1"], "Does your `start` call `super().start()`?", "silent")
+        return Finding(
+            "n1 never sends anything", ["n1"], "Does your `start` call `super().start()`?", "silent"
+        )
     if (heard := past.state["n2"]["heard"]) != WORDS:
         hint = "After you deliver a word, check whether the next one has already arrived"
-        return Finding(f"n2 heard only “{' '.join(heard if isinstance(heard, list) else ())}”", ["n2"], hint)
+        return Finding(
+            f"n2 heard only “{' '.join(heard if isinstance(heard, list) else ())}”", ["n2"], hint
+        )
     return None
 
 
@@ -92,8 +121,19 @@ STEPS = (
     StepCheck(
         "order",
         ("PoliteChat",),
-        Part("order", "The words are delivered in order", 1, chat, (in_order,), size=2, latency=(0.005, 0.025)),
-        lambda trace: "n2 hears “I am not angry” in every run. TCP also numbers its data and buffers early arrivals.",
+        Part(
+            "order",
+            "The words are delivered in order",
+            1,
+            chat,
+            (in_order,),
+            size=2,
+            latency=(0.005, 0.025),
+        ),
+        lambda trace: (
+            "n2 hears “I am not angry” in every run. TCP also numbers its data and buffers early "
+            "arrivals."
+        ),
         seeds=range(1, 25),
     ),
 )

@@ -14,18 +14,30 @@ def hour(cluster: Cluster) -> Replay:
     """The first false alarm: a reply that arrives after the timeout."""
     trace = cluster.trace
     alarm = next((event.time for event in trace.select("state") if event.data.get("flights")), 0.0)
-    asked = max((event.time for event in trace.select("send", node="guard") if event.time < alarm), default=0.0)
+    asked = max(
+        (event.time for event in trace.select("send", node="guard") if event.time < alarm),
+        default=0.0,
+    )
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         flights = state.get("flights", 0)
-        return ("afloat", "green") if node == "boat" else (f"alarms: {flights}", "red" if flights else None)
+        return (
+            ("afloat", "green")
+            if node == "boat"
+            else (f"alarms: {flights}", "red" if flights else None)
+        )
 
     def reply(step: Step) -> str | None:
-        return f"The boat's reply arrives after {duration(step.time - asked)}{': too late' * (0 < alarm < step.time)}."
+        return (
+            "The boat's reply arrives after "
+            f"{duration(step.time - asked)}{': too late' * (0 < alarm < step.time)}."
+        )
 
     says = {
         "AreYouWell": "The boat receives the question and replies that all is well.",
-        "flights": f"The guard has waited {duration(alarm - asked)} for a reply, and sends the helicopter.",
+        "flights": (
+            f"The guard has waited {duration(alarm - asked)} for a reply, and sends the helicopter."
+        ),
         "AllWell": reply,
     }
     outcome = (

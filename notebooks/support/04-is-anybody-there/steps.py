@@ -1,4 +1,6 @@
-"""Checks for the tasks of the unit "Is anybody there?": choosing a timeout, and detecting missing heartbeats."""
+"""Checks for the tasks of the unit "Is anybody there?": choosing a timeout, and detecting missing
+heartbeats.
+"""
 
 from __future__ import annotations
 
@@ -24,22 +26,37 @@ def waits(radio: latency.Exponential, seed: int) -> list[float]:
 
 
 def patience(find: Callable[[str], Any]) -> str:
-    """Check that about one reply in a thousand exceeds the timeout that was chosen from the previous day's times."""
+    """Check that about one reply in a thousand exceeds the timeout that was chosen from the
+    previous day's times.
+    """
     chosen = {}
     for where, radio in RADIOS.items():
         seconds = find("patience")(waits(radio, 1))
-        assert isinstance(seconds, int | float), f"patience(waits) returned {seconds!r}: return a number of seconds."
+        assert isinstance(seconds, int | float), (
+            f"patience(waits) returned {seconds!r}: return a number of seconds."
+        )
         today = sorted(waits(radio, 2))
         late = sum(wait > seconds for wait in today) * 1000 / ANSWERS
         enough = today[int(0.999 * ANSWERS)]
         said = f"{where[0].upper()}{where[1:]}, your timeout is {seconds:.1f} s"
-        assert late <= 2, f"{said}, and {late:.0f} replies in a thousand arrive too late. Each is a false positive."
-        assert seconds <= 1.25 * enough, f"{said}, which delays a rescue: {enough:.1f} s would be enough."
+        assert late <= 2, (
+            f"{said}, and {late:.0f} replies in a thousand arrive too late. Each is a false "
+            "positive."
+        )
+        assert seconds <= 1.25 * enough, (
+            f"{said}, which delays a rescue: {enough:.1f} s would be enough."
+        )
         chosen[where] = f"{seconds:.1f} s {where}"
-    return f"Your timeouts are {', '.join(chosen.values())}. About one reply in a thousand arrives too late."
+    return (
+        f"Your timeouts are {', '.join(chosen.values())}. About one reply in a thousand arrives "
+        "too late."
+    )
 
 
-EVERY, LONGEST, SILENCE = 10.0, 2.0, 20.0  # seconds: the heartbeat interval, the longest delay, and the timeout
+# seconds: the heartbeat interval, the longest delay, and the timeout
+EVERY = 10.0
+LONGEST = 2.0
+SILENCE = 20.0
 GRACE = 2.0  # extra seconds, for solutions that poll the clock once a second
 
 
@@ -54,7 +71,11 @@ def capsize(cluster: Cluster) -> None:
 
 def alarms(past: Past) -> list[Step]:
     """The steps in which the coast guard's alarm starts or stops."""
-    return [step for step in past.steps("guard") if bool(step.before["alarm"]) != bool(step.after["alarm"])]
+    return [
+        step
+        for step in past.steps("guard")
+        if bool(step.before["alarm"]) != bool(step.after["alarm"])
+    ]
 
 
 accuracy = Rule("Accuracy", "The alarm sounds only while the boat is silent.")
@@ -64,14 +85,22 @@ accuracy = Rule("Accuracy", "The alarm sounds only while the boat is silent.")
 def _false_alarm(past: Past, step: Step) -> Finding | None:
     if step.after["alarm"] and "boat" not in past.crashed:
         hint = "Each heartbeat must reset the 20-second timer. Is an old timer still running?"
-        return Finding(f"The alarm goes off at {step.time:.0f} s, but the boat is fine", ["guard"], hint, "false-alarm")
+        return Finding(
+            f"The alarm goes off at {step.time:.0f} s, but the boat is fine",
+            ["guard"],
+            hint,
+            "false-alarm",
+        )
     return None
 
 
 @accuracy.on_boot
 def _sails_again(past: Past, step: Step) -> None:
     if step.node == "boat" and "boat" in past.crashed:
-        text = f"The boat has been sending heartbeats again since {step.time:.0f} s, but the alarm still sounds"
+        text = (
+            f"The boat has been sending heartbeats again since {step.time:.0f} s, but the alarm "
+            "still sounds"
+        )
         found = Finding(text, ["guard"], diagnosis="never-stops")
         past.after(EVERY + LONGEST + GRACE, lambda: found if past.state["guard"]["alarm"] else None)
 
@@ -92,8 +121,8 @@ def missed(trace: Trace) -> str:
     sank, (heard, stopped, *_) = past.crashed["boat"], alarms(past)
     trace.mark(heard.seq, "The coast guard has heard nothing for 20 s", "bookmark")
     return (
-        f"The boat capsized at {sank:.0f} s, and the alarm went off {heard.time - sank:.0f} s later. "
-        f"At {stopped.time:.0f} s her heartbeats resumed, and the alarm stopped."
+        f"The boat capsized at {sank:.0f} s, and the alarm went off {heard.time - sank:.0f} s "
+        f"later. At {stopped.time:.0f} s her heartbeats resumed, and the alarm stopped."
     )
 
 
@@ -103,10 +132,14 @@ STEPS = (
         "silence",
         ("Listener",),
         Part(
-            "silence", "The coast guard detects missing heartbeats", 1, capsize,
-            (accuracy, completeness), roles={"boat": "Beacon", "guard": "Listener"},
+            "silence",
+            "The coast guard detects missing heartbeats",
+            1,
+            capsize,
+            (accuracy, completeness),
+            roles={"boat": "Beacon", "guard": "Listener"},
             latency=(0.2, LONGEST),
         ),
         missed,
     ),
-)  # fmt: skip
+)

@@ -32,7 +32,8 @@ def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any
     sales = [
         one.time
         for one in cluster.trace.select("deliver")
-        if plain(cluster.trace.message(one)) in [{"$": "Seat", "number": seat} for seat in twice[:1]]
+        if plain(cluster.trace.message(one))
+        in [{"$": "Seat", "number": seat} for seat in twice[:1]]
     ]
 
     def sale(step: Step) -> str | None:
@@ -42,7 +43,11 @@ def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any
         return None
 
     def request(step: Step) -> str | None:
-        return "With no reply from the office, a customer turns to the backup." if step.node == "backup" else None
+        return (
+            "With no reply from the office, a customer turns to the backup."
+            if step.node == "backup"
+            else None
+        )
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "seats" not in state:

@@ -5,13 +5,27 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, RunState, Step, duration, labels_only, short
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Narrator,
+    Phrase,
+    RunState,
+    Step,
+    duration,
+    labels_only,
+    short,
+)
 
 
 class ViewServiceNarrator(Narrator):
     """A service that decides who is the primary and who the backup."""
 
-    names = {"primary": ("primary",), "backup": ("backup",), "number": ("number", "view", "view_number")}
+    names = {
+        "primary": ("primary",),
+        "backup": ("backup",),
+        "number": ("number", "view", "view_number"),
+    }
     needs = ("primary", "backup", "number")
     types = {"primary": str | None, "backup": str | None}
     minor = ("acknowledged", "members", "boots", "heard", "asked", "boot", "number")
@@ -26,7 +40,9 @@ class ViewServiceNarrator(Narrator):
         primary = self.change(step, "primary")
         if step.kind == "start" or not (primary or self.change(step, "backup")):
             return None
-        node, now, backup = step.node, self.get(step.node, "primary"), self.get(step.node, "backup")
+        node = step.node
+        now = self.get(step.node, "primary")
+        backup = self.get(step.node, "backup")
         old = primary[0] if primary else None
         if now is None:
             return [Caption(("There is no primary now.",), (), [node], HEADLINE)]
@@ -36,7 +52,11 @@ class ViewServiceNarrator(Narrator):
             why = ("{} hasn't heard from {} for {}.", node, old, duration(step.time - heard))
         if not primary:
             words: Phrase = "{} becomes the backup for {}.", backup, now
-            return [Caption(words if backup else ("{} has no backup now.", now), why, [now, backup or now])]
+            return [
+                Caption(
+                    words if backup else ("{} has no backup now.", now), why, [now, backup or now]
+                )
+            ]
         words = "{} becomes the primary.", now
         if backup:
             words = "{} becomes the primary, with {} as its backup.", now, backup
@@ -46,7 +66,12 @@ class ViewServiceNarrator(Narrator):
 class PrimaryBackupNarrator(Narrator):
     """The servers: the primary answers only what its backup has done too."""
 
-    names = {"role": ("role",), "backup": ("backup",), "view": ("view",), "store": ("store", "data", "value")}
+    names = {
+        "role": ("role",),
+        "backup": ("backup",),
+        "view": ("view",),
+        "store": ("store", "data", "value"),
+    }
     needs = ("role", "backup", "view")
 
     def __init__(self, run: RunState):
@@ -60,15 +85,14 @@ class PrimaryBackupNarrator(Narrator):
         return message["$"].lower() in ("forward", "copy", "done")
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        node, sent = step.node, {flight.name.lower(): flight for flight in step.sent}
+        node = step.node
+        sent = {flight.name.lower(): flight for flight in step.sent}
         if step.kind == "start":
             return None
         if "copy" in sent:
             copy = sent["copy"]
-            words, why = (
-                ("{} sends {} a full copy of its state.", node, copy.receiver),
-                ("Only then can it take over.",),
-            )
+            words = ("{} sends {} a full copy of its state.", node, copy.receiver)
+            why = ("Only then can it take over.",)
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: "everything"})]
         if "forward" in sent:
             copy = sent["forward"]
@@ -82,7 +106,11 @@ class PrimaryBackupNarrator(Narrator):
             return [Caption(words, why, [node, copy.receiver], labels={copy.id: said})]
         if "done" in sent:
             return labels_only({sent["done"].id: "done"})
-        return () if self.change(step, "role") or self.change(step, "view") or self.change(step, "store") else None
+        return (
+            ()
+            if self.change(step, "role") or self.change(step, "view") or self.change(step, "store")
+            else None
+        )
 
 
 # Chinese translations of the templates above; {} stands for a value, in order or by number.

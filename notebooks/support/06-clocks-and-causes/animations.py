@@ -15,7 +15,9 @@ def milk(cluster: Cluster) -> Replay:
 def clash(cluster: Cluster) -> Replay:
     """Two concurrent writes get the same number."""
     return _phones(
-        cluster, "Which of two simultaneous changes wins?", max(one.time for one in cluster.trace.select("invoke"))
+        cluster,
+        "Which of two simultaneous changes wins?",
+        max(one.time for one in cluster.trace.select("invoke")),
     )
 
 
@@ -23,18 +25,34 @@ def _phones(cluster: Cluster, title: str, start: float) -> Replay:
     def typed(step: Step) -> str | None:
         if step.kind != "deliver" or not step.sent:
             return None
-        return f"{step.sender} types “{step.message['text']}”. It gets the stamp {step.changed.get('stamp', 0):.0f}."
+        return (
+            f"{step.sender} types “{step.message['text']}”. It gets the stamp "
+            f"{step.changed.get('stamp', 0):.0f}."
+        )
 
     def note(step: Step) -> str | None:
-        phone, text = f"{step.node.title()}'s phone", step.message["text"]
+        phone = f"{step.node.title()}'s phone"
+        text = step.message["text"]
         if "text" in step.changed:
             return f"{phone} accepts “{text}”."
         own = cluster.trace.at(step.time).state[step.node]["stamp"]
-        return f"{phone} ignores “{text}”: stamp {step.message['stamp']:.0f} is not greater than {own:.0f}."
+        return (
+            f"{phone} ignores “{text}”: stamp {step.message['stamp']:.0f} is not greater than "
+            f"{own:.0f}."
+        )
 
-    ann, bob = cluster.nodes["ann"].text, cluster.nodes["bob"].text
-    outcome = f"Both phones say “{ann}”." if ann == bob else f"Ann's phone says “{ann}”, but Bob's says “{bob}”."
+    ann = cluster.nodes["ann"].text
+    bob = cluster.nodes["bob"].text
+    outcome = (
+        f"Both phones say “{ann}”."
+        if ann == bob
+        else f"Ann's phone says “{ann}”, but Bob's says “{bob}”."
+    )
     return Replay(
-        cluster, title=title, watch=lambda node, state: state.get("text") or None,
-        says={"Typed": typed, "Note": note}, start=start, outcome=outcome,
-    )  # fmt: skip
+        cluster,
+        title=title,
+        watch=lambda node, state: state.get("text") or None,
+        says={"Typed": typed, "Note": note},
+        start=start,
+        outcome=outcome,
+    )

@@ -16,14 +16,20 @@ def said(message: Any) -> str:
         return f"“{short(message, 14)}”"
     if "key" in message and "value" in message:
         return f"{short(message['key'], 8)} = {short(message['value'], 10)}"
-    return f"“{short(message['text'], 14)}”" if "text" in message else str(message.get("$", "a message"))
+    return (
+        f"“{short(message['text'], 14)}”"
+        if "text" in message
+        else str(message.get("$", "a message"))
+    )
 
 
 def first_new(change: tuple[Any, Any] | None) -> list[Any]:
     """What was added to a list, or to the values of a dict."""
     if change is None:
         return []
-    old, new = (list(value.values()) if isinstance(value, Mapping) else value or [] for value in change)
+    old, new = (
+        list(value.values()) if isinstance(value, Mapping) else value or [] for value in change
+    )
     return [item for item in new if item not in old]
 
 
@@ -51,14 +57,23 @@ class CausalDeliveryNarrator(Narrator):
         node = step.node
         if step.kind in ("start", "crash", "invoke", "ok"):
             return None
-        delivered, held = first_new(self.change(step, "delivered")), first_new(self.change(step, "delayed"))
-        labels = {flight.id: said(flight.message) for flight in step.sent if flight.receiver in self.run.nodes}
+        delivered = first_new(self.change(step, "delivered"))
+        held = first_new(self.change(step, "delayed"))
+        labels = {
+            flight.id: said(flight.message)
+            for flight in step.sent
+            if flight.receiver in self.run.nodes
+        }
         arrived = {} if step.flight is None else {step.flight.id: said(step.flight.message)}
         texts = [said(message) for message in delivered or held]
         if texts and texts[0] in labels.values():
             own = step.flight is None or step.flight.sender not in self.run.nodes
             said_so = ("{} says {}." if own else "{} forwards {}.", node, texts[0])
-            return [Caption(said_so, ("It broadcasts it to the others.",), [node], labels=arrived | labels)]
+            return [
+                Caption(
+                    said_so, ("It broadcasts it to the others.",), [node], labels=arrived | labels
+                )
+            ]
         if not delivered:
             if not held:
                 return labels_only(labels) if step.changed else None

@@ -44,7 +44,9 @@ def hop(cluster: Cluster) -> None:
     cluster.run(LONGEST + 2 * SOON)
 
 
-read_your_writes = Rule("Read your writes", "A client never reads a value older than one that it has written.")
+read_your_writes = Rule(
+    "Read your writes", "A client never reads a value older than one that it has written."
+)
 
 
 @read_your_writes.on_reply("Read")
@@ -67,20 +69,28 @@ answered = Rule("Progress", "A read waits only for a write that its client has s
 @answered.on_request("Read")
 def _asked(past: Past, call: Call) -> None:
     patience, hint = (
-        (LONGEST + SOON, "") if call.request["since"] else (SOON, "A client that has seen nothing need not wait")
+        (LONGEST + SOON, "")
+        if call.request["since"]
+        else (SOON, "A client that has seen nothing need not wait")
     )
     text = (
         f"{call.client} asked {call.node.title()} about {call.request['key']}, "
         f"and still had no reply {patience:.0f} s later"
     )
-    past.after(patience, lambda: None if call.reply else Finding(text, [call.client], hint, call.client))
+    past.after(
+        patience, lambda: None if call.reply else Finding(text, [call.client], hint, call.client)
+    )
 
 
 def waited(trace: Trace) -> str:
     read = Past.of(trace).last_call("Ann")
     assert read.reply is not None and read.ended is not None
-    dinner, seconds = read.reply["value"], read.ended - read.time
-    return f"Ann reads her own write, {dinner}, after waiting {seconds:.1f} s. Bob's read did not have to wait."
+    dinner = read.reply["value"]
+    seconds = read.ended - read.time
+    return (
+        f"Ann reads her own write, {dinner}, after waiting {seconds:.1f} s. Bob's read did not "
+        "have to wait."
+    )
 
 
 def quarrel(cluster: Cluster) -> None:
@@ -88,9 +98,12 @@ def quarrel(cluster: Cluster) -> None:
     rng = random.Random(cluster.seed)
     cluster.link("paris", "tokyo", latency=rng.uniform(2.0, LONGEST))
     cluster.run(0.1)
-    ann, bob = ("Ann", "paris", "pizza"), ("Bob", "tokyo", "sushi")
+    ann = ("Ann", "paris", "pizza")
+    bob = ("Bob", "tokyo", "sushi")
     for name, city, dinner in (ann, bob) if cluster.seed % 2 else (bob, ann):
-        cluster.client(name).invoke(city, request(cluster, "Write", key="dinner", value=dinner), timeout=None)
+        cluster.client(name).invoke(
+            city, request(cluster, "Write", key="dinner", value=dinner), timeout=None
+        )
         cluster.run(rng.uniform(0.1, 1.0))
     cluster.run(2 * LONGEST)
 
@@ -100,14 +113,20 @@ def dinners(past: Past) -> list[Any]:
     return [(past.state[city]["notes"] or {}).get("dinner", "nothing") for city in CITIES]
 
 
-agree = Rule("Convergence", "Once the writes stop, both replicas converge to the last one.", "liveness")
+agree = Rule(
+    "Convergence", "Once the writes stop, both replicas converge to the last one.", "liveness"
+)
 
 
 @agree.on_end
 def _diverged(past: Past) -> Finding | None:
     (paris, tokyo), last = dinners(past), past.calls[-1].request["value"]
     if paris != tokyo:
-        return Finding(f"The replicas diverge: Paris has {paris}, Tokyo has {tokyo}", CITIES, diagnosis="diverged")
+        return Finding(
+            f"The replicas diverge: Paris has {paris}, Tokyo has {tokyo}",
+            CITIES,
+            diagnosis="diverged",
+        )
     if paris != last:
         text = f"Both replicas have {paris}, but {last} was written later"
         return Finding(text, CITIES, "Compare the timestamps of the two notes", "older-wins")
@@ -117,7 +136,10 @@ def _diverged(past: Past) -> Finding | None:
 def agreed(trace: Trace) -> str:
     dinner = dinners(Past.of(trace))[0]
     other = "Ann" if dinner == "sushi" else "Bob"
-    return f"Both replicas converge to {dinner}. The cost of last writer wins: {other}'s write is silently discarded."
+    return (
+        f"Both replicas converge to {dinner}. The cost of last writer wins: {other}'s write is "
+        "silently discarded."
+    )
 
 
 STEPS = (
@@ -125,7 +147,11 @@ STEPS = (
         "fresh",
         ("Patient",),
         Part(
-            "fresh", "Ann reads what she wrote", 1, hop, (read_your_writes, answered),
+            "fresh",
+            "Ann reads what she wrote",
+            1,
+            hop,
+            (read_your_writes, answered),
             roles={"paris": "Patient", "tokyo": "Patient"},
         ),
         waited,
@@ -134,9 +160,13 @@ STEPS = (
         "agree",
         ("Agreeing",),
         Part(
-            "agree", "The replicas converge", 1, quarrel, (agree,),
+            "agree",
+            "The replicas converge",
+            1,
+            quarrel,
+            (agree,),
             roles={"paris": "Agreeing", "tokyo": "Agreeing"},
         ),
         agreed,
     ),
-)  # fmt: skip
+)

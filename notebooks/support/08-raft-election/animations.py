@@ -17,7 +17,13 @@ def mornings(cluster: Cluster) -> Replay:
         return None
 
     says = {"role": "{node}'s timer expires, and it declares itself leader.", "ILead": announced}
-    return Replay(cluster, title="Is the first to speak the only leader?", says=says, start=start, outcome=_leaders)
+    return Replay(
+        cluster,
+        title="Is the first to speak the only leader?",
+        says=says,
+        start=start,
+        outcome=_leaders,
+    )
 
 
 def stuck(cluster: Cluster) -> Replay:
@@ -32,32 +38,51 @@ def stuck(cluster: Cluster) -> Replay:
         )
 
     votes = [node.voted_for for node in cluster.nodes.values() if node.voted_for]
-    counts = ", ".join(f"{votes.count(candidate)} for {candidate}" for candidate in sorted(set(votes)))
+    counts = ", ".join(
+        f"{votes.count(candidate)} for {candidate}" for candidate in sorted(set(votes))
+    )
     return Replay(
-        cluster, title="Does a vote always elect a leader?", says={"voted_for": vote}, start=_first_timer(cluster),
+        cluster,
+        title="Does a vote always elect a leader?",
+        says={"voted_for": vote},
+        start=_first_timer(cluster),
         watch=lambda node, state: state.get("voted_for") and f"for {state['voted_for']}",
         outcome=(_leaders(cluster), f"Votes: {counts}. A majority is {len(cluster.ids) // 2 + 1}."),
-    )  # fmt: skip
+    )
 
 
 def kill(cluster: Cluster) -> Replay:
     """The election after the leader's crash."""
     crashed = next(cluster.trace.select("crash")).time
-    elected = max(event.time for event in cluster.trace.select("state") if event.data.get("role") == "leader")
+    elected = max(
+        event.time for event in cluster.trace.select("state") if event.data.get("role") == "leader"
+    )
     outcome = _leaders(cluster), f"The cluster had no leader for {duration(elected - crashed)}."
-    return Replay(cluster, title="How long is the cluster without a leader?", start=crashed - 0.01, outcome=outcome)
+    return Replay(
+        cluster,
+        title="How long is the cluster without a leader?",
+        start=crashed - 0.01,
+        outcome=outcome,
+    )
 
 
 def cut(cluster: Cluster) -> Replay:
     """Two leaders in different terms, on the two sides of a partition."""
-    start, healed = next(cluster.trace.select("partition")).time, next(cluster.trace.select("heal")).time
+    start = next(cluster.trace.select("partition")).time
+    healed = next(cluster.trace.select("heal")).time
     before = cluster.trace.at(healed).state
-    terms = [f"{node} in term {state['term']}" for node, state in before.items() if state["role"] == "leader"]
+    terms = [
+        f"{node} in term {state['term']}"
+        for node, state in before.items()
+        if state["role"] == "leader"
+    ]
 
     def role(step: Step) -> str | None:
         if step.changed["role"] == "leader":
             state = cluster.trace.at(step.time).state
-            others = [node for node in state if node != step.node and state[node]["role"] == "leader"]
+            others = [
+                node for node in state if node != step.node and state[node]["role"] == "leader"
+            ]
             return f"{step.node} wins the election for term {state[step.node]['term']}." + "".join(
                 f" {node} still acts as leader." for node in others
             )
@@ -71,7 +96,11 @@ def cut(cluster: Cluster) -> Replay:
 
     outcome = _leaders(cluster), f"Leaders during the partition: {join_names(terms)}."
     return Replay(
-        cluster, title="Who leads during a partition?", says={"role": role}, start=start - 0.01, outcome=outcome
+        cluster,
+        title="Who leads during a partition?",
+        says={"role": role},
+        start=start - 0.01,
+        outcome=outcome,
     )
 
 

@@ -1,4 +1,6 @@
-"""The tasks of the unit "Raft: an election": voting once, and a counterexample for votes that are not durable."""
+"""The tasks of the unit "Raft: an election": voting once, and a counterexample for votes that are
+not durable.
+"""
 
 from __future__ import annotations
 
@@ -24,17 +26,24 @@ def voters(past: Past, node: str) -> set[str]:
     return {node, *(vote.sender for vote in past.received(node, "Yes"))}
 
 
-one_leads = Rule("Election Safety", "A leader has the votes of a majority, so there is at most one.")
+one_leads = Rule(
+    "Election Safety", "A leader has the votes of a majority, so there is at most one."
+)
 
 
 @one_leads.on_change("role")
 def _second_leader(past: Past, step: Step) -> Finding | None:
     if step.after["role"] != "leader":
         return None
-    node, votes, hint = step.node, voters(past, step.node), "How many votes does a leader need?"
+    node = step.node
+    votes = voters(past, step.node)
+    hint = "How many votes does a leader need?"
     first = past.memory.setdefault("leader", node)
     if first == node:
-        text = f"{node} became leader with only {len(votes)} of 5 votes, so the others could elect a second leader"
+        text = (
+            f"{node} became leader with only {len(votes)} of 5 votes, so the others could elect a "
+            "second leader"
+        )
         return Finding(text, [node], hint, "no-majority") if len(votes) < MAJORITY else None
     text = f"{first} and {node} are both leaders"
     if both := votes & voters(past, first):
@@ -43,7 +52,9 @@ def _second_leader(past: Past, step: Step) -> Finding | None:
     return Finding(text, [first, node], hint, "no-majority")
 
 
-somebody_leads = Rule("Progress", "Servers vote, and a candidate with a majority becomes leader.", "liveness")
+somebody_leads = Rule(
+    "Progress", "Servers vote, and a candidate with a majority becomes leader.", "liveness"
+)
 
 
 @somebody_leads.on_end
@@ -54,10 +65,21 @@ def _no_leader(past: Past) -> Finding | None:
     best = max(asked, key=lambda node: len(voters(past, node)))
     if not (votes := len(voters(past, best)) - 1):
         hint = "To reply to the sender, return a message from the handler: return Yes()"
-        return Finding(f"{' and '.join(asked)} asked for votes, but no server replied Yes", [best], hint, "no-votes")
+        return Finding(
+            f"{' and '.join(asked)} asked for votes, but no server replied Yes",
+            [best],
+            hint,
+            "no-votes",
+        )
     if len(asked) == 1 or votes + 1 >= MAJORITY:
-        text = f"{best} got {votes} vote{'s' * (votes > 1)} besides its own, but did not become leader"
-        return Finding(text, [best], f"Collect the senders in self.votes. Set self.role once there are {MAJORITY}")
+        text = (
+            f"{best} got {votes} vote{'s' * (votes > 1)} besides its own, but did not become leader"
+        )
+        return Finding(
+            text,
+            [best],
+            f"Collect the senders in self.votes. Set self.role once there are {MAJORITY}",
+        )
     return None
 
 
@@ -73,19 +95,23 @@ def night(find: Callable[[str], Any]) -> tuple[str, Trace]:
         steps = Past.of(forgot).steps()
         several = len({step.after["term"] for step in steps if step.after["role"] == "leader"}) > 1
         raise AssertionError(
-            "There were several leaders, but in different terms. A server must be asked to vote again in the same "
-            "term, after it has forgotten its first vote."
+            "There were several leaders, but in different terms. A server must be asked to vote "
+            "again in the same term, after it has forgotten its first vote."
             if several
-            else "No second leader was elected. Followers don't start an election while they receive heartbeats."
+            else (
+                "No second leader was elected. Followers don't start an election while they "
+                "receive heartbeats."
+            )
         )
     if election_safety(_after(find("night"), RaftElection)) is not None:
         raise AssertionError(
-            "That breaks correct Raft too. Inject only faults, and don't change the servers' attributes or disks."
+            "That breaks correct Raft too. Inject only faults, and don't change the servers' "
+            "attributes or disks."
         )
     forgot.mark(found.seq, found.message)
     return (
-        f"{found.message[0].upper()}{found.message[1:]}. The servers forgot their votes and voted again. "
-        "Raft survives the same faults because its votes are durable.",
+        f"{found.message[0].upper()}{found.message[1:]}. The servers forgot their votes and voted "
+        "again. Raft survives the same faults because its votes are durable.",
         forgot,
     )
 

@@ -17,11 +17,19 @@ def evening(cluster: Cluster) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return f"{len(state['log'])} names" if "log" in state else None
 
-    says = {"Write": "{node} stores “{command}” and replies “saved”.", "role": lambda step: _elected(cluster, step)}
+    says = {
+        "Write": "{node} stores “{command}” and replies “saved”.",
+        "role": lambda step: _elected(cluster, step),
+    }
     kept = max(len(node.log) for node in cluster.nodes.values() if node.role == "leader")
     outcome = f"The new leader has {kept} names.", f"Ann was told “saved” {len(requests)} times."
     return Replay(
-        cluster, title="Does “saved” mean safe?", watch=watch, says=says, start=requests[-2:][0].time, outcome=outcome
+        cluster,
+        title="Does “saved” mean safe?",
+        watch=watch,
+        says=says,
+        start=requests[-2:][0].time,
+        outcome=outcome,
     )
 
 
@@ -34,10 +42,16 @@ def rosa(cluster: Cluster) -> Replay:
         return ("has Rosa", "green") if _has_rosa(state["log"]) else ("no Rosa", None)
 
     asked = next(event for event in cluster.trace.select("invoke") if event.data.command == "Rosa")
-    saved = next(event.time for event in cluster.trace.select("ok", node=asked.node) if event.id == asked.id)
+    saved = next(
+        event.time for event in cluster.trace.select("ok", node=asked.node) if event.id == asked.id
+    )
 
     def acknowledged(step: Step) -> str | None:
-        holders = [node for node, state in cluster.trace.at(step.time).state.items() if _has_rosa(state["log"])]
+        holders = [
+            node
+            for node, state in cluster.trace.at(step.time).state.items()
+            if _has_rosa(state["log"])
+        ]
         return f"Rosa is saved, on {join_names(holders)}." if step.time == saved else None
 
     def overwritten(step: Step) -> str | None:
@@ -48,12 +62,19 @@ def rosa(cluster: Cluster) -> Replay:
         return _elected(cluster, step) if step.time > saved else None
 
     holders = [id for id, node in cluster.nodes.items() if _has_rosa(node.log)]
-    outcome = f"Rosa is on {join_names(holders)}." if holders else "Rosa is no longer on any running server."
+    outcome = (
+        f"Rosa is on {join_names(holders)}."
+        if holders
+        else "Rosa is no longer on any running server."
+    )
     return Replay(
-        cluster, title="Can a new leader erase a saved name?", watch=watch, start=asked.time,
+        cluster,
+        title="Can a new leader erase a saved name?",
+        watch=watch,
+        start=asked.time,
         says={"ok": acknowledged, "role": elected, "log": overwritten, "heal": ""},
         outcome=(outcome, "Ann had been told that the name was saved."),
-    )  # fmt: skip
+    )
 
 
 def _has_rosa(log: Any) -> bool:

@@ -1,4 +1,6 @@
-"""The tasks of the unit "Raft: the log": the commit rule, the election restriction, and Figure 8 of the paper."""
+"""The tasks of the unit "Raft: the log": the commit rule, the election restriction, and Figure 8 of
+the paper.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +29,9 @@ from .whole_logs import AlmostRaft, Write
 GUESTS = ("Tom", "Liz", "Rosa", "Joe", "Sue")
 STATES = 8_000  # the search's budget, which starts again after each picture
 SERVERS = ("n1", "n2", "n3")
-PATIENCE, ELECTION = 0.5, 3.0  # seconds for a write, and for an election
+# seconds for a write, and for an election
+PATIENCE = 0.5
+ELECTION = 3.0
 
 
 def _type(s: Scenario, server: str, *guests: str) -> None:
@@ -84,12 +88,18 @@ ann_is_told = Rule("Progress", "Every write is acknowledged.", "liveness")
 @ann_is_told.on_request()
 def _asked(past: Past, call: Call) -> None:
     text = f"Ann waited for half a second, but {show(call.request['command'])} was not acknowledged"
-    hint = "`self.copies` holds each server's log as far as the leader knows it, including the leader's own"
+    hint = (
+        "`self.copies` holds each server's log as far as the leader knows it, including the "
+        "leader's own"
+    )
     past.after(PATIENCE, lambda: None if call.reply else Finding(text, [call.node], hint))
 
 
 def told(trace: Trace) -> str:
-    return f"Each of the {len(Past.of(trace).sent(kind='Done'))} names reached a quorum before it was acknowledged."
+    return (
+        f"Each of the {len(Past.of(trace).sent(kind='Done'))} names reached a quorum before it "
+        "was acknowledged."
+    )
 
 
 nobody_is_missing = Rule("Leader Completeness", "A leader has every write that was acknowledged.")
@@ -97,13 +107,21 @@ nobody_is_missing = Rule("Leader Completeness", "A leader has every write that w
 
 @nobody_is_missing.on_change("role")
 def _incomplete(past: Past, step: Step) -> Finding | None:
-    saved = [call.request["command"] for call in past.calls if call.reply and call.reply["$"] == "Done"]
-    if step.after["role"] == "leader" and (gone := [guest for guest in saved if guest not in _guests(past, step.node)]):
+    saved = [
+        call.request["command"] for call in past.calls if call.reply and call.reply["$"] == "Done"
+    ]
+    if step.after["role"] == "leader" and (
+        gone := [guest for guest in saved if guest not in _guests(past, step.node)]
+    ):
         text = (
-            f"{step.node} became leader with {show(gone[0])} missing from its log, although that write was acknowledged"
+            f"{step.node} became leader with {show(gone[0])} missing from its log, although that "
+            "write was acknowledged"
         )
         return Finding(
-            text, [step.node], "Voters have logs too. What in the candidate's `log` should make them refuse their vote?"
+            text,
+            [step.node],
+            "Voters have logs too. What in the candidate's `log` should make them refuse their "
+            "vote?",
         )
     return None
 
@@ -114,11 +132,17 @@ somebody_leads = Rule("Failover", "When the leader crashes, the others elect ano
 @somebody_leads.on_end
 def _no_successor(past: Past) -> Finding | None:
     if not past.crashed or any(
-        step.changed.get("role") == "leader" for step in past.steps(since=max(past.crashed.values()))
+        step.changed.get("role") == "leader"
+        for step in past.steps(since=max(past.crashed.values()))
     ):
         return None
-    hint = "If no server has missed a write, all logs are equal. A candidate must be able to win in that case too"
-    return Finding("the leader crashed, and three seconds later there is still no new leader", hint=hint)
+    hint = (
+        "If no server has missed a write, all logs are equal. A candidate must be able to win in "
+        "that case too"
+    )
+    return Finding(
+        "the leader crashed, and three seconds later there is still no new leader", hint=hint
+    )
 
 
 def succeeded(trace: Trace) -> str:
@@ -133,17 +157,23 @@ def promises_kept(moment: ClusterState) -> str | None:
     for earlier, old in moment.state.items():
         final = old["log"][: old["commit_index"]]
         for leader, new in moment.state.items():
-            if new["role"] == "leader" and new["term"] > old["term"] and new["log"][: len(final)] != final:
+            if (
+                new["role"] == "leader"
+                and new["term"] > old["term"]
+                and new["log"][: len(final)] != final
+            ):
                 gone = next(entry["command"] for entry in final if entry not in new["log"])
                 return (
-                    f"{leader} is the leader of term {new['term']}, but its log is missing {show(gone)}, which "
-                    f"{earlier} acknowledged"
+                    f"{leader} is the leader of term {new['term']}, but its log is missing "
+                    f"{show(gone)}, which {earlier} acknowledged"
                 )
     return None
 
 
 def stage(leader: str, *logs: str) -> Callable[[ClusterState], bool]:
-    """A goal for the search: this server is the leader, and n1, n2 and n3 have exactly these names in their logs."""
+    """A goal for the search: this server is the leader, and n1, n2 and n3 have exactly these names
+    in their logs.
+    """
 
     def reached(moment: ClusterState) -> bool:
         states = moment.state
@@ -159,12 +189,21 @@ TYPED = Script(ann=[("n1", Write(command="Rosa"))], bob=[("n2", Write(command="J
 
 
 def search(pictures: Sequence[tuple[str, ...]] = (), server: type[Node] = AlmostRaft) -> Report:
-    """Search the runs of three servers in which Ann writes at n1 and Bob at n2. With pictures, go from each to the
-    next with at most one election."""
+    """Search the runs of three servers in which Ann writes at n1 and Bob at n2.
+
+    With pictures, go from each to the next with at most one election.
+    """
     return explore(
-        server, TYPED, size=3, strategy="exhaustive", invariants=[promises_kept], progress=False,
-        goals=[stage(*picture) for picture in pictures], timers=1 if pictures else None, runs=STATES,
-    )  # fmt: skip
+        server,
+        TYPED,
+        size=3,
+        strategy="exhaustive",
+        invariants=[promises_kept],
+        progress=False,
+        goals=[stage(*picture) for picture in pictures],
+        timers=1 if pictures else None,
+        runs=STATES,
+    )
 
 
 def figure_8(find: Callable[[str], Any]) -> tuple[str, Trace]:
@@ -177,10 +216,19 @@ def figure_8(find: Callable[[str], Any]) -> tuple[str, Trace]:
                 'as in ("n1", "Rosa", "", "").'
             )
     report = search(pictures)
-    far = "".join(f"Picture {n} is reached after {steps} steps. " for n, (_, steps) in enumerate(report.reached, 1))
+    far = "".join(
+        f"Picture {n} is reached after {steps} steps. "
+        for n, (_, steps) in enumerate(report.reached, 1)
+    )
     if report.finding is not None:
-        why = "A quorum had the entry, but a log that ends in a later term could still win the election."
-        return f"{far}One election later, {report.finding.violation.message}. {why}", report.finding.trace
+        why = (
+            "A quorum had the entry, but a log that ends in a later term could still win the "
+            "election."
+        )
+        return (
+            f"{far}One election later, {report.finding.violation.message}. {why}",
+            report.finding.trace,
+        )
     if len(report.reached) < len(pictures):
         missed = f"picture {len(report.reached) + 1}, {pictures[len(report.reached)]}"
         if "never" in report.stopped:
@@ -204,7 +252,13 @@ STEPS = (
     StepCheck(
         "who may lead",
         ("Choosy",),
-        Part("who may lead", "No acknowledged write is lost", 1, loose_cable, (nobody_is_missing, somebody_leads)),
+        Part(
+            "who may lead",
+            "No acknowledged write is lost",
+            1,
+            loose_cable,
+            (nobody_is_missing, somebody_leads),
+        ),
         succeeded,
         seeds=range(1, 13),
     ),

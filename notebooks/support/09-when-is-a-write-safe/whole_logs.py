@@ -1,6 +1,8 @@
-"""A simplified Raft for the unit "Raft: the log": the leader broadcasts its whole log 20 times a second.
+"""A simplified Raft for the unit "Raft: the log": the leader broadcasts its whole log 20 times a
+second.
 
-Elections follow section 5.2 of the Raft paper. Subclasses supply the commit rule and the election restriction.
+Elections follow section 5.2 of the Raft paper. Subclasses supply the commit rule and the election
+restriction.
 """
 
 from labkit import Message, Node, on
@@ -43,7 +45,8 @@ class Appended(Message):
 
 class Server(Node):
     def start(self):
-        self.role, self.votes = "follower", set()
+        self.role = "follower"
+        self.votes = set()
         self.term, self.voted_for = self.disk.get("term", 0), self.disk.get("voted_for")
         self.log = self.disk.get("log", [])
         self.commit_index = 0  # the log is acknowledged up to this index
@@ -57,7 +60,9 @@ class Server(Node):
         """Become a follower in this term."""
         self.term = self.disk["term"] = term
         self.voted_for = self.disk["voted_for"] = voted_for
-        self.role, self.votes, self.copies = "follower", set(), {}
+        self.role = "follower"
+        self.votes = set()
+        self.copies = {}
         self.wait()
 
     def wait(self):
@@ -120,18 +125,25 @@ class Server(Node):
         if msg.term > self.term or self.role == "candidate":
             self.enter(msg.term, self.voted_for if msg.term == self.term else None)
         self.wait()
-        if self.log[: len(msg.entries)] != msg.entries:  # a delayed message must not shorten the log
+        # a delayed message must not shorten the log
+        if self.log[: len(msg.entries)] != msg.entries:
             self.keep(msg.entries)
         return Appended(term=self.term, entries=msg.entries)
 
     @on(Appended)
     def confirmed(self, msg, sender):
-        if self.role == "leader" and msg.term == self.term and len(msg.entries) >= len(self.copies.get(sender, [])):
+        if (
+            self.role == "leader"
+            and msg.term == self.term
+            and len(msg.entries) >= len(self.copies.get(sender, []))
+        ):
             self.copies = {**self.copies, sender: msg.entries}
 
 
 class AlmostRaft(Server):
-    """Commits any entry that a majority has stored, and votes only for logs that are at least as up to date."""
+    """Commits any entry that a majority has stored, and votes only for logs that are at least as up
+    to date.
+    """
 
     def start(self):
         super().start()
@@ -156,7 +168,11 @@ class AlmostRaft(Server):
     def confirmed(self, msg, sender):
         super().confirmed(msg, sender)
         logs = list(self.copies.values())  # empty unless this server is the leader
-        most = [entry for entry in self.log if 2 * sum(entry in log for log in logs) > len(self.peers) + 1]
+        most = [
+            entry
+            for entry in self.log
+            if 2 * sum(entry in log for log in logs) > len(self.peers) + 1
+        ]
         safe = [entry for entry in most if self.counts(entry)]
         final = self.log[: self.log.index(safe[-1]) + 1] if safe else []
         for entry, later in [one for one in self._waiting if one[0] in final]:
@@ -165,7 +181,10 @@ class AlmostRaft(Server):
 
 
 class Careful(AlmostRaft):
-    """Counts replicas only for entries from its own term. Earlier entries are committed with them (section 5.4.2)."""
+    """Counts replicas only for entries from its own term.
+
+    Earlier entries are committed with them (section 5.4.2).
+    """
 
     def counts(self, entry):
         return entry.term == self.term

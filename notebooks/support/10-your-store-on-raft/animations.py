@@ -14,7 +14,8 @@ def places(cluster: Cluster) -> Replay:
     """Replicas receive the same commands in different orders."""
     arrivals = {id: list(cluster.trace.select("deliver", node=id))[:2] for id in _places(cluster)}
     orders = {
-        id: ", then ".join(f"“{cluster.trace.message(one).order}”" for one in two) for id, two in arrivals.items()
+        id: ", then ".join(f"“{cluster.trace.message(one).order}”" for one in two)
+        for id, two in arrivals.items()
     }
     examples = {order: id for id, order in orders.items()}.values()
 
@@ -23,19 +24,29 @@ def places(cluster: Cluster) -> Replay:
         return f"{step.node} receives {orders[step.node]}." if second else None
 
     return _rover(
-        cluster, "Do the same commands give the same state?", {"Drive": drive}, _sent(cluster), _agreement(cluster)
+        cluster,
+        "Do the same commands give the same state?",
+        {"Drive": drive},
+        _sent(cluster),
+        _agreement(cluster),
     )
 
 
 def explore(cluster: Cluster) -> Replay:
     """Replicas apply a nondeterministic command."""
-    moves = [one for one in cluster.trace.select("state") if one.time and one.data.keys() & {"place", "way"}]
+    moves = [
+        one
+        for one in cluster.trace.select("state")
+        if one.time and one.data.keys() & {"place", "way"}
+    ]
     firsts = {one.node: one.time for one in reversed(moves)}
 
     def applied(step: Step) -> str | None:
         if step.time > firsts[step.node]:
             return None
-        done = [verb for name, verb in (("place", "drives"), ("way", "turns")) if name in step.changed]
+        done = [
+            verb for name, verb in (("place", "drives"), ("way", "turns")) if name in step.changed
+        ]
         return f"{step.node} applies “explore” and {join_names(done)}."
 
     start = min(firsts.values(), default=0.02) - 0.02
@@ -59,14 +70,21 @@ def done(cluster: Cluster) -> Replay:
         shorter = len(step.changed["log"]) < len(step.before["log"])
         return f"{step.node} drops the uncommitted orders from its log." if shorter else None
 
-    outcome = _agreement(cluster), f"Ann was told that {cluster.nodes['ann'].done} orders were done."
+    outcome = (
+        _agreement(cluster),
+        f"Ann was told that {cluster.nodes['ann'].done} orders were done.",
+    )
     says = {"Order": order, "log": log, "role": _elected}
-    return _rover(cluster, "Is an order done once the leader has it?", says, _partitioned(cluster), outcome)
+    return _rover(
+        cluster, "Is an order done once the leader has it?", says, _partitioned(cluster), outcome
+    )
 
 
 def twice(cluster: Cluster) -> Replay:
     """A retried command is appended, and applied, more than once."""
-    first = next((one for one in cluster.trace.select("state") if one.data.get("place")), cluster.trace[-1])
+    first = next(
+        (one for one in cluster.trace.select("state") if one.data.get("place")), cluster.trace[-1]
+    )
 
     def order(step: Step) -> str | None:
         if "log" not in step.changed or step.message["number"] > 1:
@@ -85,7 +103,11 @@ def twice(cluster: Cluster) -> Replay:
 
     outcome = _agreement(cluster), f"Ann ordered {cluster.nodes['ann'].done} m."
     return _rover(
-        cluster, "What does a retry do to the rover?", {"Order": order, "place": applied}, _sent(cluster), outcome
+        cluster,
+        "What does a retry do to the rover?",
+        {"Order": order, "place": applied},
+        _sent(cluster),
+        outcome,
     )
 
 
@@ -93,11 +115,18 @@ def where(cluster: Cluster) -> Replay:
     """A deposed leader serves a stale read."""
     reply = next(cluster.trace.select("ok", node="bob"))
     says = {"role": _elected, "Where": "{node} answers Bob from its own state: {place} m."}
-    outcome = f"{reply.peer} tells Bob {reply.data.place} m.", f"The rover is at {max(_places(cluster).values())} m."
-    return _rover(cluster, "Can a leader answer a read on its own?", says, _partitioned(cluster), outcome)
+    outcome = (
+        f"{reply.peer} tells Bob {reply.data.place} m.",
+        f"The rover is at {max(_places(cluster).values())} m.",
+    )
+    return _rover(
+        cluster, "Can a leader answer a read on its own?", says, _partitioned(cluster), outcome
+    )
 
 
-def _rover(cluster: Cluster, title: str, says: dict[str, Any], start: float, outcome: Any) -> Replay:
+def _rover(
+    cluster: Cluster, title: str, says: dict[str, Any], start: float, outcome: Any
+) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "done" in state:
             return f"done: {state['done']}", None
@@ -115,7 +144,11 @@ def _partitioned(cluster: Cluster) -> float:
 
 
 def _elected(step: Step) -> str | None:
-    return f"The majority elects {step.node} as its leader." if step.changed["role"] == "leader" else None
+    return (
+        f"The majority elects {step.node} as its leader."
+        if step.changed["role"] == "leader"
+        else None
+    )
 
 
 def _places(cluster: Cluster) -> dict[str, int]:

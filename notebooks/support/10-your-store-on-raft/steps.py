@@ -1,4 +1,6 @@
-"""The tasks of the unit "Your store on Raft": a deterministic state machine, and duplicate detection."""
+"""The tasks of the unit "Your store on Raft": a deterministic state machine, and duplicate
+detection.
+"""
 
 from __future__ import annotations
 
@@ -13,8 +15,13 @@ ORDERS = 10
 Find = Callable[[str], Any]
 
 
-def _run(computer: type, ann: type, seed: int, seconds: float, crash: bool = False) -> tuple[Cluster, str]:
-    """Run five replicas and Ann. Returns the cluster and its first leader, which crashes midway if `crash` is set."""
+def _run(
+    computer: type, ann: type, seed: int, seconds: float, crash: bool = False
+) -> tuple[Cluster, str]:
+    """Run five replicas and Ann.
+
+    Returns the cluster and its first leader, which crashes midway if `crash` is set.
+    """
     cluster = Cluster(nodes=dict.fromkeys(SERVERS, computer) | {"ann": ann}, seed=seed)
     cluster.run(0.7)
     nodes: Mapping[str, Any] = cluster.nodes
@@ -39,7 +46,9 @@ def coin(find: Find) -> tuple[str, Trace]:
         log = [entry.command for entry in node.raft.log]
         places = _places(cluster)
         if not any(log):
-            raise AssertionError("The log is empty. Does `drive` pass a command to `self.raft.propose`?")
+            raise AssertionError(
+                "The log is empty. Does `drive` pass a command to `self.raft.propose`?"
+            )
         if len(places) > 1:
             raise AssertionError(
                 f"The replicas compute {len(places)} different positions. "
@@ -51,21 +60,26 @@ def coin(find: Find) -> tuple[str, Trace]:
             )
         ended.add(places[0])
     if len(ended) == 1:
-        raise AssertionError(f"In every run, the rover ends up at {ended.pop()}. It should explore at random.")
+        raise AssertionError(
+            f"In every run, the rover ends up at {ended.pop()}. It should explore at random."
+        )
     return "All five replicas agree on the position, and it varies from run to run.", cluster.trace
 
 
 def once(find: Find) -> tuple[str, Trace]:
-    """Check that each command is applied exactly once, even if the leader crashes or replies are lost."""
-    computer, ann = find("Careful"), find("Impatient")
+    """Check that each command is applied exactly once, even if the leader crashes or replies are
+    lost.
+    """
+    computer = find("Careful")
+    ann = find("Impatient")
     _judge(*_run(computer, ann, 1, 2.0), "")
     for seed in range(1, 9):
         cluster, leader = _run(computer, ann, seed, 2.0, crash=True)
         _judge(cluster, leader, f"Your code works without a crash. But when {leader} crashes, ")
     _check_with_lost_replies(computer, ann)
     return (
-        "The rover goes ten metres, even when the leader crashes or replies are lost. The record of applied commands "
-        "is part of the replicated state, so the next leader has it too.",
+        "The rover goes ten metres, even when the leader crashes or replies are lost. The record "
+        "of applied commands is part of the replicated state, so the next leader has it too.",
         cluster.trace,
     )
 
@@ -85,13 +99,16 @@ def _check_with_lost_replies(computer: type, client: type) -> None:
             "A duplicate must not be applied again, but it still needs a reply."
         )
     if _places(cluster) != [ORDERS]:
-        raise AssertionError("When the first replies are lost, the rover does not go exactly ten metres.")
+        raise AssertionError(
+            "When the first replies are lost, the rover does not go exactly ten metres."
+        )
 
 
 def _judge(cluster: Cluster, leader: str, crashed: str) -> None:
     """Raises AssertionError if Ann's commands were not all applied exactly once."""
     ann: Any = cluster.nodes["ann"]
-    done, places = ann.done, _places(cluster)
+    done = ann.done
+    places = _places(cluster)
     if done < ORDERS:
         why = f"Ann never gets a reply to command {done + 1}. "
         why += (
@@ -100,16 +117,22 @@ def _judge(cluster: Cluster, leader: str, crashed: str) -> None:
             else "Is it ever applied? `super().apply(command)` applies it and replies to her."
         )
     elif len(places) > 1:
-        why = f"the replicas compute {len(places)} different positions. Does `apply` use state that is not replicated?"
+        why = (
+            f"the replicas compute {len(places)} different positions. Does `apply` use state that "
+            "is not replicated?"
+        )
     elif places[0] > ORDERS:
         why = f"the rover goes {places[0]} metres. "
         why += (
-            f"A command was applied twice. How can the next leader recognise what {leader} had already seen?"
+            f"A command was applied twice. How can the next leader recognise what {leader} had "
+            "already seen?"
             if crashed
             else "Some command numbers are in the log twice, and `apply` executes them twice."
         )
     elif places[0] < ORDERS:
-        why = f"the rover goes only {places[0]} metres, although all ten commands were acknowledged."
+        why = (
+            f"the rover goes only {places[0]} metres, although all ten commands were acknowledged."
+        )
     else:
         return
     raise AssertionError(crashed + (why if crashed else why[0].upper() + why[1:]))

@@ -20,7 +20,10 @@ def five(cluster: Cluster) -> Replay:
     def adopted(step: Step) -> str | None:
         leads = cluster.trace.at(step.time).state[step.node]["role"] == "leader"
         return (
-            f"{step.node} switches to a configuration of {len(step.changed['members'][-1])} servers." if leads else None
+            f"{step.node} switches to a configuration of {len(step.changed['members'][-1])} "
+            "servers."
+            if leads
+            else None
         )
 
     def elected(step: Step) -> str | None:
@@ -32,9 +35,15 @@ def five(cluster: Cluster) -> Replay:
         )
 
     leaders = [id for id, node in cluster.nodes.items() if node.role == "leader"]
-    outcome = f"{join_names(leaders) or 'No server'} {'are both leaders' if len(leaders) == 2 else 'leads'}."
+    outcome = (
+        f"{join_names(leaders) or 'No server'} "
+        f"{'are both leaders' if len(leaders) == 2 else 'leads'}."
+    )
     return Replay(
-        cluster, title="Can the membership change in one step?", watch=watch, outcome=outcome,
+        cluster,
+        title="Can the membership change in one step?",
+        watch=watch,
+        outcome=outcome,
         says={"add": "Two new servers start.", "members": adopted, "role": elected},
         start=next(cluster.trace.select("add")).time,
-    )  # fmt: skip
+    )

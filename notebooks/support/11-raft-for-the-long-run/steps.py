@@ -1,5 +1,6 @@
-"""The tasks of the unit "Raft for the long run": log compaction, a counterexample for membership changes as they were
-first published, and the fix."""
+"""The tasks of the unit "Raft for the long run": log compaction, a counterexample for membership
+changes as they were first published, and the fix.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +18,10 @@ ORDERS = 25
 
 
 def power_cut(cluster: Cluster) -> None:
-    """Ann orders one tea after another. The power fails just after one of the till's writes, chosen by the seed."""
+    """Ann orders one tea after another.
+
+    The power fails just after one of the till's writes, chosen by the seed.
+    """
     cluster.do(Fault(cluster.now, "crash", "till", when=("write", "till", cluster.seed)))
     for _ in range(ORDERS):
         cluster.client("ann").invoke("till", request(cluster, "Order", drink="tea"), timeout=0.06)
@@ -32,14 +36,23 @@ adds_up = Rule("Exactly once", "The till counts every order once, even across a 
 @adds_up.on_change()
 def _miscounted(past: Past, step: Step) -> Finding | None:
     sold = sum((step.after["sold"] or {}).values())
-    ordered, served = len(past.received("till")), sum(call.reply is not None for call in past.calls)
+    ordered = len(past.received("till"))
+    served = sum(call.reply is not None for call in past.calls)
     if sold > ordered:
-        hint = "Can an order be in both the snapshot and the log when the power fails? How could start() tell?"
+        hint = (
+            "Can an order be in both the snapshot and the log when the power fails? How could "
+            "start() tell?"
+        )
         text = f"Ann has ordered {_teas(ordered)}, but the till says that it has sold {sold}"
         return Finding(text, ["till"], hint, "counted-twice")
     if sold < served:
         hint = "Is there a moment when an order is neither in the log nor in the snapshot?"
-        return Finding(f"Ann has been served {_teas(served)}, but the till has counted {sold}", ["till"], hint, "lost")
+        return Finding(
+            f"Ann has been served {_teas(served)}, but the till has counted {sold}",
+            ["till"],
+            hint,
+            "lost",
+        )
     return None
 
 
@@ -53,7 +66,9 @@ tidied_up = Rule("Log compaction", f"The log holds at most {FULL} orders.", "cos
 @tidied_up.on_change("log")
 def _too_long(past: Past, step: Step) -> Finding | None:
     if (kept := len(step.after["log"] or ())) > FULL:
-        return Finding(f"The log holds {kept} orders", ["till"], "Empty both self.log and the log on the disk")
+        return Finding(
+            f"The log holds {kept} orders", ["till"], "Empty both self.log and the log on the disk"
+        )
     return None
 
 
@@ -82,28 +97,36 @@ def both_confirm(cluster: Cluster) -> list[str]:
     leaders = [id for id in cluster.ids if cluster.up(id) and nodes[id].role == "leader"]
     asked = {
         id: cluster.client(name).invoke(id, Put(key="espresso", value=price, serial=1), timeout=0.5)
-        for id, name, price in zip(leaders, ("ann", "bob", "cho", "dora", "eve"), range(220, 300, 10), strict=False)
+        for id, name, price in zip(
+            leaders, ("ann", "bob", "cho", "dora", "eve"), range(220, 300, 10), strict=False
+        )
     }
     cluster.run(0.5)
     return [id for id, operation in asked.items() if operation.reply == Done()]
 
 
 def bad_luck(find: Callable[[str], Any]) -> tuple[str, Trace]:
-    """Whether the learner's schedule makes two leaders, each with a majority of the members that it knows."""
+    """Whether the learner's schedule makes two leaders, each with a majority of the members that it
+    knows.
+    """
     cluster = four(find("Published"), find("bad_luck"))
     confirmed = both_confirm(cluster)
     if len(confirmed) < 2:
         raise AssertionError(_how_far(cluster))
     if len(both_confirm(four(Raft, find("bad_luck")))) > 1:
         raise AssertionError(
-            "That breaks correct Raft too. Use only the listed functions, and don't modify the servers."
+            "That breaks correct Raft too. Use only the listed functions, and don't modify the "
+            "servers."
         )
     one, other = confirmed[:2]
     trace = cluster.trace
     last = [event for event in trace.select("ok") if event.peer in confirmed][-1]
     said = f"{one} and {other} are both leaders, and each has acknowledged a different price"
     trace.mark(last.seq, said)
-    return f"{said}. Each made a single change, but their configurations differ by two servers.", trace
+    return (
+        f"{said}. Each made a single change, but their configurations differ by two servers.",
+        trace,
+    )
 
 
 def _how_far(cluster: Cluster) -> str:
@@ -113,7 +136,10 @@ def _how_far(cluster: Cluster) -> str:
     lists = {id: nodes[id].members for id in founders if cluster.up(id)}
     changed = [id for id in lists if lists[id] != [founders]]
     if not changed:
-        return "All four servers still have the original configuration: n1, n2, n3 and n4. Ask n1 to add n5."
+        return (
+            "All four servers still have the original configuration: n1, n2, n3 and n4. Ask n1 "
+            "to add n5."
+        )
     if any(lists[id] != lists[changed[0]] for id in changed):
         return (
             "Two leaders have made different changes, but they don't both have a quorum. "
@@ -121,8 +147,14 @@ def _how_far(cluster: Cluster) -> str:
         )
     who = _and(changed)
     if len(changed) > 2:
-        return f"{who} all know about the change, so the next one builds on it. Which servers must miss it?"
-    return f"Only {who} {'know' if len(changed) > 1 else 'knows'} about a change. Now another leader has to make one."
+        return (
+            f"{who} all know about the change, so the next one builds on it. Which servers must "
+            "miss it?"
+        )
+    return (
+        f"Only {who} {'know' if len(changed) > 1 else 'knows'} about a change. Now another leader "
+        "has to make one."
+    )
 
 
 def _and(names: list[str]) -> str:
@@ -142,12 +174,16 @@ def one_line(find: Callable[[str], Any]) -> str:
         cluster.crash("n1")
         cluster.run(1.0)
         cluster.restart("n1")
-        cluster.client("ann").invoke(leader_of(cluster) or "n2", AddServer(server="n5"), timeout=1.0)
+        cluster.client("ann").invoke(
+            leader_of(cluster) or "n2", AddServer(server="n5"), timeout=1.0
+        )
         cluster.run(1.0)
 
     nodes: Any = four(find("Fixed"), replaced).nodes
     if any("n5" not in node.members[0] for node in nodes.values()):
-        raise AssertionError("Your rule is safe, but too strict: after a failover, the new leader never adds n5.")
+        raise AssertionError(
+            "Your rule is safe, but too strict: after a failover, the new leader never adds n5."
+        )
 
     def hurried(cluster: Cluster) -> None:
         cluster.partition({"n1", "n5"}, {"n2", "n3", "n4"})
@@ -158,8 +194,9 @@ def one_line(find: Callable[[str], Any]) -> str:
     nodes = four(find("Fixed"), hurried).nodes
     if "n4" not in nodes["n1"].members[0]:
         raise AssertionError(
-            "n1 has added n5 and removed n4, although the first change was not committed. That is two changes at "
-            "once. Keep the old rule too: `super().may_change()` says whether it holds."
+            "n1 has added n5 and removed n4, although the first change was not committed. That "
+            "is two changes at once. Keep the old rule too: `super().may_change()` says whether "
+            "it holds."
         )
     return "The counterexample no longer works, and n5 can still join."
 
@@ -168,7 +205,9 @@ STEPS = (
     StepCheck(
         "tidy up",
         ("Tidy",),
-        Part("till", "The till remembers", 1, power_cut, (adds_up, tidied_up), roles={"till": "Tidy"}),
+        Part(
+            "till", "The till remembers", 1, power_cut, (adds_up, tidied_up), roles={"till": "Tidy"}
+        ),
         counted,
         seeds=range(FULL - 1, FULL + 5),
     ),

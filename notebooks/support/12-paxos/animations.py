@@ -23,7 +23,9 @@ def stuck(cluster: Cluster) -> Replay:
 
 def newest(cluster: Cluster) -> Replay:
     """Acceptors change their minds after a value was chosen."""
-    return _morning(cluster, "What if clerks accept any higher number?", {"accepted_value": _accepted})
+    return _morning(
+        cluster, "What if clerks accept any higher number?", {"accepted_value": _accepted}
+    )
 
 
 def late(cluster: Cluster) -> Replay:
@@ -31,11 +33,17 @@ def late(cluster: Cluster) -> Replay:
     winners = [id for id, node in cluster.nodes.items() if getattr(node, "chosen", None)]
 
     def asked(step: Step) -> str | None:
-        if step.sender == winners[-1] and step.sent and step.sent[0].message["accepted_value"] is None:
+        if (
+            step.sender == winners[-1]
+            and step.sent
+            and step.sent[0].message["accepted_value"] is None
+        ):
             return f"A clerk tells {step.sender.title()} that it has accepted nothing."
         return None
 
-    return _morning(cluster, "Is it enough to ask first?", {"Prepare": asked, "accepted_value": _accepted})
+    return _morning(
+        cluster, "Is it enough to ask first?", {"Prepare": asked, "accepted_value": _accepted}
+    )
 
 
 def _accepted(step: Step) -> str | None:
@@ -54,7 +62,9 @@ def _morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Replay:
             else None
         )
 
-    signs = sorted({f"“{node.chosen}”" for node in cluster.nodes.values() if getattr(node, "chosen", None)})
+    signs = sorted(
+        {f"“{node.chosen}”" for node in cluster.nodes.values() if getattr(node, "chosen", None)}
+    )
     outcome = (
         f"The signs disagree: {join_names(signs)}."
         if len(signs) > 1

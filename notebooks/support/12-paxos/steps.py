@@ -1,4 +1,6 @@
-"""The tasks of the unit "Paxos": a proposer that asks first, and an acceptor that keeps its promise."""
+"""The tasks of the unit "Paxos": a proposer that asks first, and an acceptor that keeps its
+promise.
+"""
 
 from __future__ import annotations
 
@@ -8,14 +10,21 @@ from typing import Any
 from labkit import Cluster, Trace
 from labkit.authoring import Finding, Part, Past, Rule, Step, StepCheck
 
-ACCEPTORS, PROPOSERS = ("alpha", "beta", "gamma"), ("ann", "bob", "cho")
+ACCEPTORS = ("alpha", "beta", "gamma")
+PROPOSERS = ("ann", "bob", "cho")
 PROPOSE = "await self.majority(Accept(n=n, value=value), Accepted)"
-FAST, SLOW, SLOWER = 0.01, 0.2, 1.0  # seconds that a message takes to and from each of the proposers
+# seconds that a message takes to and from each of the proposers
+FAST = 0.01
+SLOW = 0.2
+SLOWER = 1.0
 
 
 def one_by_one(cluster: Cluster) -> None:
-    """Three proposers, one after another. With some seeds, Ann's proposal reaches only one acceptor.
-    Then either Bob learns of it and must adopt her value, or he does not and Cho learns of both proposals."""
+    """Three proposers, one after another.
+
+    With some seeds, Ann's proposal reaches only one acceptor. Then either Bob learns of it and must
+    adopt her value, or he does not and Cho learns of both proposals.
+    """
     for proposer, latency in zip(PROPOSERS, (FAST, SLOW, SLOWER), strict=True):
         cluster.link(proposer, latency=latency)
     if cluster.seed % 3 != 1:
@@ -25,7 +34,8 @@ def one_by_one(cluster: Cluster) -> None:
         for acceptor in ("beta", "gamma"):
             cluster.link("ann", acceptor, loss=1.0)
         if cluster.seed > 3:
-            cluster.link("cho", "alpha", latency=SLOWER + FAST)  # so the last answer that she gets isn't the newest
+            # so the last answer that she gets isn't the newest
+            cluster.link("cho", "alpha", latency=SLOWER + FAST)
     cluster.advance(4 * SLOWER + 0.1)
 
 
@@ -41,28 +51,45 @@ def all_at_once(cluster: Cluster) -> None:
 def signs(past: Past) -> list[tuple[str, Any]]:
     """The proposers that have announced a value, each with that value, in order."""
     steps = (step for step in past.steps() if step.node in PROPOSERS)
-    return [(step.node, step.after["chosen"]) for step in steps if step.changed.get("chosen") is not None]
+    return [
+        (step.node, step.after["chosen"])
+        for step in steps
+        if step.changed.get("chosen") is not None
+    ]
 
 
-only_what_is_chosen = Rule("Only chosen values", "A sign shows a value that a majority has accepted in one proposal.")
+only_what_is_chosen = Rule(
+    "Only chosen values", "A sign shows a value that a majority has accepted in one proposal."
+)
 
 
 @only_what_is_chosen.on_change("accepted_n", "chosen")
 def _not_chosen(past: Past, step: Step) -> Finding | None:
-    node, value = step.node, step.after["chosen"]
+    node = step.node
+    value = step.after["chosen"]
     if node in ACCEPTORS and step.after["accepted_n"]:
-        past.memory.setdefault((step.after["accepted_n"], repr(step.after["accepted_value"])), set()).add(node)
+        past.memory.setdefault(
+            (step.after["accepted_n"], repr(step.after["accepted_value"])), set()
+        ).add(node)
     if node in ACCEPTORS or value is None:
         return None
     who = max(
-        (sorted(those) for (_, accepted), those in past.memory.items() if accepted == repr(value)), key=len, default=[]
+        (sorted(those) for (_, accepted), those in past.memory.items() if accepted == repr(value)),
+        key=len,
+        default=[],
     )
     if 2 * len(who) > len(ACCEPTORS):
         return None
-    text = f"{node} puts up a sign that says {value}, but {f'only {who[0]}' if who else 'no acceptor'} has accepted it"
+    text = (
+        f"{node} puts up a sign that says {value}, but "
+        f"{f'only {who[0]}' if who else 'no acceptor'} has accepted it"
+    )
     if any(proposal["value"] != value for proposal in past.sent(node, "Accept")):
         return Finding(
-            text, [node], "Return the value that you proposed, which may not be the one that you wanted", "other-value"
+            text,
+            [node],
+            "Return the value that you proposed, which may not be the one that you wanted",
+            "other-value",
         )
     return Finding(text, [node], f"Propose it, and wait until a quorum has accepted it: {PROPOSE}")
 
@@ -72,7 +99,8 @@ one_value = Rule("Agreement", "Only one value is chosen.")
 
 @one_value.on_change("chosen")
 def _two_values(past: Past, step: Step) -> Finding | None:
-    node, value = step.node, step.after["chosen"]
+    node = step.node
+    value = step.after["chosen"]
     if node not in PROPOSERS or value is None:
         return None
     first, chosen = signs(past)[0]
@@ -83,19 +111,34 @@ def _two_values(past: Past, step: Step) -> Finding | None:
 def _heard(past: Past, who: str) -> str:
     """What the proposer had been told before it proposed."""
     promises = past.received(who, "Promise")[:2]
-    heard = {promise["accepted_n"]: promise["accepted_value"] for promise in promises if promise["accepted_n"]}
+    heard = {
+        promise["accepted_n"]: promise["accepted_value"]
+        for promise in promises
+        if promise["accepted_n"]
+    }
     if len(promises) < 2:
-        return f"{who} proposed without asking a quorum first. What have the acceptors already accepted?"
+        return (
+            f"{who} proposed without asking a quorum first. What have the acceptors already "
+            "accepted?"
+        )
     if not heard:
-        return f"The acceptors that replied to {who} reported no accepted value. What did they accept later?"
+        return (
+            f"The acceptors that replied to {who} reported no accepted value. What did they "
+            "accept later?"
+        )
     if len(heard) > 1:
         both = " and ".join(f"{value} (proposal {n})" for n, value in sorted(heard.items()))
         return f"{who} was told about {both}. Which of these values may have been chosen?"
     (value,) = heard.values()
-    return f"{who} was told that {value} had been accepted. It may have been chosen, so {who} must propose it"
+    return (
+        f"{who} was told that {value} had been accepted. It may have been chosen, so {who} must "
+        "propose it"
+    )
 
 
-promises_kept = Rule("Promises", "An acceptor never accepts a proposal numbered lower than one that it has promised.")
+promises_kept = Rule(
+    "Promises", "An acceptor never accepts a proposal numbered lower than one that it has promised."
+)
 
 
 @promises_kept.on_change("accepted_n")
@@ -104,7 +147,9 @@ def _broken_promise(past: Past, step: Step) -> Finding | None:
     if 0 < (number := step.after["accepted_n"] or 0) < promised:
         text = f"{step.node} had promised number {promised}, and then accepted proposal {number}"
         return Finding(
-            text, [step.node], "Remember the highest number that you have promised, and check it before you accept"
+            text,
+            [step.node],
+            "Remember the highest number that you have promised, and check it before you accept",
         )
     return None
 
@@ -116,12 +161,17 @@ highest_succeeds = Rule("Progress", "The proposer with the highest number succee
 def _no_sign(past: Past) -> Finding | None:
     if "cho" in dict(signs(past)):
         return None
-    return Finding("cho never puts up a sign, although her proposal number is the highest", ["cho"], _stuck(past))
+    return Finding(
+        "cho never puts up a sign, although her proposal number is the highest",
+        ["cho"],
+        _stuck(past),
+    )
 
 
 def _stuck(past: Past) -> str:
     """What stopped the proposer with the highest number."""
-    asked, told = past.sent("cho", "Prepare"), past.sent("cho", "Accept")
+    asked = past.sent("cho", "Prepare")
+    told = past.sent("cho", "Accept")
     if not asked:
         return "Ask first: await self.majority(Prepare(n=n), Promise)"
     number = asked[0]["n"]
@@ -131,9 +181,14 @@ def _stuck(past: Past) -> str:
             "use the same number for both"
         )
     kind, request = ("Accepted", "Accept") if told else ("Promise", "Prepare")
-    silent = sorted(set(ACCEPTORS) - {reply.sender for reply in past.sent(kind=kind) if reply["n"] == number})
+    silent = sorted(
+        set(ACCEPTORS) - {reply.sender for reply in past.sent(kind=kind) if reply["n"] == number}
+    )
     if len(silent) > 1:
-        return f"{silent[0]} does not reply to her {request} with number {number}. It should reject only lower numbers"
+        return (
+            f"{silent[0]} does not reply to her {request} with number {number}. It should reject "
+            "only lower numbers"
+        )
     return (
         "A majority has accepted. Does `propose` return the value?"
         if told
@@ -148,8 +203,8 @@ def one_sign(trace: Trace) -> str:
 
 def kept(trace: Trace) -> str:
     return (
-        "In eight runs with slow messages, only one value was ever chosen. Every promise was kept, and the "
-        "proposer with the highest number always succeeded."
+        "In eight runs with slow messages, only one value was ever chosen. Every promise was "
+        "kept, and the proposer with the highest number always succeeded."
     )
 
 
@@ -157,20 +212,31 @@ STEPS = (
     StepCheck(
         "ask first",
         ("Asking",),
-        Part("ask first", "What was chosen stays chosen", 1, one_by_one,
-             (only_what_is_chosen, one_value, highest_succeeds),
-             roles=dict.fromkeys(ACCEPTORS, "Reporting") | dict.fromkeys(PROPOSERS, "Asking")),
+        Part(
+            "ask first",
+            "What was chosen stays chosen",
+            1,
+            one_by_one,
+            (only_what_is_chosen, one_value, highest_succeeds),
+            roles=dict.fromkeys(ACCEPTORS, "Reporting") | dict.fromkeys(PROPOSERS, "Asking"),
+        ),
         one_sign,
         seeds=(1, 2, 3, 5),
-        shrinking=0,  # without the latencies the proposers overlap, and these acceptors make no promises yet
+        # without the latencies the proposers overlap, and these acceptors make no promises yet
+        shrinking=0,
     ),
     StepCheck(
         "keep a promise",
         ("Faithful",),
-        Part("promise", "One value, however slow the messages are", 1, all_at_once,
-             (promises_kept, one_value, highest_succeeds),
-             roles=dict.fromkeys(ACCEPTORS, "Faithful") | dict.fromkeys(PROPOSERS, "Asking")),
+        Part(
+            "promise",
+            "One value, however slow the messages are",
+            1,
+            all_at_once,
+            (promises_kept, one_value, highest_succeeds),
+            roles=dict.fromkeys(ACCEPTORS, "Faithful") | dict.fromkeys(PROPOSERS, "Asking"),
+        ),
         kept,
         seeds=range(1, 9),
     ),
-)  # fmt: skip
+)

@@ -17,7 +17,11 @@ def ann(cluster: Cluster) -> Replay:
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         basket = state.get("basket")
-        return None if basket is None else (f"{len(basket)} things", "amber" if node == "old" else "green")
+        return (
+            None
+            if basket is None
+            else (f"{len(basket)} things", "amber" if node == "old" else "green")
+        )
 
     def added(step: Step) -> str | None:
         return (
@@ -28,9 +32,18 @@ def ann(cluster: Cluster) -> Replay:
 
     says = {
         "HandOver": "The old server sends a copy of the basket.",
-        "Basket": lambda step: f"The new server stores the copy, which has {len(step.message['things'])} items.",
+        "Basket": lambda step: (
+            f"The new server stores the copy, which has {len(step.message['things'])} items."
+        ),
         "Add": added,
         "crash": "The {node} server is switched off.",
     }
     outcome = f"The new server has {len(cluster.nodes['new'].basket or ())} of Ann's 100 items."
-    return Replay(cluster, title="Is it enough to send a copy?", watch=watch, says=says, start=start, outcome=outcome)
+    return Replay(
+        cluster,
+        title="Is it enough to send a copy?",
+        watch=watch,
+        says=says,
+        start=start,
+        outcome=outcome,
+    )

@@ -13,7 +13,11 @@ from labkit.view.director import HEADLINE, Caption, Narrator, Phrase, Step, labe
 def owners_of(configurations: Any) -> list[list[str | None]]:
     """The owner of each shard, in one configuration after the other."""
     found = configurations.values() if isinstance(configurations, Mapping) else configurations
-    return [one["owners"] for one in found if isinstance(one, Mapping) and isinstance(one.get("owners"), list)]
+    return [
+        one["owners"]
+        for one in found
+        if isinstance(one, Mapping) and isinstance(one.get("owners"), list)
+    ]
 
 
 class ShardControllerNarrator(Narrator):
@@ -34,7 +38,9 @@ class ShardControllerNarrator(Narrator):
         new = owners_of(change[1])
         if len(new) < 2:
             return None
-        number, old, now = len(new) - 1, new[-2], new[-1]
+        number = len(new) - 1
+        old = new[-2]
+        now = new[-1]
         moving = [shard for shard, owner in enumerate(now) if owner != old[shard] is not None]
         to = list(dict.fromkeys(str(now[shard]) for shard in moving))
         words: Phrase = "Configuration {} begins.", number
@@ -46,7 +52,9 @@ class ShardControllerNarrator(Narrator):
             words = "Configuration {}: all shards start on {}.", number, sorted(map(str, {*now}))
         elif None not in old:
             words = "Configuration {} begins, and no shard has to move.", number
-        return [Caption(words, (), [step.node, *to], HEADLINE, chapter=("Configuration {}", number))]
+        return [
+            Caption(words, (), [step.node, *to], HEADLINE, chapter=("Configuration {}", number))
+        ]
 
 
 class ShardServerNarrator(Narrator):
@@ -54,14 +62,17 @@ class ShardServerNarrator(Narrator):
 
     names = {"stores": ("stores", "shards"), "config": ("config",)}
     needs = ("stores",)
-    types = {"stores": dict[Annotated[str, Meta(pattern=r"^\d+$")], Any]}  # by the number of the shard
+    # by the number of the shard
+    types = {"stores": dict[Annotated[str, Meta(pattern=r"^\d+$")], Any]}
     minor = ("config", "state", "before", "copies", "thanks", "asked")
 
     def carried(self, node: str) -> dict[str, Any] | None:
         return self.shows(node, "cells", of="stores")
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        return isinstance(message.get("shard"), int) and any(isinstance(one, Mapping) for one in message.values())
+        return isinstance(message.get("shard"), int) and any(
+            isinstance(one, Mapping) for one in message.values()
+        )
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].lower() in ("config", "getconfig") else None
@@ -73,15 +84,27 @@ class ShardServerNarrator(Narrator):
         labels = {flight.id: f"shard {flight.message['shard']}" for flight in sent}
         before, now = self.change(step, "stores") or ({}, {})
         if gained := sorted(int(shard) for shard in now if shard not in (before or {})):
-            words: Phrase = "{} now has shards {}." if len(gained) > 1 else "{} now has shard {}.", step.node, gained
+            words: Phrase = (
+                "{} now has shards {}." if len(gained) > 1 else "{} now has shard {}.",
+                step.node,
+                gained,
+            )
             why: Phrase = (
-                ("{} sent it.", step.flight.sender) if step.flight and step.flight.sender in self.members else ()
+                ("{} sent it.", step.flight.sender)
+                if step.flight and step.flight.sender in self.members
+                else ()
             )
             return [Caption(words, why, [step.node], labels=labels)]
         if gone := sorted(int(shard) for shard in before or {} if shard not in now):
-            others = [node for node in self.members if node != step.node and self._has(node, gone[0])]
+            others = [
+                node for node in self.members if node != step.node and self._has(node, gone[0])
+            ]
             why = ("{} has it now.", others[0]) if others and len(gone) == 1 else ()
-            words = "{} drops shards {}." if len(gone) > 1 else "{} drops shard {}.", step.node, gone
+            words = (
+                "{} drops shards {}." if len(gone) > 1 else "{} drops shard {}.",
+                step.node,
+                gone,
+            )
             return [Caption(words, why, [step.node, *others[:1]], labels=labels)]
         if sent:
             shards = sorted({int(flight.message["shard"]) for flight in sent})

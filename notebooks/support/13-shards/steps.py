@@ -17,13 +17,17 @@ TRIES = 15  # attempts at the handover; with 30% loss, a correct one almost neve
 
 def stays(find: Callable[[str], Any]) -> str:
     """Check that keys move only to the new server, and that the servers get similar shares."""
-    place, five = find("place"), [*FOUR, "n5"]
+    place = find("place")
+    five = [*FOUR, "n5"]
     before = {user: place(user, list(FOUR)) for user in USERS}
     after = {user: place(user, list(five)) for user in USERS}
     if strange := [home for home in after.values() if home not in five]:
-        raise AssertionError(f"place returned {strange[0]!r}. It should return one of the servers, such as 'n1'")
+        raise AssertionError(
+            f"place returned {strange[0]!r}. It should return one of the servers, such as 'n1'"
+        )
     shares = Counter(after.values())
-    poor, rich = min(five, key=lambda server: shares[server]), max(five, key=lambda server: shares[server])
+    poor = min(five, key=lambda server: shares[server])
+    rich = max(five, key=lambda server: shares[server])
     if shares[rich] > 2 * shares[poor]:
         raise AssertionError(
             f"{rich} has {shares[rich]} of {len(USERS):,} baskets, and {poor} has {shares[poor]}: "
@@ -33,14 +37,19 @@ def stays(find: Callable[[str], Any]) -> str:
     if among := [user for user in moved if after[user] != "n5"]:
         who = among[0]
         raise AssertionError(
-            f"{len(among)} baskets move from one old server to another. For example, {who} moves from "
-            f"{before[who]} to {after[who]}. Baskets should move only to n5"
+            f"{len(among)} baskets move from one old server to another. For example, {who} moves "
+            f"from {before[who]} to {after[who]}. Baskets should move only to n5"
         )
-    return f"{100 * len(moved) / len(USERS):.0f} of 100 baskets move, all to the new server, which is its fair share."
+    return (
+        f"{100 * len(moved) / len(USERS):.0f} of 100 baskets move, all to the new server, which "
+        "is its fair share."
+    )
 
 
 def moving_day(cluster: Cluster) -> None:
-    """The basket moves while messages between the servers get lost; then the old server is switched off."""
+    """The basket moves while messages between the servers get lost; then the old server is switched
+    off.
+    """
     cluster.link("old", "new", loss=0.3)
     cluster.run(1.5)
     cluster.crash("old")
@@ -53,9 +62,15 @@ one_owner = Rule("Single owner", "Once a server has handed off the basket, it ad
 @one_owner.on_change("basket")
 def _still_adds(past: Past, step: Step) -> Finding | None:
     basket = step.after["basket"] or []
-    if step.node == "old" and past.sent("old", "Basket") and len(basket) > len(step.before["basket"] or []):
+    if (
+        step.node == "old"
+        and past.sent("old", "Basket")
+        and len(basket) > len(step.before["basket"] or [])
+    ):
         text = f"old had sent the basket to new, and then added item {basket[-1]} to its own copy"
-        return Finding(text, ["old"], "Once old has sent the basket, it no longer owns it: self.basket = None")
+        return Finding(
+            text, ["old"], "Once old has sent the basket, it no longer owns it: self.basket = None"
+        )
     return None
 
 
@@ -66,7 +81,11 @@ nothing_missing = Rule("Durability", "Nothing that was put into the basket is lo
 def _lost(past: Past, step: Step) -> Finding | None:
     basket = step.after["basket"] or []
     if step.node == "new" and (lost := sorted(set(past.memory.get("basket", ())) - set(basket))):
-        hint = "Did the basket arrive a second time? Ann has added to it since" if basket else "Why did new discard it?"
+        hint = (
+            "Did the basket arrive a second time? Ann has added to it since"
+            if basket
+            else "Why did new discard it?"
+        )
         return Finding(f"item {lost[0]} was in the basket, but has been lost", ["new"], hint)
     if basket and step.node in ("old", "new"):
         past.memory["basket"] = basket
@@ -79,8 +98,16 @@ all_there = Rule("Progress", "The handover completes, and new has every item.", 
 @all_there.on_send("Basket")
 def _endless(past: Past, message: Envelope) -> Finding | None:
     if (sent := len(past.sent("old", "Basket"))) > TRIES:
-        hint = "How does old find out that the basket has arrived? To reply, return a message from the handler"
-        return Finding(f"old has sent the basket {sent} times, and is still retrying", ["old", "new"], hint, "endless")
+        hint = (
+            "How does old find out that the basket has arrived? To reply, return a message from "
+            "the handler"
+        )
+        return Finding(
+            f"old has sent the basket {sent} times, and is still retrying",
+            ["old", "new"],
+            hint,
+            "endless",
+        )
     return None
 
 
@@ -88,7 +115,11 @@ def _endless(past: Past, message: Envelope) -> Finding | None:
 def _incomplete(past: Past) -> Finding | None:
     things = len(past.state["new"]["basket"] or ())
     hint = "Three in ten messages get lost. How does old find out that the basket has arrived?"
-    return None if things == THINGS else Finding(f"at the end, new has {things} of Ann's {THINGS} items", ["new"], hint)
+    return (
+        None
+        if things == THINGS
+        else Finding(f"at the end, new has {things} of Ann's {THINGS} items", ["new"], hint)
+    )
 
 
 def moved(trace: Trace) -> str:
@@ -103,9 +134,15 @@ STEPS = (
     StepCheck(
         "one owner",
         ("Mover",),
-        Part("one owner", "A basket moves, and nothing is lost", 1, moving_day, (one_owner, nothing_missing, all_there),
-             roles={"old": "Mover", "new": "Mover", "ann": "Ann", "boss": "Boss"}),
+        Part(
+            "one owner",
+            "A basket moves, and nothing is lost",
+            1,
+            moving_day,
+            (one_owner, nothing_missing, all_there),
+            roles={"old": "Mover", "new": "Mover", "ann": "Ann", "boss": "Boss"},
+        ),
         moved,
         seeds=range(2, 14),
     ),
-)  # fmt: skip
+)

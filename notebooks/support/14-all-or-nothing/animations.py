@@ -12,7 +12,8 @@ from labkit.view.director import Label, Step
 
 def half_trips(cluster: Cluster) -> Replay:
     """The last seats and the last rooms go to different trips."""
-    flights, rooms = set(cluster.nodes["airline"].booked), set(cluster.nodes["hotel"].booked)
+    flights = set(cluster.nodes["airline"].booked)
+    rooms = set(cluster.nodes["hotel"].booked)
     examples = sorted(flights - rooms)[:1] + sorted(rooms - flights)[:1]
 
     def book(step: Step) -> str | None:
@@ -28,10 +29,15 @@ def half_trips(cluster: Cluster) -> Replay:
         return (
             None
             if "booked" not in state
-            else (f"{len(state['booked'])} booked", "red" if len(state["booked"]) >= 80 else "green")
+            else (
+                f"{len(state['booked'])} booked",
+                "red" if len(state["booked"]) >= 80 else "green",
+            )
         )
 
-    start = next((one.time for one in cluster.trace.select("send") if one.data.trip in examples), 0.0)
+    start = next(
+        (one.time for one in cluster.trace.select("send") if one.data.trip in examples), 0.0
+    )
     outcome = (
         f"{len(flights ^ rooms)} people have half a trip.",
         f"Flight only: {len(flights - rooms)}. Room only: {len(rooms - flights)}.",
@@ -50,7 +56,11 @@ def blocked(cluster: Cluster) -> Replay:
     """Participants that have voted yes wait for a crashed coordinator."""
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return (f"{len(state['held'])} on hold", "amber" if state["held"] else None) if "held" in state else None
+        return (
+            (f"{len(state['held'])} on hold", "amber" if state["held"] else None)
+            if "held" in state
+            else None
+        )
 
     says = {
         "held": "The {node} votes yes and puts places on hold.",
@@ -58,10 +68,13 @@ def blocked(cluster: Cluster) -> Replay:
         "drop": "The remaining votes cannot reach the agency.",
     }
     outcome = (
-        f"After {cluster.now / 60:.0f} minutes, the airline still holds {len(cluster.nodes['airline'].held)} seats.",
+        f"After {cluster.now / 60:.0f} minutes, the airline still holds "
+        f"{len(cluster.nodes['airline'].held)} seats.",
         "Only the agency can tell it to book or release them.",
     )
-    return Replay(cluster, title="What if the coordinator crashes?", watch=watch, says=says, outcome=outcome)
+    return Replay(
+        cluster, title="What if the coordinator crashes?", watch=watch, says=says, outcome=outcome
+    )
 
 
 def search(finding: Any) -> Replay | None:
@@ -74,7 +87,12 @@ def search(finding: Any) -> Replay | None:
         return (
             None
             if node == "agency" or not now
-            else (now, {"committed": "green", "aborted": "red", "uncertain": None, "waiting": None}.get(now, "amber"))
+            else (
+                now,
+                {"committed": "green", "aborted": "red", "uncertain": None, "waiting": None}.get(
+                    now, "amber"
+                ),
+            )
         )
 
     def changed(step: Step) -> str | None:
@@ -84,8 +102,14 @@ def search(finding: Any) -> Replay | None:
         return f"The {step.node} {reason}, and is now {step.changed['state']}."
 
     state = finding.run.trace.at(finding.run.trace.now).state
-    outcome = f"The airline has {state['airline']['state']}, and the hotel has {state['hotel']['state']}."
+    outcome = (
+        f"The airline has {state['airline']['state']}, and the hotel has {state['hotel']['state']}."
+    )
     return Replay(
-        finding.run.trace, title="What if messages stop getting through?", watch=watch, marks=[],
-        says={"state": changed}, outcome=outcome,
-    )  # fmt: skip
+        finding.run.trace,
+        title="What if messages stop getting through?",
+        watch=watch,
+        marks=[],
+        says={"state": changed},
+        outcome=outcome,
+    )

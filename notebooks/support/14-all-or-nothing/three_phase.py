@@ -1,4 +1,6 @@
-"""Three-phase commit for the unit "All or nothing". It is a module so that a saved test can import it."""
+"""Three-phase commit for the unit "All or nothing". It is a module so that a saved test can import
+it.
+"""
 
 from __future__ import annotations
 
@@ -16,16 +18,22 @@ COURSE = Path(__file__).parents[3]
 
 
 class Alone(Participant):
-    """A participant with an incorrect termination protocol: it ignores the other participant's state."""
+    """A participant with an incorrect termination protocol: it ignores the other participant's
+    state.
+    """
 
     def decide(self, theirs: str) -> str:
         return "committed" if self.state == "ready" else "aborted"
 
 
-def three(seed: int = 1, faults: Faults | None = None, participant: type[Participant] = Participant) -> Cluster:
+def three(
+    seed: int = 1, faults: Faults | None = None, participant: type[Participant] = Participant
+) -> Cluster:
     """The agency, the airline and the hotel, running one transaction with three-phase commit."""
     return Cluster(
-        nodes={"agency": Coordinator, "airline": participant, "hotel": participant}, seed=seed, faults=faults
+        nodes={"agency": Coordinator, "airline": participant, "hotel": participant},
+        seed=seed,
+        faults=faults,
     )
 
 
@@ -46,10 +54,26 @@ def two_seconds(cluster: Cluster) -> None:
 
 def run_pytest(test: str) -> None:
     """Save the source of a test in a temporary folder, run pytest on it, and print pytest's report."""
-    command = [sys.executable, "-m", "pytest", "-qq", "-rN", "--tb=short", "--assert=plain", "--color=no"]
-    settings = {"LABKIT_COURSE": str(COURSE), "COLUMNS": "80", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTHONUTF8": "1"}
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-qq",
+        "-rN",
+        "--tb=short",
+        "--assert=plain",
+        "--color=no",
+    ]
+    settings = {
+        "LABKIT_COURSE": str(COURSE),
+        "COLUMNS": "80",
+        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+        "PYTHONUTF8": "1",
+    }
     settings["PYTEST_ADDOPTS"] = ""  # the user's own options would change the report
     with TemporaryDirectory() as folder:
         Path(folder, "test_counterexample.py").write_text(test, encoding="utf-8")
-        done = subprocess.run(command, cwd=folder, env=os.environ | settings, capture_output=True, encoding="utf-8")
+        done = subprocess.run(
+            command, cwd=folder, env=os.environ | settings, capture_output=True, encoding="utf-8"
+        )
     print(done.stdout + done.stderr, end="")

@@ -13,10 +13,17 @@ from labkit.view.director import Label, Step, join_names, plain
 def lost_update(cluster: Cluster) -> Replay:
     """Two transactions read the same balance and write the same new one."""
     sends = [(one, plain(one.data)) for one in cluster.trace.select("send")]
-    writes = [message["amount"] for one, message in sends if one.peer == "bank" and "amount" in message]
+    writes = [
+        message["amount"] for one, message in sends if one.peer == "bank" and "amount" in message
+    ]
     amount = next((amount for amount in writes if writes.count(amount) > 1), 1)
     start = next(
-        (one.time for one, message in sends if one.node == "bank" and message.get("amount") == amount - 1), 0.0
+        (
+            one.time
+            for one, message in sends
+            if one.node == "bank" and message.get("amount") == amount - 1
+        ),
+        0.0,
     )
 
     def read(step: Step) -> str | None:
@@ -29,12 +36,18 @@ def lost_update(cluster: Cluster) -> Replay:
     def write(step: Step) -> str | None:
         if step.node != "bank" or step.message["amount"] != amount:
             return None
-        return f"{step.sender.title()} writes {amount}{'' if step.changed else ' too: one euro is lost'}."
+        return (
+            f"{step.sender.title()} writes "
+            f"{amount}{'' if step.changed else ' too: one euro is lost'}."
+        )
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return (f"{state['euros']} €", "green") if "euros" in state else None
 
-    outcome = f"The bank holds {cluster.nodes['bank'].euros} euros.", f"Ann and Bob paid in {len(writes)}."
+    outcome = (
+        f"The bank holds {cluster.nodes['bank'].euros} euros.",
+        f"Ann and Bob paid in {len(writes)}.",
+    )
     return Replay(
         cluster,
         title="Does every deposit count?",
@@ -58,16 +71,18 @@ def two_banks(cluster: Cluster) -> Replay:
             return f"{step.sender.title()} locks the {step.node} fund."
         return f"{step.sender.title()} waits for the lock on the {step.node} fund."
 
-    moved, last = (
-        cluster.nodes["ann"].moved + cluster.nodes["bob"].moved,
-        max(one.time for one in cluster.trace.select("send")),
-    )
+    moved = cluster.nodes["ann"].moved + cluster.nodes["bob"].moved
+    last = max(one.time for one in cluster.trace.select("send"))
     outcome = (
         f"Ann and Bob move {moved} euros in {cluster.now:.0f} seconds.",
         f"The last message was sent at {last:.2f} s.",
     )
     return Replay(
-        cluster, title="What if each needs the other's lock?", watch=watch, says={"Lock": lock}, outcome=outcome
+        cluster,
+        title="What if each needs the other's lock?",
+        watch=watch,
+        says={"Lock": lock},
+        outcome=outcome,
     )
 
 
@@ -83,6 +98,14 @@ def doctors(cluster: Cluster) -> Replay:
         left = 2 - len(state.get("at_home", ()))
         return (f"{left} on call", ("red", "amber", "green")[left]) if node == "roster" else None
 
-    says = {"Begin": begin, "at_home": lambda step: f"{step.sender.title()} goes home. The roster finds no conflict."}
-    outcome = f"{('Both doctors are', 'One doctor is', 'No doctor is')[len(cluster.nodes['roster'].at_home)]} on call."
-    return Replay(cluster, title="Does one doctor stay on call?", watch=watch, says=says, outcome=outcome)
+    says = {
+        "Begin": begin,
+        "at_home": lambda step: f"{step.sender.title()} goes home. The roster finds no conflict.",
+    }
+    outcome = (
+        f"{('Both doctors are', 'One doctor is', 'No doctor is')[len(cluster.nodes['roster'].at_home)]} "
+        "on call."
+    )
+    return Replay(
+        cluster, title="Does one doctor stay on call?", watch=watch, says=says, outcome=outcome
+    )

@@ -9,14 +9,18 @@ from labkit.check import History, Past
 
 
 def transactions(trace: Trace) -> History:
-    """One transaction for each committed Change: the reads from the node's last snapshot, and its writes."""
-    seen: dict[str, tuple[float, dict[str, str]]] = {}  # node: when it had its snapshot, and what was in it
+    """One transaction for each committed Change: the reads from the node's last snapshot, and its
+    writes.
+    """
+    # node: when it had its snapshot, and what was in it
+    seen: dict[str, tuple[float, dict[str, str]]] = {}
     asked: dict[str, dict[str, str]] = {}
     past = Past.of(trace)
     names = sorted({snapshot.receiver for snapshot in past.received(kind="Snapshot")})
     lines: list[tuple[float, dict[str, Any]]] = []
     for step in past.steps():
-        node, message = step.node, step.message
+        node = step.node
+        message = step.message
         if message is None:
             continue
         if message.kind == "Snapshot":
@@ -26,7 +30,10 @@ def transactions(trace: Trace) -> History:
         elif message.kind == "Done" and node in asked:
             began, found = seen[node]
             writes = [["w", name, value] for name, value in asked.pop(node).items()]
-            reads = {"asked": [["r", name, None] for name in names], "found": [["r", n, found.get(n)] for n in names]}
+            reads = {
+                "asked": [["r", name, None] for name in names],
+                "found": [["r", n, found.get(n)] for n in names],
+            }
             line = {"process": node, "f": "txn"}
             lines.append((began, line | {"type": "invoke", "value": reads["asked"] + writes}))
             lines.append((step.time, line | {"type": "ok", "value": reads["found"] + writes}))

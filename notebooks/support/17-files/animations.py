@@ -1,4 +1,6 @@
-"""The animations of the unit "Files larger than any disk". Each is named after the cell that shows it."""
+"""The animations of the unit "Files larger than any disk". Each is named after the cell that shows
+it.
+"""
 
 from __future__ import annotations
 
@@ -22,11 +24,26 @@ def deal(cluster: Cluster) -> Replay:
 
     def crash(step: Step) -> str | None:
         pages = step.before["pages"]
-        return f"{step.node}'s disk dies, with {len(pages)} pages from {len({book for book, _ in pages})} books."
+        return (
+            f"{step.node}'s disk dies, with {len(pages)} pages from "
+            f"{len({book for book, _ in pages})} books."
+        )
 
-    says = {"Page": "The librarian spreads the pages of ten books over the servers.", "crash": crash}
-    outcome = f"{whole} of the 10 books can be read to the end.", f"{len(left)} of the 100 pages have survived."
-    return Replay(cluster, title="How many books does one disk take with it?", watch=watch, says=says, outcome=outcome)
+    says = {
+        "Page": "The librarian spreads the pages of ten books over the servers.",
+        "crash": crash,
+    }
+    outcome = (
+        f"{whole} of the 10 books can be read to the end.",
+        f"{len(left)} of the 100 pages have survived.",
+    )
+    return Replay(
+        cluster,
+        title="How many books does one disk take with it?",
+        watch=watch,
+        says=says,
+        outcome=outcome,
+    )
 
 
 def healing(cluster: Cluster) -> None:
@@ -50,7 +67,9 @@ def healing(cluster: Cluster) -> None:
         return (f"{short} to copy", "red") if short else ("0 to copy", "green")
 
     crashed = max(event.time for event in cluster.trace.select("crash"))
-    cluster.view(title="Do the lost copies come back?", watch=watch, start=crashed - 0.05, outcome=outcome)
+    cluster.view(
+        title="Do the lost copies come back?", watch=watch, start=crashed - 0.05, outcome=outcome
+    )
 
 
 def word_count(cluster: Cluster, correct: bool) -> Replay:
@@ -61,12 +80,17 @@ def word_count(cluster: Cluster, correct: bool) -> Replay:
         return (f"{len(state['mapped'])} mapped", "green") if state.get("mapped") else None
 
     def mapped(step: Step) -> str | None:
-        before, now = step.before["mapped"] or (), step.changed["mapped"] or ()
-        if node_lost := [chunk for chunk in before if chunk not in now and now and step.node == "coordinator"]:
+        before = step.before["mapped"] or ()
+        now = step.changed["mapped"] or ()
+        if node_lost := [
+            chunk for chunk in before if chunk not in now and now and step.node == "coordinator"
+        ]:
             return f"The coordinator reassigns the chunks that {before[node_lost[0]]} had mapped."
         if step.message.get("$") == "Map":
             return (
-                "The workers map their chunks." if step.time < crash.time else "Another worker maps a lost chunk again."
+                "The workers map their chunks."
+                if step.time < crash.time
+                else "Another worker maps a lost chunk again."
             )
         return None
 
@@ -75,8 +99,16 @@ def word_count(cluster: Cluster, correct: bool) -> Replay:
         "crash": "{node} crashes, and its intermediate results are lost.",
         "Result": "The workers reduce the pairs to word counts.",
     }
-    start = next((one.time for one in cluster.trace.select("send") if type(one.data).__name__ == "Map"), crash.time)
+    start = next(
+        (one.time for one in cluster.trace.select("send") if type(one.data).__name__ == "Map"),
+        crash.time,
+    )
     outcome = f"The word counts are {'correct' if correct else 'wrong'}."
     return Replay(
-        cluster, title="Does MapReduce survive a worker's crash?", watch=watch, says=says, start=start, outcome=outcome
+        cluster,
+        title="Does MapReduce survive a worker's crash?",
+        watch=watch,
+        says=says,
+        start=start,
+        outcome=outcome,
     )

@@ -20,14 +20,21 @@ PAGES = [(book, page) for book in range(10) for page in range(10)]
 
 
 def three_copies(find: Callable[[str], Any]) -> str:
-    """Check that every page survives the loss of any two disks, and that the disks are evenly loaded."""
+    """Check that every page survives the loss of any two disks, and that the disks are evenly
+    loaded.
+    """
     place = find("place")
     places = {(book, page): list(place(book, page)) for book, page in PAGES}
     for (book, page), servers in places.items():
         if strange := [server for server in servers if server not in SERVERS]:
-            raise AssertionError(f"place({book}, {page}) returned {strange[0]!r}, which is not one of the servers")
+            raise AssertionError(
+                f"place({book}, {page}) returned {strange[0]!r}, which is not one of the servers"
+            )
         if len(servers) > 3:
-            raise AssertionError(f"Page {page} of book {book} is on {len(servers)} servers. Three replicas are enough")
+            raise AssertionError(
+                f"Page {page} of book {book} is on {len(servers)} servers. Three replicas are "
+                "enough"
+            )
         for dead in combinations(SERVERS, 2):
             if set(servers) <= set(dead):
                 raise AssertionError(
@@ -35,9 +42,13 @@ def three_copies(find: Callable[[str], Any]) -> str:
                     f"If {' and '.join(dead)} fail, it is lost"
                 )
     load = Counter(server for servers in places.values() for server in servers)
-    full, empty = max(SERVERS, key=lambda server: load[server]), min(SERVERS, key=lambda server: load[server])
+    full = max(SERVERS, key=lambda server: load[server])
+    empty = min(SERVERS, key=lambda server: load[server])
     if load[full] > 2 * load[empty]:
-        raise AssertionError(f"{full} holds {load[full]} pages, but {empty} only {load[empty]}. Distribute them evenly")
+        raise AssertionError(
+            f"{full} holds {load[full]} pages, but {empty} only {load[empty]}. Distribute them "
+            "evenly"
+        )
     return "Every book survives the failure of any two disks."
 
 
@@ -50,12 +61,17 @@ def count(cluster: Cluster) -> None:
         files.mapreduce("jabberwocky.txt", seconds=5.0)
 
 
-words_counted = Rule("Word count", "The job finishes with the correct count for every word.", "liveness")
+words_counted = Rule(
+    "Word count", "The job finishes with the correct count for every word.", "liveness"
+)
 
 
 def result(past: Past) -> dict[str, Any] | None:
     """The counts that the job has returned, if it has ended."""
-    return next((call.reply["found"] for call in past.calls if call.reply and call.reply["$"] == "Result"), None)
+    return next(
+        (call.reply["found"] for call in past.calls if call.reply and call.reply["$"] == "Result"),
+        None,
+    )
 
 
 @words_counted.on_end

@@ -29,7 +29,11 @@ def repair(cluster: Cluster) -> Replay:
 
 def _gate(cluster: Cluster, title: str) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return (f"gate {state['gate']}", "amber" if state["gate"] == 12 else "green") if "gate" in state else None
+        return (
+            (f"gate {state['gate']}", "amber" if state["gate"] == 12 else "green")
+            if "gate" in state
+            else None
+        )
 
     def gate(step: Step) -> str | None:
         if step.node not in OWNERS:
@@ -37,11 +41,18 @@ def _gate(cluster: Cluster, title: str) -> Replay:
         deliveries = cluster.trace.select("deliver", node=step.node)
         senders = [event.peer for event in deliveries if event.time <= step.time]
         servers = join_names(sorted(sender for sender in senders if sender in cluster.ids))
-        caption = f"{OWNERS[step.node]}'s phone hears first from {servers}, and shows gate {step.changed['gate']}."
+        caption = (
+            f"{OWNERS[step.node]}'s phone hears first from {servers}, and shows gate "
+            f"{step.changed['gate']}."
+        )
         if any(flight.receiver in cluster.ids for flight in step.sent):
             caption += " It writes that back to all servers."
         return caption
 
-    reads = [f"{one.node} sees gate {one.data.number}" for one in cluster.trace.select("ok") if one.node != "Dora"]
+    reads = [
+        f"{one.node} sees gate {one.data.number}"
+        for one in cluster.trace.select("ok")
+        if one.node != "Dora"
+    ]
     outcome = f"{', and then '.join(reads)}.", "Dora had changed the gate to 40."
     return Replay(cluster, title=title, watch=watch, says={"gate": gate}, outcome=outcome)

@@ -88,7 +88,9 @@ def _no_gate(past: Past, call: Call) -> Finding | None:
     return None
 
 
-never_goes_back = Rule("No stale reads", "Once a gate has been announced or read, no later read returns an older one.")
+never_goes_back = Rule(
+    "No stale reads", "Once a gate has been announced or read, no later read returns an older one."
+)
 
 
 def _versions_heard(past: Past, call: Call) -> dict[str, int]:
@@ -112,10 +114,16 @@ def _stale(past: Past, call: Call) -> Finding | None:
             past.memory["newest"] = call.client, call.reply
         return None
     news = "Dora has announced" if who == "Dora" else f"{who}'s phone has shown"
-    text = f"{news} gate {newest['number']}, and then {call.client}'s phone shows gate {call.reply['number']}"
+    text = (
+        f"{news} gate {newest['number']}, and then {call.client}'s phone shows gate "
+        f"{call.reply['number']}"
+    )
     heard = _versions_heard(past, call)
     if newest["version"] in heard.values():
-        hint = "Your phone also received the newer gate. Every `Gate` has a `version`: which reply is the newest?"
+        hint = (
+            "Your phone also received the newer gate. Every `Gate` has a `version`: which reply "
+            "is the newest?"
+        )
         return Finding(text, [call.client, who], hint, "not-newest")
     if len(heard) < 3:
         hint = (
@@ -123,7 +131,10 @@ def _stale(past: Past, call: Call) -> Finding | None:
             "how many replies must it wait for?"
         )
         return Finding(text, [call.client, who], hint, "small-quorum")
-    hint = f"When {who} saw the new gate, fewer than three servers had it. What must be true before a phone replies?"
+    hint = (
+        f"When {who} saw the new gate, fewer than three servers had it. What must be true before "
+        "a phone replies?"
+    )
     return Finding(text, [call.client, who], hint, "no-write-back")
 
 
@@ -135,11 +146,16 @@ def asked_enough(trace: Trace) -> str:
 
 
 def written_back(trace: Trace) -> str:
-    waits = [call.ended - call.time for call in Past.of(trace).calls if call.client == "Ann" and call.ended]
+    waits = [
+        call.ended - call.time
+        for call in Past.of(trace).calls
+        if call.client == "Ann" and call.ended
+    ]
     return (
-        f"Bob never read an older gate than Ann. Her reads now take {max(waits):.1f} s instead of {2 * SLOW:.1f} s, "
-        "because her phone writes the value back to a quorum before it replies. This is the ABD algorithm, named after "
-        "Hagit Attiya, Amotz Bar-Noy and Danny Dolev."
+        f"Bob never read an older gate than Ann. Her reads now take {max(waits):.1f} s instead of "
+        f"{2 * SLOW:.1f} s, because her phone writes the value back to a quorum before it "
+        "replies. This is the ABD algorithm, named after Hagit Attiya, Amotz Bar-Noy and Danny "
+        "Dolev."
     )
 
 
@@ -151,17 +167,29 @@ STEPS = (
     StepCheck(
         "ask enough",
         ("Sure",),
-        Part("ask enough", "Bob's phone knows every gate that was announced", 1, announced,
-             (says_a_gate, never_goes_back), roles=_evening("Sure")),
+        Part(
+            "ask enough",
+            "Bob's phone knows every gate that was announced",
+            1,
+            announced,
+            (says_a_gate, never_goes_back),
+            roles=_evening("Sure"),
+        ),
         asked_enough,
         seeds=range(1, 9),
     ),
     StepCheck(
         "write back",
         ("Honest",),
-        Part("write back", "No read returns an older gate than an earlier read", 1, half_told,
-             (says_a_gate, never_goes_back), roles=_evening("Honest")),
+        Part(
+            "write back",
+            "No read returns an older gate than an earlier read",
+            1,
+            half_told,
+            (says_a_gate, never_goes_back),
+            roles=_evening("Honest"),
+        ),
         written_back,
         seeds=range(1, 9),
     ),
-)  # fmt: skip
+)

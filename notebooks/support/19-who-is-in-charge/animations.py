@@ -15,20 +15,36 @@ def election(cluster: Cluster) -> Replay:
 
     def role(step: Step) -> str | None:
         if step.changed["role"] == "candidate":
-            return "Each higher server answers, and asks those above it." if step.sender else "n1 starts an election."
+            return (
+                "Each higher server answers, and asks those above it."
+                if step.sender
+                else "n1 starts an election."
+            )
         return _elected(step)
 
     start = next(cluster.trace.select("crash")).time
-    return Replay(cluster, title="Who takes over?", watch=_follows, says={"role": role}, start=start, outcome=_leaders)
+    return Replay(
+        cluster,
+        title="Who takes over?",
+        watch=_follows,
+        says={"role": role},
+        start=start,
+        outcome=_leaders,
+    )
 
 
 def cut(cluster: Cluster) -> Replay:
     """A partition produces a second leader, which outlasts it."""
     start, healed = (next(cluster.trace.select(kind)).time for kind in ("partition", "heal"))
     return Replay(
-        cluster, title="Who leads after the repair?", watch=_follows, says={"role": _elected, "drop": ""},
-        start=start, end=healed + 0.01, outcome=_leaders,
-    )  # fmt: skip
+        cluster,
+        title="Who leads after the repair?",
+        watch=_follows,
+        says={"role": _elected, "drop": ""},
+        start=start,
+        end=healed + 0.01,
+        outcome=_leaders,
+    )
 
 
 def pause(cluster: Cluster) -> Replay:
@@ -42,36 +58,63 @@ def pause(cluster: Cluster) -> Replay:
         return (f"lease {state['token']}", "green") if state.get("holding") else None
 
     def holder(step: Step) -> str | None:
-        return "w1's lease has expired, so w2 gets the next one." if step.changed["holder"] == "w2" else None
+        return (
+            "w1's lease has expired, so w2 gets the next one."
+            if step.changed["holder"] == "w2"
+            else None
+        )
 
     def stored(step: Step) -> str:
         return f"{step.sender} stores the list: {join_names(step.changed['value'])}."
 
-    outcome = f"The list contains {join_names(cluster.nodes['storage'].value)}.", "Bob's order had been confirmed."
+    outcome = (
+        f"The list contains {join_names(cluster.nodes['storage'].value)}.",
+        "Bob's order had been confirmed.",
+    )
     return Replay(
-        cluster, title="Does a lease protect the list?", watch=watch, says={"holder": holder, "value": stored},
-        start=next(cluster.trace.select("pause")).time, outcome=outcome,
-    )  # fmt: skip
+        cluster,
+        title="Does a lease protect the list?",
+        watch=watch,
+        says={"holder": holder, "value": stored},
+        start=next(cluster.trace.select("pause")).time,
+        outcome=outcome,
+    )
 
 
 def ring(cluster: Cluster) -> Replay:
     """Numbers travel around a ring until they meet a higher one."""
     (leader,) = (node for node in cluster.nodes.values() if node.role == "leader")
     outcome = f"{leader.id} is elected, after {len(list(cluster.trace.select('send')))} messages."
-    return Replay(cluster, title="How far does each number travel?", end=0.01 * len(cluster.ids), outcome=outcome)
+    return Replay(
+        cluster,
+        title="How far does each number travel?",
+        end=0.01 * len(cluster.ids),
+        outcome=outcome,
+    )
 
 
 def _follows(node: str, state: Mapping[str, Any]) -> Label:
     leader = state["leader"]
     if leader is None:
         return "electing", "amber"
-    return "leader" if leader == node else f"follows {leader}", "green" if leader == "n5" else "pink"
+    return (
+        "leader" if leader == node else f"follows {leader}",
+        "green" if leader == "n5" else "pink",
+    )
 
 
 def _elected(step: Step) -> str | None:
-    return f"{step.node} gets no answer, and becomes the leader." if step.changed["role"] == "leader" else None
+    return (
+        f"{step.node} gets no answer, and becomes the leader."
+        if step.changed["role"] == "leader"
+        else None
+    )
 
 
 def _leaders(cluster: Cluster) -> str:
     leaders = [id for id, node in cluster.nodes.items() if cluster.up(id) and node.role == "leader"]
-    return f"{join_names(leaders)} are both leaders." if len(leaders) > 1 else f"{leaders[0]} is the only leader."
+    return (
+        f"{join_names(leaders)} are both leaders."
+        if len(leaders) > 1
+        else f"{leaders[0]} is the only leader."
+    )

@@ -1,4 +1,6 @@
-"""The tasks of the unit "Who is in charge?": two leaders from one slow link, and fencing of reads and writes."""
+"""The tasks of the unit "Who is in charge?": two leaders from one slow link, and fencing of reads
+and writes.
+"""
 
 from __future__ import annotations
 
@@ -20,42 +22,59 @@ def rush_hour(find: Callable[[str], Any]) -> tuple[str, Trace]:
     ended = cluster.now
     cluster.run(2.0)
     past = Past.of(cluster.trace)
-    only_delays = all(fault.kind == "link" and set(fault.data) <= {"latency", "one_way"} for fault in past.faults)
-    assert only_delays, "Change only the latency of a link. Crashes, pauses, partitions and lost messages do not count."
+    only_delays = all(
+        fault.kind == "link" and set(fault.data) <= {"latency", "one_way"} for fault in past.faults
+    )
+    assert only_delays, (
+        "Change only the latency of a link. Crashes, pauses, partitions and lost messages do not "
+        "count."
+    )
     links = {frozenset((fault.node, fault.peer)) for fault in past.faults}
     assert links, "No link was changed. Call `cluster.link` with two servers and a latency."
-    assert len(links) == 1 and None not in min(links), "Change only one link, and name both of its servers."
-    roles = [step for step in past.steps(since=SETTLED) if step.before["role"] != step.after["role"]]
+    assert len(links) == 1 and None not in min(links), (
+        "Change only one link, and name both of its servers."
+    )
+    roles = [
+        step for step in past.steps(since=SETTLED) if step.before["role"] != step.after["role"]
+    ]
     rivals = [step for step in roles if step.after["role"] == "leader" and step.node != "n5"]
     assert roles, (
-        "No server started an election. A ping to the leader must go unanswered for 60 ms, and the servers ping "
-        "every 100 ms. Is it the right link, is it slow enough, and does it stay slow for long enough?"
+        "No server started an election. A ping to the leader must go unanswered for 60 ms, and "
+        "the servers ping every 100 ms. Is it the right link, is it slow enough, and does it "
+        "stay slow for long enough?"
     )
     assert rivals, (
-        f"{roles[0].node} started an election, but a higher server answered it in time, so it did not become a leader."
+        f"{roles[0].node} started an election, but a higher server answered it in time, so it did "
+        "not become a leader."
     )
     recovered = rivals[-1].time < ended + 1.0 and past.state[rivals[-1].node]["role"] != "leader"
     assert recovered, (
-        "There were two leaders, but the shop has not recovered a second later. Restore the link, and use a latency "
-        "of well under a second: messages that are already in flight stay slow."
+        "There were two leaders, but the shop has not recovered a second later. Restore the "
+        "link, and use a latency of well under a second: messages that are already in flight "
+        "stay slow."
     )
     first = rivals[0]
     cluster.trace.mark(first.seq, f"{first.node} and n5 are both leaders")
     return (
-        f"{first.node} became a leader while n5 was still one, although nothing crashed and no message was lost. "
-        "The shop recovered because their messages to each other did arrive in the end.",
+        f"{first.node} became a leader while n5 was still one, although nothing crashed and no "
+        "message was lost. The shop recovered because their messages to each other did arrive in "
+        "the end.",
         cluster.trace,
     )
 
 
-# The workers whose requests reach the storage server, in order: a worker's first is its Fetch, its second its Store.
+# The workers whose requests reach the storage server, in order: a worker's first is its Fetch, its
+# second its Store.
 ARRIVALS = ("1122", "1221", "1212", "2112", "2121", "2211", "122")
 HOP = 0.01  # seconds that a message takes
 
 
 def late_requests(cluster: Cluster) -> None:
-    """w1's lease expires and w2 gets the next one. Their clocks are so slow that both keep working, and the network
-    delivers their requests in the order that the seed selects."""
+    """w1's lease expires and w2 gets the next one.
+
+    Their clocks are so slow that both keep working, and the network delivers their requests in the
+    order that the seed selects.
+    """
     cluster.link(latency=HOP)
     for client, worker in (("Ann", "w1"), ("Bob", "w2")):
         cluster.clock(worker, rate=0.02)
@@ -69,7 +88,9 @@ def late_requests(cluster: Cluster) -> None:
         cluster.run(3 * HOP)
 
 
-no_lost_order = Rule("No lost update", "An order never disappears from the list, and no stale write is accepted.")
+no_lost_order = Rule(
+    "No lost update", "An order never disappears from the list, and no stale write is accepted."
+)
 
 
 @no_lost_order.on_change("value")
@@ -77,30 +98,57 @@ def _overwritten(past: Past, step: Step) -> Finding | None:
     write = step.message
     if write is None or write.kind != "Store":
         return None
-    earlier, past.memory["token"] = past.memory.get("token", 0), write["token"]
+    earlier = past.memory.get("token", 0)
+    past.memory["token"] = write["token"]
     lost = [name for name in step.before["value"] if name not in step.after["value"]]
     if write["token"] < earlier:
-        text = f"{write.sender}'s write with token {write['token']} is accepted after a write with token {earlier}"
+        text = (
+            f"{write.sender}'s write with token {write['token']} is accepted after a write with "
+            f"token {earlier}"
+        )
         text += f", and erases {lost[0]}'s order" if lost else ""
-        return Finding(text, [write.sender, step.node], "Compare `msg.token` with the highest token so far", "stale")
+        return Finding(
+            text,
+            [write.sender, step.node],
+            "Compare `msg.token` with the highest token so far",
+            "stale",
+        )
     if lost:
-        text = f"w2 fetched the list with token 2, w1 then stored {lost[0]}'s order with token 1, and now w2 erases it"
-        hint = "A `Fetch` has a token too. What must `self.highest` be after it, and may it ever decrease?"
+        text = (
+            f"w2 fetched the list with token 2, w1 then stored {lost[0]}'s order with token 1, "
+            "and now w2 erases it"
+        )
+        hint = (
+            "A `Fetch` has a token too. What must `self.highest` be after it, and may it ever "
+            "decrease?"
+        )
         return Finding(text, [write.sender, step.node], hint, "unfenced-read")
     return None
 
 
-newest_gets_through = Rule("Progress", "The worker with the newest token can add its order.", "liveness")
+newest_gets_through = Rule(
+    "Progress", "The worker with the newest token can add its order.", "liveness"
+)
 
 
 @newest_gets_through.on_end
 def _turned_away(past: Past) -> Finding | None:
     for kind, reply in (("Fetch", "Fetched"), ("Store", "Stored")):
         if not past.sent("storage", reply, to="w2"):
-            hint = f"A worker uses the same token for both requests. To serve one, return `super().{kind.lower()}(...)`"
-            return Finding(f"w2 has the newest token, but its {kind} gets no reply", ["w2", "storage"], hint, kind)
+            hint = (
+                "A worker uses the same token for both requests. To serve one, return "
+                f"`super().{kind.lower()}(...)`"
+            )
+            return Finding(
+                f"w2 has the newest token, but its {kind} gets no reply",
+                ["w2", "storage"],
+                hint,
+                kind,
+            )
     if "Bob" not in past.state["storage"]["value"]:
-        return Finding("Bob's order is confirmed, but is not on the list", ["storage"], "Call `super().store`")
+        return Finding(
+            "Bob's order is confirmed, but is not on the list", ["storage"], "Call `super().store`"
+        )
     return None
 
 
@@ -109,10 +157,16 @@ STEPS = (
     StepCheck(
         "fence off",
         ("Fenced",),
-        Part("fence off", "No order disappears", 1, late_requests, (no_lost_order, newest_gets_through),
-             roles={"lock": "LockServer", "storage": "Fenced", "w1": "Worker", "w2": "Worker"}),
+        Part(
+            "fence off",
+            "No order disappears",
+            1,
+            late_requests,
+            (no_lost_order, newest_gets_through),
+            roles={"lock": "LockServer", "storage": "Fenced", "w1": "Worker", "w2": "Worker"},
+        ),
         lambda trace: "No order disappeared, in whichever order the two workers' requests arrived.",
         seeds=range(len(ARRIVALS)),
         shrinking=0,
     ),
-)  # fmt: skip
+)

@@ -12,7 +12,9 @@ from labkit.view.director import Label, Step
 
 def audits(cluster: Cluster) -> Replay:
     """The branches report their balances while transfers are in flight."""
-    replies = {event.node: event for event in cluster.trace.select("send") if event.peer == "auditor"}
+    replies = {
+        event.node: event for event in cluster.trace.select("send") if event.peer == "auditor"
+    }
     cluster.run(0.01)
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -22,14 +24,22 @@ def audits(cluster: Cluster) -> Replay:
         return f"{step.node} reports {step.sent[0].message['money']} coins."
 
     def missed(step: Step) -> str | None:
-        if step.flight and step.flight.time < replies[step.sender].time and replies[step.node].time < step.time:
+        if (
+            step.flight
+            and step.flight.time < replies[step.sender].time
+            and replies[step.node].time < step.time
+        ):
             return f"10 coins from {step.sender} reach {step.node} too late to be reported."
         return None
 
     return Replay(
-        cluster, title="Do the balances add up?", watch=watch, says={"Ask": report, "Transfer": missed}, start=0.1,
+        cluster,
+        title="Do the balances add up?",
+        watch=watch,
+        says={"Ask": report, "Transfer": missed},
+        start=0.1,
         outcome=f"The auditor counts {cluster.nodes['auditor'].total} coins, not 400.",
-    )  # fmt: skip
+    )
 
 
 def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
@@ -47,13 +57,22 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
 
     def channel(step: Step) -> str | None:
         amount = step.message.get("amount")
-        return amount and f"{amount} coins arrive before {step.sender}'s marker, so {step.node} records them."
+        return (
+            amount
+            and f"{amount} coins arrive before {step.sender}'s marker, so {step.node} records them."
+        )
 
     held = sum(report.money for report in reports.values())
-    moving = sum(sum(amounts) for report in reports.values() for amounts in report.channels.values())
+    moving = sum(
+        sum(amounts) for report in reports.values() for amounts in report.channels.values()
+    )
     end = max(event.time for event in cluster.trace.select("state") if "channels" in event.data)
     return Replay(
-        cluster, title=f"Can {len(reports)} branches count their {100 * len(reports)} coins?", watch=watch,
-        says={"recorded": recorded, "channels": channel}, start=0.099, end=end,
+        cluster,
+        title=f"Can {len(reports)} branches count their {100 * len(reports)} coins?",
+        watch=watch,
+        says={"recorded": recorded, "channels": channel},
+        start=0.099,
+        end=end,
         outcome=f"{held} in the branches + {moving} in the channels = {held + moving}.",
-    )  # fmt: skip
+    )

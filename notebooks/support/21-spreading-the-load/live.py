@@ -10,7 +10,8 @@ from labkit import Cluster, Message, on
 from labkit.protocols.load_balancing import Crowd, by, shop
 
 CAPACITY = 8.0  # orders a second: four servers, and half a second for each order
-LOWEST, HIGHEST = 0.05, 2.0
+LOWEST = 0.05
+HIGHEST = 2.0
 
 
 class Load(Message):
@@ -27,12 +28,19 @@ class Adjustable(Crowd):
 
 
 def live_shop(policy: Any) -> tuple[Cluster, Callable[[float], None]]:
-    """A shop at 50% load, and its function `set_load`. The change is a message, so that a rewound run repeats it."""
+    """A shop at 50% load, and its function `set_load`.
+
+    The change is a message, so that a rewound run repeats it.
+    """
     cluster = Cluster(nodes=shop(by(policy), crowd=Adjustable), seed=1, latency=0.001, title="Shop")
-    you, loop = cluster.client("you"), asyncio.get_running_loop()
+    you = cluster.client("you")
+    loop = asyncio.get_running_loop()
 
     def set_load(load: float) -> None:
-        # A kernel may call a widget's observers on another thread than the one that runs the cluster.
-        loop.call_soon_threadsafe(you.call, "crowd", Load(load=min(max(float(load), LOWEST), HIGHEST)))
+        # A kernel may call a widget's observers on another thread than the one that runs the
+        # cluster.
+        loop.call_soon_threadsafe(
+            you.call, "crowd", Load(load=min(max(float(load), LOWEST), HIGHEST))
+        )
 
     return cluster, set_load

@@ -1,4 +1,6 @@
-"""A fast simulation of queues, without messages, for the figures and tasks of the unit "Load balancing"."""
+"""A fast simulation of queues, without messages, for the figures and tasks of the unit "Load
+balancing".
+"""
 
 from __future__ import annotations
 
@@ -8,24 +10,36 @@ from random import Random
 from typing import NamedTuple
 
 WORK = 0.5  # the mean service time, in seconds
-Policy = Callable[[Sequence[int], Callable[[int], int], Random], int]  # servers, length(server), random: the choice
+# servers, length(server), random: the choice
+Policy = Callable[[Sequence[int], Callable[[int], int], Random], int]
 
 
 class Day(NamedTuple):
-    """times: each order's response time, in seconds. lengths: each order's sample of one server's queue length."""
+    """times: each order's response time, in seconds.
+
+    lengths: each order's sample of one server's queue length.
+    """
 
     times: list[float]
     lengths: list[int]
 
 
 def simulate(choose: Policy, servers: int, load: float, orders: int, refresh: float = 0.0) -> Day:
-    """Poisson arrivals with exponential service times, at servers that have a queue each. The first fifth is discarded.
+    """Poisson arrivals with exponential service times, at servers that have a queue each.
 
-    load: the utilisation. refresh: the seconds between two updates of the lengths that `choose` sees; 0 for no delay.
+    The first fifth is discarded.
+
+    load: the utilisation. refresh: the seconds between two updates of the lengths that `choose`
+    sees; 0 for no delay.
     """
-    workload, random, ids = Random(1), Random(2), list(range(servers))
+    workload = Random(1)
+    random = Random(2)
+    ids = list(range(servers))
     departures = [deque[float]() for _ in ids]
-    now, updated, board, day = 0.0, 0.0, [0] * servers, Day([], [])
+    now = 0.0
+    updated = 0.0
+    board = [0] * servers
+    day = Day([], [])
 
     def length(server: int) -> int:
         while departures[server] and departures[server][0] <= now:
@@ -35,7 +49,8 @@ def simulate(choose: Policy, servers: int, load: float, orders: int, refresh: fl
     for number in range(orders):
         now += workload.expovariate(load * servers / WORK)
         if refresh and now >= updated + refresh:
-            updated, board = now, [length(server) for server in ids]
+            updated = now
+            board = [length(server) for server in ids]
         day.lengths.append(length(number % servers))
         server = choose(ids, board.__getitem__ if refresh else length, random)
         begin = departures[server][-1] if length(server) else now

@@ -10,7 +10,8 @@ from labkit.view import Replay
 from labkit.view.director import Label, Step
 from labkit.view.figures.style import LINES, axes, use_style
 
-CAPACITY = 10  # requests a second, and so the longest queue that is served within a client's timeout of 1 s
+# requests a second, and so the longest queue that is served within a client's timeout of 1 s
+CAPACITY = 10
 BIN = 4  # seconds over which the timeline averages
 
 
@@ -26,19 +27,36 @@ def outage(cluster: Cluster, title: str) -> Replay:
     def queue(step: Step) -> str | None:
         if step.time > resumed + 1.5 and step.changed["queue"] >= 3 * CAPACITY:
             return "The server is healthy, but its queue is far longer than a client will wait."
-        return "The queue is empty again." if step.time > resumed and not step.changed["queue"] else None
+        return (
+            "The queue is empty again."
+            if step.time > resumed and not step.changed["queue"]
+            else None
+        )
 
     waiting = cluster.nodes["server"].queue
     outcome = (
         f"{cluster.now - resumed:.0f} s after the pause, the queue length is {waiting}.",
-        f"When the pause ended, it was {cluster.trace.at(resumed + 0.001).state['server']['queue']}.",
+        "When the pause ended, it was "
+        f"{cluster.trace.at(resumed + 0.001).state['server']['queue']}.",
     )
-    views, says = ["cluster", "load"], {"queue": queue}
-    return Replay(cluster, title=title, views=views, watch=watch, says=says, start=paused - 0.1, outcome=outcome)
+    views = ["cluster", "load"]
+    says = {"queue": queue}
+    return Replay(
+        cluster,
+        title=title,
+        views=views,
+        watch=watch,
+        says=says,
+        start=paused - 0.1,
+        outcome=outcome,
+    )
 
 
 def timeline(counts: Mapping[str, list[int]], pause: tuple[float, float]) -> Any:
-    """A figure of rates over time. counts: for each curve, a running total after each second, from 0 on."""
+    """A figure of rates over time.
+
+    counts: for each curve, a running total after each second, from 0 on.
+    """
     use_style()
     ax = axes(None, 7.0, 3.2)
     ax.axvspan(*pause, color="#cccccc", label="pause")

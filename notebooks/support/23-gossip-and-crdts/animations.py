@@ -14,7 +14,10 @@ VISITORS = {"north": 4, "east": 3, "south": 2}
 
 
 def morning(door: type[Node], visitor: Message) -> Cluster:
-    """Visitors enter while the doors are cut off from each other. Then the network heals, until the doors agree."""
+    """Visitors enter while the doors are cut off from each other.
+
+    Then the network heals, until the doors agree.
+    """
     museum = Cluster(nodes=dict.fromkeys(VISITORS, door), seed=3, latency=0.05)
     museum.partition(*({name} for name in VISITORS))
     museum.run(0.05)
@@ -38,15 +41,23 @@ def doors(museum: Cluster) -> Replay:
     entered = sum(VISITORS.values())
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return f"{state.get('visitors')} visitors", "green" if state.get("visitors") == entered else "amber"
+        return f"{state.get('visitors')} visitors", "green" if state.get(
+            "visitors"
+        ) == entered else "amber"
 
     def merged(step: Step) -> str:
-        before, after = step.before["visitors"], step.changed["visitors"]
-        return f"The {step.node} door hears from the {step.sender} door, and goes from {before} to {after}."
+        before = step.before["visitors"]
+        after = step.changed["visitors"]
+        return (
+            f"The {step.node} door hears from the {step.sender} door, and goes from {before} to "
+            f"{after}."
+        )
 
     outcome = f"{entered} visitors have entered. Of the three doors, {counts(museum)}."
     title = "Does every visitor count?"
-    return Replay(museum, title=title, watch=watch, says={"visitors": merged}, start=0.99, outcome=outcome)
+    return Replay(
+        museum, title=title, watch=watch, says={"visitors": merged}, start=0.99, outcome=outcome
+    )
 
 
 class Items(Message):
@@ -76,7 +87,10 @@ class UnionPhone(Node):
 
 
 class TaggingPhone(SetReplica):
-    """A replica of an observed-remove set. Its owner's requests are messages to itself, and so are the replies."""
+    """A replica of an observed-remove set.
+
+    Its owner's requests are messages to itself, and so are the replies.
+    """
 
     @on(Value)
     def ignore(self, msg: Value, sender: str) -> None:
@@ -84,7 +98,10 @@ class TaggingPhone(SetReplica):
 
 
 def shopping(phone: type[Node], *updates: tuple[str, str, str]) -> Cluster:
-    """Both phones list milk and eggs. The updates (phone, "add" or "remove", item) happen during a partition."""
+    """Both phones list milk and eggs.
+
+    The updates (phone, "add" or "remove", item) happen during a partition.
+    """
     phones = Cluster(nodes={"ann": phone, "bob": phone}, seed=1, latency=(0.005, 0.01))
 
     def update(name: str, verb: str, item: str) -> None:
@@ -104,7 +121,10 @@ def shopping(phone: type[Node], *updates: tuple[str, str, str]) -> Cluster:
 
 
 def lists(phones: Cluster, title: str) -> Replay:
-    """Two lists change during a partition, and are merged. An observed-remove set is shown with its live tags."""
+    """Two lists change during a partition, and are merged.
+
+    An observed-remove set is shown with its live tags.
+    """
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if payload := state.get("payload"):
@@ -113,18 +133,25 @@ def lists(phones: Cluster, title: str) -> Replay:
         return ", ".join(state.get("value", ())) or "nothing"
 
     def changed(step: Step) -> str:
-        name, item, tagged = step.node.title(), step.message.get("element"), "payload" in step.changed
+        name = step.node.title()
+        item = step.message.get("element")
+        tagged = "payload" in step.changed
         if item is None:
             return f"{name}'s phone merges {step.sender.title()}'s list."
-        old, new = step.before.get("payload", {}), step.changed.get("payload", {})
+        old = step.before.get("payload", {})
+        new = step.changed.get("payload", {})
         if step.message["$"] == "Add":
             tags = [tag for tag in new.get("added", ()) if tag not in old["added"]]
             return f"{name} adds {item}" + f", with the new tag {join_names(tags)}" * tagged + "."
         tags = [tag for tag in new.get("removed", ()) if tag not in old["removed"]]
         return f"{name} removes {item}" + f": a tombstone for {join_names(tags)}" * tagged + "."
 
-    ends = [f"{name.title()}'s list: {', '.join(phone.value) or 'nothing'}." for name, phone in phones.nodes.items()]
-    says, start = {"payload": changed, "value": changed}, next(phones.trace.select("partition")).time + 0.001
+    ends = [
+        f"{name.title()}'s list: {', '.join(phone.value) or 'nothing'}."
+        for name, phone in phones.nodes.items()
+    ]
+    says = {"payload": changed, "value": changed}
+    start = next(phones.trace.select("partition")).time + 0.001
     return Replay(phones, title=title, watch=watch, says=says, start=start, outcome=" ".join(ends))
 
 
@@ -145,6 +172,11 @@ def spread(guide: type[Node], rumour: Message, size: int) -> Replay:
         return f"After round {int(step.time)}, {knowing(step.time + 0.1)} of {size} guides know."
 
     sent = sum(event.time >= 1 for event in guides.trace.select("send"))
-    outcome = f"{knowing(guides.now)} of {size} know after {int(guides.now)} rounds.", f"That took {sent} messages."
+    outcome = (
+        f"{knowing(guides.now)} of {size} know after {int(guides.now)} rounds.",
+        f"That took {sent} messages.",
+    )
     title = "How many rounds until every guide knows?"
-    return Replay(guides, title=title, watch=watch, says={"news": heard}, start=0.95, outcome=outcome)
+    return Replay(
+        guides, title=title, watch=watch, says={"news": heard}, start=0.95, outcome=outcome
+    )

@@ -1,4 +1,7 @@
-"""Measures the rounds that gossip takes. All nodes begin a round together, and its messages arrive before the next."""
+"""Measures the rounds that gossip takes.
+
+All nodes begin a round together, and its messages arrive before the next.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,9 @@ from labkit.protocols.gossip import Gossip
 
 def mean_rounds(program: type[Gossip], size: int, runs: int) -> float:
     """The mean number of rounds until all nodes know what one knew."""
-    return fmean(len(list(takewhile(bool, _uninformed(program, size, 1, seed)))) for seed in range(runs))
+    return fmean(
+        len(list(takewhile(bool, _uninformed(program, size, 1, seed)))) for seed in range(runs)
+    )
 
 
 def uninformed(program: type[Gossip], size: int, informed: int, rounds: int) -> list[int]:

@@ -1,4 +1,6 @@
-"""The animations of the unit "Locks from reads and writes". Each is named after the cell that shows it."""
+"""The animations of the unit "Locks from reads and writes". Each is named after the cell that shows
+it.
+"""
 
 from __future__ import annotations
 
@@ -27,15 +29,23 @@ def door(run: Execution) -> Replay:
         return f"{step.node} reads busy, and gets {step.message['value']}."
 
     return Replay(
-        run.cluster(), title="Is a sign enough?", watch=_phase, start=0.075,
-        says={"Value": read, "phase": phase}, outcome="p0 and p1 are both in the critical section.",
-    )  # fmt: skip
+        run.cluster(),
+        title="Is a sign enough?",
+        watch=_phase,
+        start=0.075,
+        says={"Value": read, "phase": phase},
+        outcome="p0 and p1 are both in the critical section.",
+    )
 
 
 def fair(run: Execution) -> Replay:
     """A schedule in which one process starves, up to the end of its first cycle."""
     cluster = run.cluster()
-    replies = [event for event in cluster.trace.select("send", node="memory") if event.data.value is not None]
+    replies = [
+        event
+        for event in cluster.trace.select("send", node="memory")
+        if event.data.value is not None
+    ]
     unlucky = next(event.peer for event in replies if event.data.value is True)
 
     def tried(step: Step) -> str:
@@ -44,14 +54,26 @@ def fair(run: Execution) -> Replay:
         return f"{step.node} {what} (attempt {attempt})."
 
     def released(step: Step) -> str | None:
-        return f"{step.node} releases the lock, and wants it again." if step.changed["phase"] == REMAINDER else None
+        return (
+            f"{step.node} releases the lock, and wants it again."
+            if step.changed["phase"] == REMAINDER
+            else None
+        )
 
     return Replay(
-        cluster, title="Does every process get a turn?", watch=_phase, says={"Value": tried, "phase": released},
-        start=replies[0].time - 0.01, outcome=(f"{unlucky} is still waiting.", "This schedule can repeat forever."),
-    )  # fmt: skip
+        cluster,
+        title="Does every process get a turn?",
+        watch=_phase,
+        says={"Value": tried, "phase": released},
+        start=replies[0].time - 0.01,
+        outcome=(f"{unlucky} is still waiting.", "This schedule can repeat forever."),
+    )
 
 
 def _phase(node: str, state: Mapping[str, Any]) -> Label:
-    labels: dict[str, Label] = {CRITICAL: ("inside", "green"), "trying": ("trying", "amber"), REMAINDER: ("idle", None)}
+    labels: dict[str, Label] = {
+        CRITICAL: ("inside", "green"),
+        "trying": ("trying", "amber"),
+        REMAINDER: ("idle", None),
+    }
     return labels.get(state.get("phase", ""))

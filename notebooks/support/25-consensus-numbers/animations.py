@@ -17,7 +17,11 @@ def crash(cluster: Cluster) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if node == "memory":
             return None
-        return ("wants the lock", "amber") if "test_and_set" in state["next"] else ("has the lock", "green")
+        return (
+            ("wants the lock", "amber")
+            if "test_and_set" in state["next"]
+            else ("has the lock", "green")
+        )
 
     def tried(step: Step) -> str | None:
         return f"{step.node} finds the lock taken." if step.message["value"] is True else None
@@ -29,7 +33,9 @@ def crash(cluster: Cluster) -> Replay:
         "crash": "{node} crashes.",
     }
     outcome = "p1 is still waiting.", "Only p0 could have released the lock."
-    return Replay(cluster, title="What if the lock holder crashes?", watch=watch, says=says, outcome=outcome)
+    return Replay(
+        cluster, title="What if the lock holder crashes?", watch=watch, says=says, outcome=outcome
+    )
 
 
 def disagree(run: Execution) -> Replay:
@@ -41,9 +47,15 @@ def disagree(run: Execution) -> Replay:
         return None if node == "memory" else (f"proposes {run.inputs[int(node[1:])]}", None)
 
     def decided(step: Step) -> str:
-        seen = "no other proposal" if step.message["value"] is None else f"the proposal {step.message['value']}"
+        seen = (
+            "no other proposal"
+            if step.message["value"] is None
+            else f"the proposal {step.message['value']}"
+        )
         return f"{step.node} sees {seen}, and decides {step.changed['result']}."
 
     says: dict[str, Any] = {"result": decided, "Done": "{node} has announced its proposal."}
     outcome = ", and ".join(f"p{me} decides {value}" for me, value in run.results.items()) + "."
-    return Replay(run.cluster(), title="Do both take the same track?", watch=watch, says=says, outcome=outcome)
+    return Replay(
+        run.cluster(), title="Do both take the same track?", watch=watch, says=says, outcome=outcome
+    )

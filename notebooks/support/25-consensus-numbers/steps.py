@@ -1,4 +1,6 @@
-"""The tasks of the unit "Consensus numbers": consensus from fetch-and-add, and a wait-free log from consensus."""
+"""The tasks of the unit "Consensus numbers": consensus from fetch-and-add, and a wait-free log from
+consensus.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,10 @@ TRAINS = ("Paris", "Bern", "Vienna")
 
 
 def _searched(program: Any, n: int, **options: Any) -> SearchResult:
-    """Model-check a program. Raises AssertionError, with the inputs and the steps, unless all its properties hold."""
+    """Model-check a program.
+
+    Raises AssertionError, with the inputs and the steps, unless all its properties hold.
+    """
     try:
         result = search(program, n, limit=LIMIT, **options)
     except LabkitError as error:
@@ -25,15 +30,21 @@ def _searched(program: Any, n: int, **options: Any) -> SearchResult:
         said = found.message.replace("they disagree", "The processes disagree")
         if "decides True" in said or "decides False" in said:
             said += ". Return the number 0 or 1, not a bool"
-        raise AssertionError(f"{said}. In this run {inputs}" + f", and the steps are by {order}" * bool(order))
-    assert result.complete, f"The search gave up after {LIMIT:,} states. Can a process loop without ever finishing?"
+        raise AssertionError(
+            f"{said}. In this run {inputs}" + f", and the steps are by {order}" * bool(order)
+        )
+    assert result.complete, (
+        f"The search gave up after {LIMIT:,} states. Can a process loop without ever finishing?"
+    )
     return result
 
 
 def who_was_first(find: Callable[[str], Any]) -> str:
     """Model-check wait-free consensus for two processes that share one counter."""
     result = _searched(find("Adding"), 2)
-    assert list(play(find("Adding"), 2, []).memory) == ["counter"], "Use only `counter`, and no other shared object."
+    assert list(play(find("Adding"), 2, []).memory) == ["counter"], (
+        "Use only `counter`, and no other shared object."
+    )
     return f"Agreement, validity and wait-freedom hold in all {result.states} states."
 
 
@@ -47,14 +58,24 @@ def _one_log(state: Any) -> str | None:
             return f"{returns}, but a log may contain only trains, and each only once"
         for other, its in state.results.items():
             if len(log) <= len(its) and its[: len(log)] != log:
-                return f"{returns} and p{other} returns {list(its)}, so they disagree about the order"
+                return (
+                    f"{returns} and p{other} returns {list(its)}, so they disagree about the order"
+                )
     return None
 
 
 def log_without_locks(find: Callable[[str], Any]) -> str:
     """Model-check that three processes return prefixes of one log, without waiting for each other."""
-    result = _searched(find("Log"), len(TRAINS), inputs=TRAINS, properties=[always("One log", _one_log), WAIT_FREEDOM])
-    return f"In all {result.schedules:,} schedules the three processes agree on the order, and none waits for another."
+    result = _searched(
+        find("Log"),
+        len(TRAINS),
+        inputs=TRAINS,
+        properties=[always("One log", _one_log), WAIT_FREEDOM],
+    )
+    return (
+        f"In all {result.schedules:,} schedules the three processes agree on the order, and none "
+        "waits for another."
+    )
 
 
 STEPS = (

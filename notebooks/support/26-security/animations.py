@@ -28,7 +28,9 @@ def replay(cluster: Cluster) -> Replay:
     """Copies of an authentic packet are executed again."""
 
     def label(state: Mapping[str, Any]) -> Label:
-        return f"paid {total(state['ledger'])}", (None, "green", "red")[min(len(state["ledger"]), 2)]
+        return f"paid {total(state['ledger'])}", (None, "green", "red")[
+            min(len(state["ledger"]), 2)
+        ]
 
     return _bank(cluster, "Does a valid tag mean that a packet is new?", label)
 
@@ -43,14 +45,18 @@ def insider(cluster: Cluster) -> Replay:
     return _bank(cluster, "Does authentication stop a member that lies?", label)
 
 
-def _bank(cluster: Cluster, title: str, label: Callable[[Mapping[str, Any]], Label], start: float = 0.2) -> Replay:
+def _bank(
+    cluster: Cluster, title: str, label: Callable[[Mapping[str, Any]], Label], start: float = 0.2
+) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if node == "router":
             return None if cluster.programs[node].__name__ == "Router" else ("Mallory", "violet")
         return label(state) if "ledger" in state else None
 
     def received(step: Step) -> str | None:
-        if step.node != "n2" and (step.node != "n3" or cluster.nodes["n2"].ledger == cluster.nodes["n3"].ledger):
+        if step.node != "n2" and (
+            step.node != "n3" or cluster.nodes["n2"].ledger == cluster.nodes["n3"].ledger
+        ):
             return None  # the second follower is described only if it ends up differently
         assert step.flight is not None
         packet = step.flight.data
@@ -58,9 +64,13 @@ def _bank(cluster: Cluster, title: str, label: Callable[[Mapping[str, Any]], Lab
             return f"{step.node} rejects “{packet['payload']}” from {packet['sender']}."
         count = step.changed.get("ledger", []).count(packet["payload"])
         again = ("", "", " a second time", " a third time")[min(count, 3)]
-        return f"{step.node} executes “{packet['payload']}”{again}, in the name of {packet['sender']}."
+        return (
+            f"{step.node} executes “{packet['payload']}”{again}, in the name of {packet['sender']}."
+        )
 
     ledgers = {id: ", ".join(cluster.nodes[id].ledger) or "nothing" for id in ("n1", "n2", "n3")}
     wrong = max(("n2", "n3"), key=lambda id: ledgers[id] != ledgers["n1"])
     outcome = f"{wrong} has recorded: {ledgers[wrong]}.", f"Ann's order was: {ledgers['n1']}."
-    return Replay(cluster, title=title, watch=watch, says={"Packet": received}, start=start, outcome=outcome)
+    return Replay(
+        cluster, title=title, watch=watch, says={"Packet": received}, start=start, outcome=outcome
+    )

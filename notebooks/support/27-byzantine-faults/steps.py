@@ -1,4 +1,6 @@
-"""The tasks of the unit "Byzantine faults": a traitor, a lieutenant who checks signatures, and the size of a quorum."""
+"""The tasks of the unit "Byzantine faults": a traitor, a lieutenant who checks signatures, and the
+size of a quorum.
+"""
 
 from __future__ import annotations
 
@@ -24,14 +26,24 @@ def decisions(**nodes: type[Node]) -> dict[str, Any]:
 
 
 def betray(find: Find) -> str:
-    traitor, obedient = find("Traitor"), find("Obedient")
+    traitor = find("Traitor")
+    obedient = find("Obedient")
     ann, bob = decisions(general=traitor, ann=obedient, bob=obedient).values()
     for order in (ann, bob):
-        assert order in ("attack", "retreat"), f"An order must be “attack” or “retreat”, but you sent {order!r}"
-    assert ann != bob, f"With you as the general, Ann and Bob both {ann}. They need not get the same order"
+        assert order in ("attack", "retreat"), (
+            f"An order must be “attack” or “retreat”, but you sent {order!r}"
+        )
+    assert ann != bob, (
+        f"With you as the general, Ann and Bob both {ann}. They need not get the same order"
+    )
     ann = decisions(general=find("General"), ann=find("Cautious"), bob=traitor)["ann"]
-    assert ann == "retreat", "With you as Bob, Ann obeys the loyal general and attacks. What would make her doubt him?"
-    return "As the general, you split the obedient lieutenants. As Bob, you made the cautious Ann disobey."
+    assert ann == "retreat", (
+        "With you as Bob, Ann obeys the loyal general and attacks. What would make her doubt him?"
+    )
+    return (
+        "As the general, you split the obedient lieutenants. As Bob, you made the cautious Ann "
+        "disobey."
+    )
 
 
 def sends(make: Callable[[Node], dict[str, Message]], delay: float = 0.0) -> type[Node]:
@@ -54,22 +66,27 @@ def forgeries(order: Any) -> Iterator[tuple[str, type[Node]]]:
     """What a treacherous Bob can send to Ann, each with a description."""
     yield "he has signed himself", sends(lambda bob: {"ann": bob.sign(order("retreat"))})
     forged = order("retreat", signer="general", signature="0123456789abcdef")
-    yield "names the general as its signer, but has a false signature", sends(lambda bob: {"ann": forged})
+    yield (
+        "names the general as its signer, but has a false signature",
+        sends(lambda bob: {"ann": forged}),
+    )
 
 
 def check_signatures(find: Find) -> str:
-    careful, order = find("Careful"), find("SignedOrder")
+    careful = find("Careful")
+    order = find("SignedOrder")
     for value in ("retreat", "attack"):
         loyal = sends(lambda node, value=value: dict.fromkeys(LIEUTENANTS, node.sign(order(value))))  # type: ignore[misc]
         for id, decision in decisions(general=loyal, ann=careful, bob=careful).items():
             assert decision == value, (
-                f"Everyone is loyal and the order is “{value}”, but {id.title()} decides to {decision}. "
-                "Does `self.orders` hold the order's value, and only once?"
+                f"Everyone is loyal and the order is “{value}”, but {id.title()} decides to "
+                f"{decision}. Does `self.orders` hold the order's value, and only once?"
             )
     for what, bob in forgeries(order):
         ann = decisions(general=loyal, ann=careful, bob=bob)["ann"]
         assert ann == "attack", (
-            f"The loyal general orders an attack, but Ann retreats: Bob sent her an order that {what}"
+            "The loyal general orders an attack, but Ann retreats: Bob sent her an order that "
+            f"{what}"
         )
     plots = {
         "tells Ann to attack and Bob to retreat": {"ann": "attack", "bob": "retreat"},
@@ -77,11 +94,13 @@ def check_signatures(find: Find) -> str:
         "tells only Ann to attack": {"ann": "attack"},
     }
     for what, plot in plots.items():
-        general = sends(lambda node, plot=plot: {id: node.sign(order(value)) for id, value in plot.items()})  # type: ignore[misc]
+        general = sends(
+            lambda node, plot=plot: {id: node.sign(order(value)) for id, value in plot.items()}
+        )  # type: ignore[misc]
         ann, bob = decisions(general=general, ann=careful, bob=careful).values()
         assert ann == bob, (
-            f"The general {what}. Then Ann {ann}s and Bob {bob}s. Does each get, and keep, the other's order "
-            "with the general's signature still on it?"
+            f"The general {what}. Then Ann {ann}s and Bob {bob}s. Does each get, and keep, the "
+            "other's order with the general's signature still on it?"
         )
     return "Bob can no longer fool Ann, and the general can no longer split the two."
 
@@ -90,16 +109,23 @@ def quorum_size(find: Find) -> str:
     for f, n in product((1, 2, 3, 4, 0), (4, 7, 3, 5, 6, *range(8, 14))):
         if f >= n:
             continue
-        size, call = find("quorum")(n, f), f"`quorum({n}, {f})`"
+        size = find("quorum")(n, f)
+        call = f"`quorum({n}, {f})`"
         safe = [q for q in range(1, n - f + 1) if 2 * q - n > f]
         if size is None:
-            assert not safe, f"{call} returns None, but there is a size that is safe and can be reached"
+            assert not safe, (
+                f"{call} returns None, but there is a size that is safe and can be reached"
+            )
             continue
-        assert size in range(1, 100), f"{call} returns {size!r}, which is not a positive whole number"
-        assert size <= n - f, f"{call} returns {size}, but with {f} of the {n} nodes silent, only {n - f} can vote"
+        assert size in range(1, 100), (
+            f"{call} returns {size!r}, which is not a positive whole number"
+        )
+        assert size <= n - f, (
+            f"{call} returns {size}, but with {f} of the {n} nodes silent, only {n - f} can vote"
+        )
         assert size in safe, (
-            f"{call} returns {size}. Two such quorums may overlap in just {max(0, 2 * size - n)} of the {n} nodes, "
-            f"and {f} may lie, so they need not share a correct node"
+            f"{call} returns {size}. Two such quorums may overlap in just {max(0, 2 * size - n)} "
+            f"of the {n} nodes, and {f} may lie, so they need not share a correct node"
         )
         assert size == safe[0], f"{call} returns {size}. That works, but a smaller quorum does too"
     return "Your quorums are right for up to 13 nodes and 4 traitors."

@@ -1,4 +1,6 @@
-"""The tests of the unit "Real systems on trial": each is a workload and a nemesis, and takes a running cluster."""
+"""The tests of the unit "Real systems on trial": each is a workload and a nemesis, and takes a
+running cluster.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,10 @@ TRANSACTIONS = 25  # of each client
 
 
 def set_test(cluster: RealCluster) -> None:
-    """Three clients add numbers to a set while the primary is cut off. In the end, the set is read."""
+    """Three clients add numbers to a set while the primary is cut off.
+
+    In the end, the set is read.
+    """
     for first, (name, node) in enumerate([("Ann", "n1"), ("Bob", "n2"), ("Eve", "n3")], 1):
         additions = (("add", "numbers", number) for number in count(first, 3))
         cluster.client(f"{name} at {node}", at=node).start(additions, pause=0.1)
@@ -37,24 +42,34 @@ def cut_off_leader(cluster: Any, role: str = "leader") -> None:
 
 
 def register_test(cluster: Any, nemesis: Callable[[Any], None] = cut_off_leader) -> None:
-    """A writer and a reader of one key at the leader, and another pair at a follower. cluster: real or simulated."""
+    """A writer and a reader of one key at the leader, and another pair at a follower.
+
+    cluster: real or simulated.
+    """
     if not cluster.run(until=lambda _: cluster.leader(), limit=10):
         raise Undecided("no leader was elected within 10 s")
     leader = cluster.leader()
     follower = next(node for node in cluster.ids if node != leader)
     for first, node in enumerate([leader, follower], 1):
-        cluster.client(f"writer at {node}", at=node).start(("write", "x", value) for value in count(first, 2))
+        cluster.client(f"writer at {node}", at=node).start(
+            ("write", "x", value) for value in count(first, 2)
+        )
         cluster.client(f"reader at {node}", at=node).start(("read", "x") for _ in count())
     nemesis(cluster)
     cluster.stop_clients()
 
 
 def transaction_test(cluster: RealCluster) -> None:
-    """Four clients at the primary, and no faults. Each transaction reads x and y, and then writes one of them."""
+    """Four clients at the primary, and no faults.
+
+    Each transaction reads x and y, and then writes one of them.
+    """
 
     def transactions(first: int) -> Iterator[Operation]:
         for value in range(first, 4 * TRANSACTIONS + 1, 4):
-            yield Operation("txn", None, [["r", "x", None], ["r", "y", None], ["w", random.choice("xy"), value]])
+            yield Operation(
+                "txn", None, [["r", "x", None], ["r", "y", None], ["w", random.choice("xy"), value]]
+            )
 
     clients = [cluster.client(name, at="n1", timeout=5) for name in ("Ann", "Bob", "Eve", "Joe")]
     for client in clients:  # connecting takes longer than several transactions
@@ -65,7 +80,9 @@ def transaction_test(cluster: RealCluster) -> None:
 
 
 def replica_test(cluster: RealCluster) -> None:
-    """One client writes at the primary and another reads at the replica, which is cut off for two seconds."""
+    """One client writes at the primary and another reads at the replica, which is cut off for two
+    seconds.
+    """
     cluster.client("writer at primary", at="n1").start(("write", "x", value) for value in count(1))
     cluster.client("reader at replica", at="n2").start(("read", "x") for _ in count())
     cluster.run(1)

@@ -13,11 +13,17 @@ from labkit.protocols.raft import Raft, RaftLog
 from labkit.protocols.sessions import Get, Put, Refused, execute
 from labkit.testbed import Operation
 
-TICK, PAUSE, TIMEOUT, LONGEST = 0.01, 0.1, 0.5, 60.0  # virtual seconds
+# virtual seconds
+TICK = 0.01
+PAUSE = 0.1
+TIMEOUT = 0.5
+LONGEST = 60.0
 
 
 class LocalReads(RaftLog):
-    """A Raft server with a bug: as long as it believes that it leads, it answers reads from its own copy."""
+    """A Raft server with a bug: as long as it believes that it leads, it answers reads from its own
+    copy.
+    """
 
     def command(self, msg: Any, sender: str) -> Any:
         if isinstance(msg, Get) and self.role == "leader":
@@ -39,10 +45,11 @@ class _Client:
 
 
 class Simulated:
-    """Three servers of the class `server`, by default labkit's Raft; clients follow their redirections.
+    """Three servers of the class `server`, by default labkit's Raft; clients follow their
+    redirections.
 
-    With `clerk`, and the messages `get` and `put`, it is the store of the lab replicated-store instead: five servers,
-    and beside each a clerk that is on its side of every partition.
+    With `clerk`, and the messages `get` and `put`, it is the store of the lab replicated-store
+    instead: five servers, and beside each a clerk that is on its side of every partition.
     """
 
     def __init__(
@@ -58,7 +65,10 @@ class Simulated:
         self._clerks = {id: f"clerk{id[1:]}" for id in self.ids if clerk}
         clerks = dict.fromkeys(self._clerks.values(), clerk) if clerk else {}
         self.cluster = Cluster(nodes=dict.fromkeys(self.ids, server) | clerks, seed=seed)
-        self._get, self._put, self._clients, self.events = get, put, list[_Client](), list[dict[str, Any]]()
+        self._get = get
+        self._put = put
+        self._clients: list[_Client] = []
+        self.events: list[dict[str, Any]] = []
         self.leaders: set[str] = set()  # all so far
         self.crash, self.restart, self.pause, self.resume = (
             partial(self._fault, verb) for verb in ("crash", "restart", "pause", "resume")
@@ -71,12 +81,19 @@ class Simulated:
     def leader(self) -> str | None:
         servers = {id: self.cluster.nodes[id] for id in self.ids if self.cluster.up(id)}
         rafts: dict[str, Any] = {id: getattr(node, "raft", node) for id, node in servers.items()}
-        leaders = [(raft.term, id) for id, raft in rafts.items() if getattr(raft, "role", None) == "leader"]
+        leaders = [
+            (raft.term, id) for id, raft in rafts.items() if getattr(raft, "role", None) == "leader"
+        ]
         return max(leaders)[1] if leaders else None
 
     def partition(self, *groups: Any, label: str = "") -> None:
-        sides = [sorted(map(self.cluster.check_id, [group] if isinstance(group, str) else group)) for group in groups]
-        self.cluster.partition(*([*side, *filter(None, map(self._clerks.get, side))] for side in sides))
+        sides = [
+            sorted(map(self.cluster.check_id, [group] if isinstance(group, str) else group))
+            for group in groups
+        ]
+        self.cluster.partition(
+            *([*side, *filter(None, map(self._clerks.get, side))] for side in sides)
+        )
         rest = [id for id in self.ids if not any(id in side for side in sides)]
         self._record_fault("partition", [side for side in (*sides, rest) if side], label)
 
@@ -92,14 +109,19 @@ class Simulated:
 
     def _record_fault(self, f: str, value: Any, label: str = "") -> None:
         self._record(
-            {"process": "nemesis", "type": "info", "f": f, "value": value} | ({"label": label} if label else {})
+            {"process": "nemesis", "type": "info", "f": f, "value": value}
+            | ({"label": label} if label else {})
         )
 
     def _record(self, event: dict[str, Any]) -> None:
         self.events.append(event | {"time": round(self.cluster.now, 5)})
 
     def run(
-        self, seconds: float | None = None, *, until: Callable[[Any], Any] | None = None, limit: float = 60
+        self,
+        seconds: float | None = None,
+        *,
+        until: Callable[[Any], Any] | None = None,
+        limit: float = 60,
     ) -> bool:
         for _ in range(round((limit if seconds is None else seconds) / TICK)):
             if until and until(self):
@@ -114,20 +136,37 @@ class Simulated:
 
     def _advance(self, client: _Client) -> None:
         if client.pending and client.pending[0].outcome != "pending":
-            (call, event), client.pending, client.ready = client.pending, None, self.cluster.now + PAUSE
+            (call, event), client.pending, client.ready = (
+                client.pending,
+                None,
+                self.cluster.now + PAUSE,
+            )
             if call.outcome != "ok":
-                event, client.target = event | {"type": "info"}, client.home
+                event = event | {"type": "info"}
+                client.target = client.home
             elif isinstance(call.reply, Refused):
-                event, client.target = event | {"type": "fail"}, call.reply.leader or client.home
+                event = event | {"type": "fail"}
+                client.target = call.reply.leader or client.home
             else:
                 read = getattr(call.reply, "answer", None) or getattr(call.reply, "value", None)
                 event = event | {"type": "ok"} | ({"value": read} if event["f"] == "read" else {})
             self._record(event)
-        elif not client.pending and self.cluster.now >= client.ready and (asked := next(client.operations, None)):
+        elif (
+            not client.pending
+            and self.cluster.now >= client.ready
+            and (asked := next(client.operations, None))
+        ):
             f, key, value = Operation(*asked)
-            request = self._get(key=key) if f == "read" else self._put(key=key, value=(value := str(value)))
+            request = (
+                self._get(key=key)
+                if f == "read"
+                else self._put(key=key, value=(value := str(value)))
+            )
             event = {"process": client.name, "type": "invoke", "f": f, "key": key, "value": value}
-            client.pending = self.cluster.client(client.name).invoke(client.target, request, timeout=TIMEOUT), event
+            client.pending = (
+                self.cluster.client(client.name).invoke(client.target, request, timeout=TIMEOUT),
+                event,
+            )
             self._record(event)
 
     def stop_clients(self) -> None:

@@ -27,11 +27,16 @@ INNOCENT = {
 
 
 def _example() -> History:
-    calls: list[tuple[str, Any, str, Any]] = [("add", n, outcome, n) for n, outcome in ADDITIONS.items()]
+    calls: list[tuple[str, Any, str, Any]] = [
+        ("add", n, outcome, n) for n, outcome in ADDITIONS.items()
+    ]
     events = []
     for f, asked, outcome, answered in [*calls, ("read", None, "ok", FINAL)]:
         event = {"process": "Ann", "f": f, "key": "numbers"}
-        events += [event | {"type": "invoke", "value": asked}, event | {"type": outcome, "value": answered}]
+        events += [
+            event | {"type": "invoke", "value": asked},
+            event | {"type": outcome, "value": answered},
+        ]
     return History(events)
 
 
@@ -39,14 +44,16 @@ def _numbers(returned: Any) -> set[int]:
     numbers = list(returned) if isinstance(returned, Iterable) else None
     if numbers is None or not all(isinstance(number, int) for number in numbers):
         raise AssertionError(
-            f"`lost` returned {repr(returned)[:80]}. Return the numbers themselves, in a set or a list."
+            f"`lost` returned {repr(returned)[:80]}. Return the numbers themselves, in a set or a "
+            "list."
         )
     return set(numbers)
 
 
 def finds_lost_writes(find: Callable[[str], Any]) -> str:
     """Check `lost` on a history with every outcome, and then on the two recordings of Valkey."""
-    lost, example = find("lost"), _example()
+    lost = find("lost")
+    example = _example()
     found = _numbers(lost(list(example)))
     missing = {op.value for op in lost_writes(example)}
     for number in sorted(found - missing):
@@ -54,39 +61,61 @@ def finds_lost_writes(find: Callable[[str], Any]) -> str:
         raise AssertionError(f"In a small test history, you report {number} as lost, but {why}.")
     for number in sorted(missing - found):
         raise AssertionError(
-            f"In a small test history, adding {number} was acknowledged and the final read returned {FINAL}, but you "
-            "do not report it as lost."
+            f"In a small test history, adding {number} was acknowledged and the final read "
+            f"returned {FINAL}, but you do not report it as lost."
         )
     counts = []
     for experiment in EXPERIMENTS[:2]:
         history = recorded(experiment).history
-        found, missing = _numbers(lost(list(history))), {op.value for op in lost_writes(history)}
+        found = _numbers(lost(list(history)))
+        missing = {op.value for op in lost_writes(history)}
         if found != missing:
-            raise AssertionError(f"In a recording of Valkey, you are wrong about the number {min(found ^ missing)}.")
+            raise AssertionError(
+                f"In a recording of Valkey, you are wrong about the number {min(found ^ missing)}."
+            )
         counts.append(len(found))
-    return f"In a recording of this test, your checker finds the same {counts[0]} lost writes as labkit's."
+    return (
+        f"In a recording of this test, your checker finds the same {counts[0]} lost writes as "
+        "labkit's."
+    )
 
 
 def exposes_stale_reads(find: Callable[[str], Any]) -> str:
-    """Check that `nemesis` exposes `LocalReads` whichever server leads, and that it repairs its faults."""
-    nemesis, stale = find("nemesis"), 0
+    """Check that `nemesis` exposes `LocalReads` whichever server leads, and that it repairs its
+    faults.
+    """
+    nemesis = find("nemesis")
+    stale = 0
     for seed in SEEDS:
         store = Simulated(LocalReads, seed=seed)
         store.run(until=Simulated.leader)
         leader = store.leader()
         try:
-            register_test(store, lambda store: nemesis(SimpleNamespace(**{v: getattr(store, v) for v in VERBS})))
+            register_test(
+                store,
+                lambda store: nemesis(SimpleNamespace(**{v: getattr(store, v) for v in VERBS})),
+            )
         except AttributeError as error:
             if isinstance(error.obj, SimpleNamespace):
-                raise AssertionError(f"A nemesis has no `{error.name}`. It can use {', '.join(VERBS)}.") from None
+                raise AssertionError(
+                    f"A nemesis has no `{error.name}`. It can use {', '.join(VERBS)}."
+                ) from None
             raise
         history = store.history()
         if not (reads := stale_reads(history)):
-            raise AssertionError(f"In a run whose first leader was {leader}, no read was stale. {_why(store, leader)}")
+            raise AssertionError(
+                f"In a run whose first leader was {leader}, no read was stale. "
+                f"{_why(store, leader)}"
+            )
         if left := [fault.label for fault in history.faults if fault.end is None]:
-            raise AssertionError(f"You found the bug, but left a fault in place ({left[0]}). Repair it at the end.")
+            raise AssertionError(
+                f"You found the bug, but left a fault in place ({left[0]}). Repair it at the end."
+            )
         stale += len(reads)
-    return f"Whichever server leads, your nemesis exposes the bug: {stale} stale reads in {len(SEEDS)} runs."
+    return (
+        f"Whichever server leads, your nemesis exposes the bug: {stale} stale reads in "
+        f"{len(SEEDS)} runs."
+    )
 
 
 def _why(store: Simulated, leader: str | None) -> str:
@@ -94,10 +123,19 @@ def _why(store: Simulated, leader: str | None) -> str:
     if not faults:
         return "You injected no fault."
     if len(store.leaders) < 2:
-        return f"No other server was elected. Did your faults reach {leader}, and did you `run` for long enough?"
+        return (
+            f"No other server was elected. Did your faults reach {leader}, and did you `run` for "
+            "long enough?"
+        )
     if not any(fault.kind == "partition" for fault in faults):
-        return "Another server took over. But can an old leader answer reads while it is down or paused?"
-    return "Another server took over. Could it finish a write while the old leader was still cut off, and running?"
+        return (
+            "Another server took over. But can an old leader answer reads while it is down or "
+            "paused?"
+        )
+    return (
+        "Another server took over. Could it finish a write while the old leader was still cut "
+        "off, and running?"
+    )
 
 
 STEPS = (

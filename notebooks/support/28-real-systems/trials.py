@@ -1,4 +1,5 @@
-"""`trial`: runs a test on a real system if it is installed, and otherwise opens a recording of the same test.
+"""`trial`: runs a test on a real system if it is installed, and otherwise opens a recording of the
+same test.
 
 With the variable LABKIT_RECORDINGS set, it always uses the recordings. `record()` replaces them.
 """
@@ -29,7 +30,10 @@ Test = Callable[[RealCluster], None]
 
 @dataclass(frozen=True)
 class Experiment:
-    """A test of one configuration. anomaly: the one that it is expected to show, or "" if the history should hold."""
+    """A test of one configuration.
+
+    anomaly: the one that it is expected to show, or "" if the history should hold.
+    """
 
     name: str
     setting: str
@@ -42,20 +46,37 @@ EXPERIMENTS = (
     Experiment("valkey", "without WAIT", set_test, Valkey(), "lost write"),
     Experiment("valkey-wait", "with WAIT 1", set_test, Valkey(wait=1)),
     Experiment("etcd", "default reads", register_test, Etcd()),
-    Experiment("etcd-serializable", "serializable reads", register_test, Etcd(serializable=True), "stale read"),
+    Experiment(
+        "etcd-serializable",
+        "serializable reads",
+        register_test,
+        Etcd(serializable=True),
+        "stale read",
+    ),
     Experiment("read-committed", "read committed", transaction_test, Postgres(), "lost update"),
     Experiment(
-        "repeatable-read", "repeatable read", transaction_test, Postgres(isolation="repeatable read"), "write skew"
+        "repeatable-read",
+        "repeatable read",
+        transaction_test,
+        Postgres(isolation="repeatable read"),
+        "write skew",
     ),
-    Experiment("serializable", "serializable", transaction_test, Postgres(isolation="serializable")),
+    Experiment(
+        "serializable", "serializable", transaction_test, Postgres(isolation="serializable")
+    ),
     Experiment("replica", "asynchronous replica", replica_test, Postgres(), "stale read"),
-    Experiment("replica-synchronous", "synchronous replica", replica_test, Postgres(synchronous=True)),
+    Experiment(
+        "replica-synchronous", "synchronous replica", replica_test, Postgres(synchronous=True)
+    ),
 )
 
 
 @dataclass(frozen=True)
 class Trial:
-    """The history of one experiment. source: what ran. surprise: a live run that this recording stands in for."""
+    """The history of one experiment.
+
+    source: what ran. surprise: a live run that this recording stands in for.
+    """
 
     setting: str
     source: str
@@ -70,13 +91,18 @@ class Trial:
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
         bundles = [one.picture._repr_mimebundle_() for one in (self.surprise, self) if one]
-        return {kind: "\n".join(bundle[kind] for bundle in bundles) for kind in ("text/plain", "text/html")}
+        return {
+            kind: "\n".join(bundle[kind] for bundle in bundles)
+            for kind in ("text/plain", "text/html")
+        }
 
 
 def trial(test: Test, engine: Engine) -> Trial:
-    """Run `test` on a new cluster of `engine`, or use its recording, and print which of the two it was.
+    """Run `test` on a new cluster of `engine`, or use its recording, and print which of the two it
+    was.
 
-    Raises LabkitError if the engine cannot run and there is no recording of this test with these settings.
+    Raises LabkitError if the engine cannot run and there is no recording of this test with these
+    settings.
     """
     known = next((one for one in EXPERIMENTS if (one.test, one.engine) == (test, engine)), None)
     if known is None:
@@ -96,21 +122,35 @@ def trial(test: Test, engine: Engine) -> Trial:
         return recording
     if is_expected(known, live):
         return live
-    print("The live run did not show the expected result. You will see it, followed by a recording that does.")
+    print(
+        "The live run did not show the expected result. You will see it, followed by a recording "
+        "that does."
+    )
     return replace(recording, surprise=live)
 
 
 def _why_not_live(engine: Engine) -> str:
-    return "The variable LABKIT_RECORDINGS is set." if os.environ.get("LABKIT_RECORDINGS") else engine.missing()
+    return (
+        "The variable LABKIT_RECORDINGS is set."
+        if os.environ.get("LABKIT_RECORDINGS")
+        else engine.missing()
+    )
 
 
 def is_expected(experiment: Experiment, found: Trial) -> bool:
     """Whether a run shows what its experiment is meant to show."""
-    return experiment.anomaly in found.picture.examples if experiment.anomaly else found.picture.outcome == "holds"
+    return (
+        experiment.anomaly in found.picture.examples
+        if experiment.anomaly
+        else found.picture.outcome == "holds"
+    )
 
 
 def run_live(experiment: Experiment) -> Trial:
-    """Run an experiment, and again if it showed nothing and there is time. An unexpected violation is never retried."""
+    """Run an experiment, and again if it showed nothing and there is time.
+
+    An unexpected violation is never retried.
+    """
     end = time.monotonic() + BUDGET
     while True:
         began = time.monotonic()
@@ -128,7 +168,9 @@ def run_live(experiment: Experiment) -> Trial:
 def _run(experiment: Experiment) -> Trial:
     with RealCluster(experiment.engine) as cluster:
         experiment.test(cluster)
-    return Trial(experiment.setting, f"Live run of {experiment.engine.version()}", cluster.history())
+    return Trial(
+        experiment.setting, f"Live run of {experiment.engine.version()}", cluster.history()
+    )
 
 
 def recorded(experiment: Experiment) -> Trial:
@@ -139,23 +181,36 @@ def recorded(experiment: Experiment) -> Trial:
 
 
 def record() -> None:
-    """Replace all recordings with live runs. Raises LabkitError, and writes nothing, after an unexpected result."""
+    """Replace all recordings with live runs.
+
+    Raises LabkitError, and writes nothing, after an unexpected result.
+    """
     runs = [run_live(experiment) for experiment in EXPERIMENTS]
     for experiment, found in zip(EXPERIMENTS, runs, strict=True):
         if not is_expected(experiment, found):
-            raise LabkitError(f"{experiment.name} did not show the expected result: {found.picture.sentence}")
+            raise LabkitError(
+                f"{experiment.name} did not show the expected result: {found.picture.sentence}"
+            )
     for experiment, found in zip(EXPERIMENTS, runs, strict=True):
         found.history.save(RECORDINGS / f"{experiment.name}.jsonl.gz")
     versions = {experiment.name: experiment.engine.version() for experiment in EXPERIMENTS}
-    (RECORDINGS / "versions.json").write_text(json.dumps(versions, indent=2) + "\n", encoding="utf-8")
+    (RECORDINGS / "versions.json").write_text(
+        json.dumps(versions, indent=2) + "\n", encoding="utf-8"
+    )
 
 
 def cost(f: str, *trials: Trial) -> str:
-    """A Markdown table: the latency of the operations `f` before the partition, and their success during it."""
-    rows = [f"| | median latency of {f}, before the partition | successful during the partition |", "|---|---|---|"]
+    """A Markdown table: the latency of the operations `f` before the partition, and their success
+    during it.
+    """
+    rows = [
+        f"| | median latency of {f}, before the partition | successful during the partition |",
+        "|---|---|---|",
+    ]
     for one in trials:
         fault = next(fault for fault in one.history.faults if fault.kind == "partition")
-        start, end = fault.start, math.inf if fault.end is None else fault.end
+        start = fault.start
+        end = math.inf if fault.end is None else fault.end
         operations = [op for op in one.history if op.f == f]
         before = [op for op in operations if op.type == "ok" and (op.completed or 0) < start]
         during = [op for op in operations if start < op.invoked < end]
@@ -165,7 +220,9 @@ def cost(f: str, *trials: Trial) -> str:
 
 
 def aborts(*trials: Trial) -> str:
-    """A Markdown table: the anomalies at each isolation level, and how many transactions it aborted."""
+    """A Markdown table: the anomalies at each isolation level, and how many transactions it
+    aborted.
+    """
     rows = ["| isolation level | anomalies found | aborted transactions |", "|---|---|---|"]
     for one in trials:
         aborted = f"{one.picture.counts['failed']} of {len(one.history)}"

@@ -19,23 +19,40 @@ def fire(choice: Choice, workload: Workload) -> Replay:
     (primary, backup, *_), struck = choice.groups[0], outcome.struck
     acknowledged = sum(one.start < struck for one in outcome.writes)
     promoted = next(
-        event.time for event in cluster.trace.select("state", node=backup) if event.data.get("role") == "primary"
+        event.time
+        for event in cluster.trace.select("state", node=backup)
+        if event.data.get("role") == "primary"
     )
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "writes" not in state:
             return None
-        return f"{state['role']}: {state['writes']} orders", "green" if state["role"] == "primary" else "blue"
+        return f"{state['role']}: {state['writes']} orders", "green" if state[
+            "role"
+        ] == "primary" else "blue"
 
     def stored(step: Step) -> str | None:
         confirms = step.node == primary and step.changed["writes"] == acknowledged
-        return f"{primary} stores order {acknowledged}, and confirms it at once." if confirms else None
+        return (
+            f"{primary} stores order {acknowledged}, and confirms it at once." if confirms else None
+        )
 
     def role(step: Step) -> str | None:
-        return f"{backup} hears nothing from the primary, and takes over." if step.time == promoted else None
+        return (
+            f"{backup} hears nothing from the primary, and takes over."
+            if step.time == promoted
+            else None
+        )
 
-    lost = f"{backup} has {acknowledged - len(outcome.lost)} of the {acknowledged} orders that {primary} had confirmed."
+    lost = (
+        f"{backup} has {acknowledged - len(outcome.lost)} of the {acknowledged} orders that "
+        f"{primary} had confirmed."
+    )
     return Replay(
-        cluster.fork(at=promoted + 0.001), title="Does the backup have every confirmed order?", watch=watch,
-        says={"writes": stored, "role": role}, start=struck - 0.002, outcome=lost,
-    )  # fmt: skip
+        cluster.fork(at=promoted + 0.001),
+        title="Does the backup have every confirmed order?",
+        watch=watch,
+        says={"writes": stored, "role": role},
+        start=struck - 0.002,
+        outcome=lost,
+    )

@@ -1,4 +1,7 @@
-"""One store in five designs. Each key holds a list: `Append` adds an item to it, and `Get` returns it."""
+"""One store in five designs.
+
+Each key holds a list: `Append` adds an item to it, and `Get` returns it.
+"""
 
 from labkit import Message, Node, on
 from labkit.protocols.abd import Register, Update
@@ -13,7 +16,9 @@ FUTURE = 10**7  # a term, an epoch or a version that no honest server reaches
 
 
 class Server(Node):
-    """A replica. `choice` and `group`, the servers of its shard, are set on a subclass for each run."""
+    """A replica. `choice` and `group`, the servers of its shard, are set on a subclass for each
+    run.
+    """
 
     choice: Choice
     group: tuple[str, ...]
@@ -37,7 +42,10 @@ class Server(Node):
 
 
 class Ship(Message):
-    """From the primary: the (key, item) entries of its log from position `start` on. It is also the heartbeat."""
+    """From the primary: the (key, item) entries of its log from position `start` on.
+
+    It is also the heartbeat.
+    """
 
     epoch: int
     start: int
@@ -52,15 +60,22 @@ class Shipped(Message):
 
 
 class PrimaryBackup(Server):
-    """Log shipping, with failover by timeout alone. The primary of epoch e is replica e modulo their number.
+    """Log shipping, with failover by timeout alone.
 
-    The next replica in line takes over after one timeout of silence, the one after it after two, and so on. Nobody
-    votes, so two servers are enough, and a partition can leave a primary on each side. The higher epoch then wins, and
-    the other side discards its log."""
+    The primary of epoch e is replica e modulo their number.
+
+    The next replica in line takes over after one timeout of silence, the one after it after two,
+    and so on. Nobody votes, so two servers are enough, and a partition can leave a primary on each
+    side. The higher epoch then wins, and the other side discards its log.
+    """
 
     def start(self):
-        self.epoch, self.role, self.writes = 0, "backup", 0
-        self._log, self._lists, self._waiting = [], {}, []
+        self.epoch = 0
+        self.role = "backup"
+        self.writes = 0
+        self._log = []
+        self._lists = {}
+        self._waiting = []
         self._failover = self.after(self.rank() * self.choice.timeout, self.take_over)
         self.every(self.choice.timeout / HEARTBEATS, self.heartbeat)
 
@@ -75,8 +90,10 @@ class PrimaryBackup(Server):
         return Ship(epoch=FUTURE, start=0, entries=[(key, item)])
 
     def take_over(self):
-        self.epoch, self.role = self.epoch + self.rank(), "primary"
-        self._has, self._busy = dict.fromkeys(self.peers, 0), set()
+        self.epoch = self.epoch + self.rank()
+        self.role = "primary"
+        self._has = dict.fromkeys(self.peers, 0)
+        self._busy = set()
         self.heartbeat()
 
     def extend(self, entries):
@@ -103,7 +120,10 @@ class PrimaryBackup(Server):
 
     def ship(self, peer):
         self._busy.add(peer)
-        self.send(peer, Ship(epoch=self.epoch, start=self._has[peer], entries=self._log[self._has[peer] :]))
+        self.send(
+            peer,
+            Ship(epoch=self.epoch, start=self._has[peer], entries=self._log[self._has[peer] :]),
+        )
 
     def replicate(self):
         """Send each idle backup what it lacks, and acknowledge the writes that a write quorum has."""
@@ -119,8 +139,11 @@ class PrimaryBackup(Server):
         if msg.epoch < self.epoch:
             return None
         if msg.epoch > self.epoch:
-            self.epoch, self.role = msg.epoch, "backup"
-            self._log, self._lists, self._waiting = [], {}, []
+            self.epoch = msg.epoch
+            self.role = "backup"
+            self._log = []
+            self._lists = {}
+            self._waiting = []
         self.extend(msg.entries[len(self._log) - msg.start :])
         self._failover.reset(self.rank() * self.choice.timeout)
         return Shipped(epoch=self.epoch, length=len(self._log))
@@ -138,14 +161,17 @@ class RaftServer(Raft, Server):
 
     def start(self):
         timeout = self.choice.timeout
-        self.ELECTION_TIMEOUT, self.HEARTBEAT = (timeout, 2 * timeout), timeout / HEARTBEATS
+        self.ELECTION_TIMEOUT = (timeout, 2 * timeout)
+        self.HEARTBEAT = timeout / HEARTBEATS
         super().start()
         if self.id == self.group[0]:
             self.stand(permitted=True)
 
     def items(self, key):
         commands = (entry.command for entry in self.log[self.place(self.last_applied + 1) :])
-        return self.store.get(key, []) + [one.value for one in commands if isinstance(one, Append) and one.key == key]
+        return self.store.get(key, []) + [
+            one.value for one in commands if isinstance(one, Append) and one.key == key
+        ]
 
     @classmethod
     def forgery(cls, key, item):
@@ -159,8 +185,11 @@ class RaftServer(Raft, Server):
 
 
 class QuorumServer(Register, Server):
-    """The reference ABD register with quorums of any size. A register cannot append, so the server that a client
-    contacts reads the list from a read quorum, and writes the longer list to a write quorum."""
+    """The reference ABD register with quorums of any size.
+
+    A register cannot append, so the server that a client contacts reads the list from a read
+    quorum, and writes the longer list to a write quorum.
+    """
 
     RESEND = 0  # the clients retry
 
@@ -173,7 +202,11 @@ class QuorumServer(Register, Server):
 
     @on(Get, Append)
     def request(self, msg, sender):
-        return self.query(msg.key, "read", None) if isinstance(msg, Get) else self.query(msg.key, "write", msg.value)
+        return (
+            self.query(msg.key, "read", None)
+            if isinstance(msg, Get)
+            else self.query(msg.key, "write", msg.value)
+        )
 
     def go_on(self, number):
         writing = self.pending[number]["phase"] == "update"
@@ -191,7 +224,11 @@ class QuorumServer(Register, Server):
 
     def complete(self, number):
         operation = self.pending.pop(number)
-        reply = Value(value=(operation["value"] or "").split()) if operation["kind"] == "read" else Done()
+        reply = (
+            Value(value=(operation["value"] or "").split())
+            if operation["kind"] == "read"
+            else Done()
+        )
         self.answer(self._waiting.pop(number), reply)
 
 
@@ -202,13 +239,17 @@ class Merge(Message):
 
 
 class CrdtServer(Server):
-    """An observed-remove set for each key. A replica acknowledges a write at once, and sends the others what is new.
-    Every second it also sends its whole state, which repairs what a partition has dropped."""
+    """An observed-remove set for each key.
+
+    A replica acknowledges a write at once, and sends the others what is new. Every second it also
+    sends its whole state, which repairs what a partition has dropped.
+    """
 
     ANTI_ENTROPY = 1.0  # seconds
 
     def start(self):
-        self._sets, self.writes = {}, 0
+        self._sets = {}
+        self.writes = 0
         self.every(self.ANTI_ENTROPY, self.anti_entropy)
 
     def anti_entropy(self):
@@ -228,7 +269,11 @@ class CrdtServer(Server):
     @on(Append)
     def add(self, msg, sender):
         before = self._sets.get(msg.key, ORSet())
-        new = {tag: item for tag, item in before.add(self.id, msg.value).added.items() if tag not in before.added}
+        new = {
+            tag: item
+            for tag, item in before.add(self.id, msg.value).added.items()
+            if tag not in before.added
+        }
         delta = Merge(sets={msg.key: ORSet(added=new)})
         self.merge(delta, self.id)
         self.broadcast(delta)

@@ -1,6 +1,8 @@
-"""The experiments: latency and faults across regions, throughput under a cost model, attacks under a threat model.
+"""The experiments: latency and faults across regions, throughput under a cost model, attacks under
+a threat model.
 
-Each runs the servers in simulation, always with the same seed, so a choice always gets the same numbers.
+Each runs the servers in simulation, always with the same seed, so a choice always gets the same
+numbers.
 """
 
 from __future__ import annotations
@@ -33,16 +35,18 @@ SERVICE = 0.001  # seconds that a server spends on each message that it receives
 TLS_FACTOR = 1.25  # on that time
 BANDWIDTH = 1_000_000  # bytes per second of each link
 CLIENTS = 24  # per shard, each of which sends its next request as soon as it has a reply
-WARM_UP, WINDOW = 0.15, 0.3  # seconds
+# seconds
+WARM_UP = 0.15
+WINDOW = 0.3
 
 
 @dataclass(frozen=True)
 class Outcome:
     """What the clients saw in one run across regions.
 
-    history: their operations. lost: the acknowledged writes that no surviving replica has in the end. fault: a key of
-    `FAULTS`, "lag" or "". region: where it struck; for "lag", the first replica that lags. struck, until: the period
-    that is observed, in virtual seconds.
+    history: their operations. lost: the acknowledged writes that no surviving replica has in the
+    end. fault: a key of `FAULTS`, "lag" or "". region: where it struck; for "lag", the first
+    replica that lags. struck, until: the period that is observed, in virtual seconds.
     """
 
     history: list[Operation]
@@ -57,7 +61,9 @@ class Outcome:
         """The run in a few words."""
         if self.fault == "lag":
             return f"when replication to {self.region} and any later replicas is slow"
-        return f"when {FAULTS[self.fault].format(self.region)}" if self.fault else "without any fault"
+        return (
+            f"when {FAULTS[self.fault].format(self.region)}" if self.fault else "without any fault"
+        )
 
     @property
     def writes(self) -> list[Operation]:
@@ -67,15 +73,21 @@ class Outcome:
     @property
     def stale(self) -> list[Operation]:
         """The reads that miss a write which was acknowledged before they began."""
-        writes, reads = self.writes, [one for one in self.history if not one.item and one.end < inf]
+        writes = self.writes
+        reads = [one for one in self.history if not one.item and one.end < inf]
         return [
             read
             for read in reads
-            if any(one.key == read.key and one.end < read.start and one.item not in read.seen for one in writes)
+            if any(
+                one.key == read.key and one.end < read.start and one.item not in read.seen
+                for one in writes
+            )
         ]
 
     def latency(self, kind: str, region: str) -> float:
-        """The median milliseconds that a "writer" or "reader" in this region waits; infinite if it gets no replies."""
+        """The median milliseconds that a "writer" or "reader" in this region waits; infinite if it
+        gets no replies.
+        """
         waits = [one.end - one.start for one in self.history if one.client == f"{region}-{kind}"]
         return round(1000 * median([wait for wait in waits if wait < inf] or [inf]), 1)
 
@@ -84,17 +96,28 @@ class Outcome:
         return round(min(operation.end, self.until) - max(operation.start, self.struck), 2)
 
     def longest(self, everywhere: bool = True) -> Operation:
-        """The operation that waited longest. everywhere: whether clients in a region that is cut off count too."""
+        """The operation that waited longest.
+
+        everywhere: whether clients in a region that is cut off count too.
+        """
         excused = self.region if self.fault == "partition" and not everywhere else ""
-        return max(self.history, key=lambda one: (region_of(one.client) != excused) * self.waited(one))
+        return max(
+            self.history, key=lambda one: (region_of(one.client) != excused) * self.waited(one)
+        )
 
 
 def simulate(
     choice: Choice, workload: Workload, fault: str = "", region: str = "", trace: bool = False
 ) -> tuple[Cluster, Outcome]:
-    """Run the workload, and inject a fault, a key of `FAULTS`, in this region. Raises LabkitError for another fault."""
+    """Run the workload, and inject a fault, a key of `FAULTS`, in this region.
+
+    Raises LabkitError for another fault.
+    """
     if fault and (fault not in FAULTS or region not in (*choice.replicas, *workload.clients)):
-        raise LabkitError(f"the fault must be one of {', '.join(FAULTS)}, in a region that has a replica or clients")
+        raise LabkitError(
+            f"the fault must be one of {', '.join(FAULTS)}, in a region that has a replica or "
+            "clients"
+        )
     cluster, history = across_regions(choice, workload, trace)
     struck = _inject(cluster, choice, workload, fault, region) if fault else BEGIN
     until = struck + DURATION if fault else CALM
@@ -112,8 +135,11 @@ def simulate(
 
 
 def _inject(cluster: Cluster, choice: Choice, workload: Workload, fault: str, region: str) -> float:
-    """Run until the fault, inject it, and return the time. Servers are destroyed at a bad moment: just after one of
-    them has acknowledged a write. The run without faults, which is the same up to then, tells when that is."""
+    """Run until the fault, inject it, and return the time.
+
+    Servers are destroyed at a bad moment: just after one of them has acknowledged a write. The run
+    without faults, which is the same up to then, tells when that is.
+    """
     if fault == "partition":
         cluster.run(STRIKE)
         cluster.partition([id for id in cluster.ids if region_of(id) == region])
@@ -149,8 +175,11 @@ class Prober(Client):
 
 
 def lagging(choice: Choice, behind: str, trace: bool = False) -> tuple[Cluster, Outcome]:
-    """A run of a `Prober` in which the first shard's replicas from `behind` on have slow links to those before them.
-    Distances are left out and nothing times out, so a stale read does not depend on luck."""
+    """A run of a `Prober` in which the first shard's replicas from `behind` on have slow links to
+    those before them.
+
+    Distances are left out and nothing times out, so a stale read does not depend on luck.
+    """
     history: list[Operation] = []
     choice, group = replace(choice, timeout=1.0), choice.groups[0]
     prober = type("Prober", (Prober,), {"choice": choice, "history": history})
@@ -162,7 +191,9 @@ def lagging(choice: Choice, behind: str, trace: bool = False) -> tuple[Cluster, 
 
 
 class Hammer(Client):
-    """Writes an item of `size` bytes under a new key and reads it, again and again, without a pause."""
+    """Writes an item of `size` bytes under a new key and reads it, again and again, without a
+    pause.
+    """
 
     size: int
 
@@ -175,9 +206,11 @@ class Hammer(Client):
 
 
 def throughput(choice: Choice, size: int = 100) -> int:
-    """The operations per second of saturated servers, half of them writes of `size` bytes. This is a model: see
-    `SERVICE`, `TLS_FACTOR` and `BANDWIDTH`. Distance does not limit throughput if there are enough clients, so all
-    nodes are in one region."""
+    """The operations per second of saturated servers, half of them writes of `size` bytes.
+
+    This is a model: see `SERVICE`, `TLS_FACTOR` and `BANDWIDTH`. Distance does not limit throughput
+    if there are enough clients, so all nodes are in one region.
+    """
     return _saturated(replace(choice, replicas=["ohio"] * len(choice.replicas), timeout=1.0), size)
 
 
@@ -191,14 +224,18 @@ def _saturated(choice: Choice, size: int) -> int:
         cluster.slow(server, SERVICE * (TLS_FACTOR if choice.tls else 1))
     cluster.run(BEGIN + WARM_UP + WINDOW)
     waits = [one.end - one.start for one in history if BEGIN + WARM_UP < one.end < inf]
-    return int(round(len(clients) / mean(waits or [inf]), -1))  # Little's law: batches would make a count uneven
+    # Little's law: batches would make a count uneven
+    return int(round(len(clients) / mean(waits or [inf]), -1))
 
 
 def forged(choice: Choice, insider: bool) -> float:
-    """The share of the shards in which an attacker can make a server store a forged item. This is a model.
+    """The share of the shards in which an attacker can make a server store a forged item.
 
-    The attacker sends each server a replication message of its design. With `tls`, a server accepts those only from the
-    replicas of its own shard. An attacker on the network has no certificate; an insider has that of one server.
+    This is a model.
+
+    The attacker sends each server a replication message of its design. With `tls`, a server accepts
+    those only from the replicas of its own shard. An attacker on the network has no certificate; an
+    insider has that of one server.
     """
 
     class Attacker(Node):
@@ -213,4 +250,6 @@ def forged(choice: Choice, insider: bool) -> float:
         for server in group:
             cluster.link("attacker", server, cut=True)
     cluster.run(0.01)
-    return sum(any("forged" in cluster.nodes[id].items("key") for id in group) for group in groups) / len(groups)
+    return sum(
+        any("forged" in cluster.nodes[id].items("key") for id in group) for group in groups
+    ) / len(groups)

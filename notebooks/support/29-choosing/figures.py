@@ -24,7 +24,11 @@ def bars(panels: Mapping[str, Mapping[str, float]], same_scale: bool = False) ->
     lines = -(-len(panels) // 3)
     figure, axes = _figure(2.2 * lines, lines, 3, sharey=True)
     for ax, (title, values) in zip(axes.flat, panels.items(), strict=True):
-        ax.bar_label(ax.barh(range(len(values)), list(values.values()), color=COLOURS), fmt="{:,g}", padding=3)
+        ax.bar_label(
+            ax.barh(range(len(values)), list(values.values()), color=COLOURS),
+            fmt="{:,g}",
+            padding=3,
+        )
         rows(ax, list(values))
         longest = max(max(one.values()) for one in (panels.values() if same_scale else [values]))
         ax.set(xticks=[], xlim=(0, 1.35 * longest or 1))
@@ -34,7 +38,10 @@ def bars(panels: Mapping[str, Mapping[str, float]], same_scale: bool = False) ->
 
 
 def scaling(rates: Mapping[str, Mapping[int, int]]) -> Any:
-    """Throughput against the number of servers. rates: for each design, operations per second by that number."""
+    """Throughput against the number of servers.
+
+    rates: for each design, operations per second by that number.
+    """
     figure, ax = _figure(3.4)
     for (name, rate), marker, line in zip(rates.items(), MARKERS, LINES, strict=False):
         ax.plot(list(rate), list(rate.values()), marker=marker, linestyle=line, label=name)
@@ -45,17 +52,29 @@ def scaling(rates: Mapping[str, Mapping[int, int]]) -> Any:
 
 
 def timelines(outcomes: Mapping[str, Outcome], clients: tuple[str, ...]) -> Any:
-    """When the writer in each of these regions got an acknowledgement, and whether the write survived."""
+    """When the writer in each of these regions got an acknowledgement, and whether the write
+    survived.
+    """
     figure, axes = _figure(1 + 0.9 * len(outcomes), len(outcomes), 1, sharex=True)
     for ax, (name, outcome) in zip(axes, outcomes.items(), strict=True):
-        ax.axvspan(outcome.struck, outcome.until, color=GREY, alpha=0.15, linewidth=0, label="the fault")
+        ax.axvspan(
+            outcome.struck, outcome.until, color=GREY, alpha=0.15, linewidth=0, label="the fault"
+        )
         row = {f"{region}-writer": place for region, place in rows(ax, list(clients)).items()}
         kept = [one for one in outcome.writes if one not in outcome.lost]
-        for label, writes, marker, colour in (("kept", kept, "o", COLOURS[0]), ("lost", outcome.lost, "x", FAULT)):
-            times, places = [one.end for one in writes], [row[one.client] for one in writes]
-            ax.scatter(times, places, s=18, marker=marker, color=colour, label=f"acknowledged and {label}")
+        for label, writes, marker, colour in (
+            ("kept", kept, "o", COLOURS[0]),
+            ("lost", outcome.lost, "x", FAULT),
+        ):
+            times = [one.end for one in writes]
+            places = [row[one.client] for one in writes]
+            ax.scatter(
+                times, places, s=18, marker=marker, color=colour, label=f"acknowledged and {label}"
+            )
         ax.set_title(name, loc="left", fontsize=10, fontweight="bold", pad=2)
         ax.tick_params(labelsize=9)
     axes[-1].set_xlabel("seconds")
-    figure.legend(*axes[0].get_legend_handles_labels(), loc="outside upper center", ncols=3, frameon=False)
+    figure.legend(
+        *axes[0].get_legend_handles_labels(), loc="outside upper center", ncols=3, frameon=False
+    )
     return figure

@@ -1,4 +1,6 @@
-"""The tasks of the unit "Choosing a design": two estimates, each of which is compared with simulated runs."""
+"""The tasks of the unit "Choosing a design": two estimates, each of which is compared with
+simulated runs.
+"""
 
 from __future__ import annotations
 
@@ -35,12 +37,16 @@ def latency(find: Callable[[str], Any]) -> str:
     for client, replicas in WRITES:
         estimate = find("write_latency")(client, list(replicas))
         call = f"`write_latency({client!r}, {replicas})`"
-        assert type(estimate) in (int, float), f"{call} returned {estimate!r}, but should return milliseconds"
-        measured = run(Choice("raft", replicas, timeout=1.0), Workload((client,))).latency("writer", client)
+        assert type(estimate) in (int, float), (
+            f"{call} returned {estimate!r}, but should return milliseconds"
+        )
+        measured = run(Choice("raft", replicas, timeout=1.0), Workload((client,))).latency(
+            "writer", client
+        )
         assert abs(estimate - measured) <= TOLERANCE, (
-            f"{call} is {estimate:g} ms, but in the simulation such a write takes {measured:g} ms. The leader in "
-            f"{replicas[0]} replies once {len(replicas) // 2 + 1} of the {len(replicas)} replicas have the write, and "
-            "it is one of them"
+            f"{call} is {estimate:g} ms, but in the simulation such a write takes {measured:g} "
+            f"ms. The leader in {replicas[0]} replies once {len(replicas) // 2 + 1} of the "
+            f"{len(replicas)} replicas have the write, and it is one of them"
         )
     return f"Your formula agrees with the simulation in all {len(WRITES)} placements."
 
@@ -53,16 +59,21 @@ def _blocks(replicas: list[str], quorum: int, region: str) -> bool:
 
 def survival(find: Callable[[str], Any]) -> str:
     for replicas, quorum in PLACEMENTS:
-        said, call = find("survives")(list(replicas), quorum), f"`survives({replicas}, {quorum})`"
+        said = find("survives")(list(replicas), quorum)
+        call = f"`survives({replicas}, {quorum})`"
         assert isinstance(said, bool), f"{call} returned {said!r}, but should return True or False"
-        if fatal := next((region for region in replicas if _blocks(replicas, quorum, region)), None):
+        if fatal := next(
+            (region for region in replicas if _blocks(replicas, quorum, region)), None
+        ):
             left = len(replicas) - replicas.count(fatal)
             assert not said, (
-                f"{call} is True, but the simulated store stops when {fatal} is destroyed: that leaves {left} of the "
-                f"{quorum} replicas that it needs"
+                f"{call} is True, but the simulated store stops when {fatal} is destroyed: that "
+                f"leaves {left} of the {quorum} replicas that it needs"
             )
         else:
-            assert said, f"{call} is False, but the simulated store goes on whichever region is destroyed"
+            assert said, (
+                f"{call} is False, but the simulated store goes on whichever region is destroyed"
+            )
     return f"Your rule agrees with the simulation in all {len(PLACEMENTS)} placements."
 
 

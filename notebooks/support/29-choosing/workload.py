@@ -1,4 +1,6 @@
-"""The workload: clients that append items to lists and read them, and the cluster in which they run."""
+"""The workload: clients that append items to lists and read them, and the cluster in which they
+run.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +23,12 @@ BACKOFF = 0.02  # seconds that a client waits after a refusal that names no lead
 
 @dataclass(frozen=True)
 class Workload:
-    """Each region in `clients` has a writer and a reader. The writers append at the same moments, four times a second.
+    """Each region in `clients` has a writer and a reader.
 
-    shared: whether they all append to the same lists; otherwise each list has one writer. Readers read any list.
+    The writers append at the same moments, four times a second.
+
+    shared: whether they all append to the same lists; otherwise each list has one writer. Readers
+    read any list.
     """
 
     clients: tuple[str, ...]
@@ -32,10 +37,12 @@ class Workload:
 
 @dataclass
 class Operation:
-    """A request with all its retries. Times are virtual seconds; `end` is infinite until the reply arrives.
+    """A request with all its retries.
 
-    item: what a write appends; None for a read. seen: what a read returned. server: the last one asked.
-    timeouts: the number of attempts that got no reply in time.
+    Times are virtual seconds; `end` is infinite until the reply arrives.
+
+    item: what a write appends; None for a read. seen: what a read returned. server: the last one
+    asked. timeouts: the number of attempts that got no reply in time.
     """
 
     client: str
@@ -49,8 +56,11 @@ class Operation:
 
 
 class Client(Node):
-    """Retries each request until it succeeds. It starts with the nearest replica, follows redirects to the leader,
-    moves on to the next nearest replica after a timeout, and stays with the one that has answered."""
+    """Retries each request until it succeeds.
+
+    It starts with the nearest replica, follows redirects to the leader, moves on to the next
+    nearest replica after a timeout, and stays with the one that has answered.
+    """
 
     choice: Choice
     workload: Workload
@@ -69,18 +79,23 @@ class Client(Node):
 
     async def perform(self, shard, key, item=None, serial=None):
         request = Get(key=key) if item is None else Append(key=key, value=item, serial=serial)
-        operation, servers = Operation(self.id, key, item, self.now), self._servers[shard]
+        operation = Operation(self.id, key, item, self.now)
+        servers = self._servers[shard]
         self.history.append(operation)
         while True:
             operation.server = self._current[shard]
             try:
                 reply = await self.call(operation.server, request, timeout=self.choice.timeout)
             except TimeoutError:
-                operation.timeouts, reply = operation.timeouts + 1, Refused()
+                operation.timeouts = operation.timeouts + 1
+                reply = Refused()
             if not isinstance(reply, Refused):
-                operation.end, operation.seen = self.now, getattr(reply, "value", None) or []
+                operation.end = self.now
+                operation.seen = getattr(reply, "value", None) or []
                 return
-            self._current[shard] = reply.leader or servers[(servers.index(operation.server) + 1) % len(servers)]
+            self._current[shard] = (
+                reply.leader or servers[(servers.index(operation.server) + 1) % len(servers)]
+            )
             if reply.leader is None:
                 await self.sleep(BACKOFF)
 
@@ -91,7 +106,8 @@ class Client(Node):
 class Writer(Client):
     async def work(self):
         for serial in count(1):
-            region, shard = region_of(self.id), serial % self.choice.shards
+            region = region_of(self.id)
+            shard = serial % self.choice.shards
             await self.perform(shard, self.key(region, shard), f"{region}-{serial}", serial)
             await self.sleep(PACE - self.now % PACE)
 
@@ -105,19 +121,31 @@ class Reader(Client):
 
 
 def deploy(choice: Choice, others: Mapping[str, type[Node]], **options: Any) -> Cluster:
-    """A cluster of this choice's servers and these other nodes. The options are those of `Cluster`."""
-    design, nodes = DESIGNS[choice.design], dict[str, type[Node]]()
+    """A cluster of this choice's servers and these other nodes.
+
+    The options are those of `Cluster`.
+    """
+    design = DESIGNS[choice.design]
+    nodes: dict[str, type[Node]] = {}
     for group in choice.groups:
-        nodes |= dict.fromkeys(group, type(design.__name__, (design,), {"choice": choice, "group": group}))
+        nodes |= dict.fromkeys(
+            group, type(design.__name__, (design,), {"choice": choice, "group": group})
+        )
     return Cluster(nodes=nodes | dict(others), **options)
 
 
-def across_regions(choice: Choice, workload: Workload, trace: bool = False) -> tuple[Cluster, list[Operation]]:
-    """A cluster whose links have the regions' delays, and the list in which its clients record their operations."""
+def across_regions(
+    choice: Choice, workload: Workload, trace: bool = False
+) -> tuple[Cluster, list[Operation]]:
+    """A cluster whose links have the regions' delays, and the list in which its clients record
+    their operations.
+    """
     history: list[Operation] = []
     given = {"choice": choice, "workload": workload, "history": history}
     kinds = {"writer": type("Writer", (Writer,), given), "reader": type("Reader", (Reader,), given)}
-    clients = {f"{region}-{name}": kind for region in workload.clients for name, kind in kinds.items()}
+    clients = {
+        f"{region}-{name}": kind for region in workload.clients for name, kind in kinds.items()
+    }
     cluster = deploy(choice, clients, trace=trace)
     for group in choice.groups:
         for one, other in (*combinations(group, 2), *product(group, clients)):
