@@ -1,3 +1,0 @@
-# loses.cart = ["Valid choice", "invalid"]
-
-choices = {"cart": {"design": "raft", "replicas": ["ohio"], "servers": 0, "lost": 0, "met": True}}
