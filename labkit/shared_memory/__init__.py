@@ -16,9 +16,9 @@ A program is a process class that declares the shared objects and awaits each op
         async def release(self):
             await self.flag[self.me].write(False)
 
-    search(Peterson, 2)             # check every interleaving, and report the shortest counterexample
-    run_together(Peterson, 2)       # a cluster of the processes and the memory, to watch
-    play(Peterson, 2, [0, 1, 1])    # one schedule: process 0 takes a step, process 1 two
+    search(Peterson, 2)           # check every interleaving, and report a shortest counterexample
+    run_together(Peterson, 2)     # a cluster of the processes and the memory, to watch
+    play(Peterson, 2, [0, 1, 1])  # one schedule: process 0 takes a step, then process 1 takes two
 """
 
 from labkit.shared_memory.cluster import Memory, run_together

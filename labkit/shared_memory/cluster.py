@@ -11,10 +11,10 @@ from typing import Any, ClassVar
 
 from labkit.cluster import Cluster
 from labkit.node import Node, on
-from labkit.shared_memory.execution import Execution, actions, check_program
-from labkit.shared_memory.graph import CRASH, FLUSH, Action
-from labkit.shared_memory.memory import MemoryModel, typed
-from labkit.shared_memory.objects import Array, MemoryStep, StepAwaitable, declared
+from labkit.shared_memory.execution import Execution, check_program, parse_schedule
+from labkit.shared_memory.graph import CRASH, FLUSH, Action, select_outcome
+from labkit.shared_memory.memory import MemoryModel
+from labkit.shared_memory.objects import MemoryStep, StepAwaitable
 from labkit.shared_memory.process import (
     CRITICAL,
     MEMORY,
@@ -27,127 +27,131 @@ from labkit.shared_memory.process import (
     tupled,
 )
 
-TICK = 0.03  # virtual seconds from one step of a schedule to the next
-PACE = 0.05  # virtual seconds: how long what takes time takes, on average
+# All times are in virtual seconds.
+# In a replay, a reply and the process's next request must arrive before the next step is due. So
+# the interval between steps is longer than a round trip.
+REPLAY_LATENCY = 0.01
+REPLAY_STEP_INTERVAL = 0.03
+# The longest that a critical section, a remainder section or a non-atomic operation takes.
+MAX_STEP_DURATION = 0.1
+# The longest delay between a buffered write and the flush that it triggers.
+MAX_FLUSH_DELAY = 0.2
 
 
 class Memory(Node):
-    """The node that holds the shared objects, one public attribute each.
+    """The node that holds the shared objects, each as a public attribute.
 
-    A step takes effect when its request arrives. Critical sections and operations on non-atomic
-    registers take time.
+    A step takes effect when its request arrives. Critical sections, remainder sections and
+    operations on non-atomic registers take a random time.
+
+    Example:
+        >>> from labkit.protocols.mutual_exclusion import Peterson
+        >>> from labkit.shared_memory import play
+        >>> cluster = play(Peterson, 2, [0, 0]).cluster()
+        >>> cluster.nodes["memory"].flag
+        [True, False]
     """
 
+    # A cluster instantiates its nodes itself, so `_memory_class` sets these in a subclass.
     _program: ClassVar[type[Process]]
     _n: ClassVar[int]
     _buffered: ClassVar[bool] = False
     _schedule: ClassVar[list[Any] | None] = None
 
     def start(self) -> None:
-        self._space = MemoryModel(self._program, self._n, buffered=self._buffered)
-        self._memory = self._space.first()
-        self._waiting: dict[str, MemoryStep] = {}
-        self._turn = 0
-        self._show()
+        """Give the objects their initial values, and begin to follow the schedule, if any."""
+        self._model = MemoryModel(self._program, self._n, buffered=self._buffered)
+        self._memory = self._model.initial_state()
+        self._requested_steps: dict[str, MemoryStep] = {}  # by the id of the process's node
+        self._schedule_position = 0
+        self._publish()
         if self._schedule is not None:
-            self.every(TICK, self.next_step)
+            self.every(REPLAY_STEP_INTERVAL, self.next_step)
 
     @on(Access)
-    def access(self, msg: Access, sender: str) -> None:
-        """Handle a process's next step: carry it out, or hold it until the schedule reaches it."""
-        index = tupled(msg.index)
-        self._waiting[sender] = MemoryStep(
-            msg.op, (msg.name, index) if msg.name else None, tupled(msg.args)
-        )
+    def _on_access(self, msg: Access, sender: str) -> None:
+        """Execute a process's step, or hold it until the schedule reaches it."""
+        location = (msg.name, tupled(msg.index)) if msg.name else None
+        self._requested_steps[sender] = MemoryStep(msg.op, location, tupled(msg.args))
         if self._schedule is not None:
             return
         if msg.op in (CRITICAL, REMAINDER):
-            self.after(self.random.uniform(0, 2 * PACE), self._take, sender)
+            self.after(self.random.uniform(0, MAX_STEP_DURATION), self._take, sender)
         else:
             self._take(sender)
 
     def _take(self, sender: str, action: Action | None = None) -> None:
-        """Carry out the step that a process waits for.
+        """Execute the step that a process has requested.
 
-        Where there are several outcomes, one is drawn, or it is the one that the schedule says.
+        If the step has several outcomes, the schedule's `action` selects one. Without a schedule,
+        the outcome is random, and timers end the operation and flush its write.
         """
-        me = number(sender)
-        step = self._waiting[sender]
-        moves = self._space.moves(self._memory, me, step)
-        if not moves:
-            return  # until its store buffer is empty
+        process = int(sender.removeprefix("p"))
+        outcomes = self._model.outcomes(self._memory, process, self._requested_steps[sender])
+        if not outcomes:
+            return  # The process waits for its store buffer to drain, and `_flush` tries again.
         if action is None:
-            move = self.random.choice(moves)
+            outcome = self.random.choice(outcomes)
         else:
-            move = next(
-                m for m in moves if not action.chosen or typed(m.choice) == typed(action.choice)
-            )
-        buffers = self._memory.buffers[me]
-        self._memory = move.memory
-        self._show()
-        if move.done:
-            del self._waiting[sender]
-            self.send(sender, Done(None) if move.result is None else Value(listed(move.result)))
-        elif action is None:
-            self.after(self.random.uniform(0, 2 * PACE), self._take, sender)
-        if action is None and move.memory.buffers[me] != buffers:
-            self.after(self.random.uniform(0, 4 * PACE), self._flush, me)
+            selected = select_outcome(outcomes, action)
+            assert selected is not None, "the schedule comes from a valid execution"
+            outcome = selected
 
-    def _flush(self, me: int) -> None:
-        """The oldest write in a store buffer reaches the memory."""
-        self._memory = self._space.flush(self._memory, me) or self._memory
-        self._show()
-        for sender in [
-            sender for sender in self._waiting if number(sender) == me and self._schedule is None
-        ]:
-            self._take(sender)
+        was_buffered = outcome.memory.buffers[process] != self._memory.buffers[process]
+        self._memory = outcome.memory
+        self._publish()
+        if outcome.completed:
+            del self._requested_steps[sender]
+            reply = Done(None) if outcome.result is None else Value(listed(outcome.result))
+            self.send(sender, reply)
+
+        if action is None:
+            if not outcome.completed:
+                self.after(self.random.uniform(0, MAX_STEP_DURATION), self._take, sender)
+            if was_buffered:
+                self.after(self.random.uniform(0, MAX_FLUSH_DELAY), self._flush, process)
+
+    def _flush(self, process: int) -> None:
+        """Move a process's oldest buffered write to the memory, and retry its requested step."""
+        self._memory = self._model.flush(self._memory, process) or self._memory
+        self._publish()
+        node_id = f"p{process}"
+        if self._schedule is None and node_id in self._requested_steps:
+            self._take(node_id)
 
     def next_step(self) -> None:
-        """Carry out the next step of the schedule."""
+        """Execute the next entry of the schedule. A timer calls this during a replay."""
         assert self._schedule is not None
-        if self._turn == len(self._schedule):
+        if self._schedule_position == len(self._schedule):
             return
-        action = actions(self._schedule, self._n)[self._turn]
-        self._turn += 1
+        action = parse_schedule(self._schedule, self._n)[self._schedule_position]
+        self._schedule_position += 1
+
         if action.kind == CRASH:
             self.note(f"p{action.process} crashes and takes no further steps")
-            self._memory = self._space.crash(self._memory, action.process)
+            self._memory = self._model.crash(self._memory, action.process)
         elif action.kind == FLUSH:
             self._flush(action.process)
         else:
             self._take(f"p{action.process}", action)
 
-    def _show(self) -> None:
-        shown = self._space.shown(self._memory)
-        arrays = {
-            name for name, thing in _things(self._program).items() if isinstance(thing, Array)
-        }
-        values: dict[str, Any] = {}
-        for (name, index), value in zip(self._space.places, shown.values(), strict=True):
-            if name not in arrays:
-                values[name] = value
+    def _publish(self) -> None:
+        """Copy the values and the store buffers to public attributes, which the trace records."""
+        attributes: dict[str, Any] = {}
+        for (name, index), value in zip(self._model.locations, self._memory.values, strict=True):
+            if index is None:
+                attributes[name] = value
             elif isinstance(index, tuple):
-                values.setdefault(name, {})[str(index)] = value
+                attributes.setdefault(name, {})[str(index)] = value
             else:
-                values.setdefault(name, []).append(value)
+                attributes.setdefault(name, []).append(value)
+
         if self._buffered:
-            places = list(shown)
-            for me, buffer in enumerate(self._memory.buffers):
-                values[f"buffer of p{me}"] = [
-                    f"{places[place]} ← {value!r}" for place, value in buffer
-                ]
-        for name, value in values.items():
-            self.__dict__[name] = value
-
-
-def number(id: str) -> int:
-    """Which process a node is."""
-    return int(id[1:])
-
-
-def _things(program: type) -> dict[str, Any]:
-    names = {place[0] for place, _ in declared(program, 1)}
-    return {name: getattr(program, name) for name in names}
+            names = list(self._model.values_by_name(self._memory))
+            for process, buffer in enumerate(self._memory.buffers):
+                writes = [f"{names[address]} ← {value!r}" for address, value in buffer]
+                attributes[f"buffer of p{process}"] = writes
+        self.__dict__.update(attributes)
 
 
 def run_together(
@@ -159,54 +163,65 @@ def run_together(
     rounds: Any = ...,
     **options: Any,
 ) -> Cluster:
-    """Return a cluster of `n` processes p0, p1, ... of `program` and their memory, to view, run and
-    crash. buffered, rounds: as for `search`. seed, options: as for `Cluster`.
+    """Create a cluster in which a program's processes and their memory are nodes.
 
-    Raises LabkitError for an invalid program.
+    Args:
+        program: A subclass of `Process`.
+        n: The number of processes, from 1 to 10.
+        seed: The cluster's seed, which decides the interleaving.
+        buffered: As for `search`.
+        rounds: As for `search`.
+        **options: Further arguments for `Cluster`.
+
+    Returns:
+        A cluster of the nodes "p0", "p1", ... and "memory", to view, run and crash.
+
+    Raises:
+        LabkitError: The program or the number of processes is invalid.
     """
     check_program(program, n)
-    members: dict[str, type[Node]] = {}
-    process = program if rounds is ... else type(program.__name__, (program,), {"rounds": rounds})
-    for me in range(n):
-        members[f"p{me}"] = process
-    members[MEMORY] = _memory(program, n, buffered, None)
-    return Cluster(nodes=members, seed=seed, **options)
+    process_class = program
+    if rounds is not ...:
+        process_class = type(program.__name__, (program,), {"rounds": rounds})
+
+    nodes: dict[str, type[Node]] = {f"p{me}": process_class for me in range(n)}
+    nodes[MEMORY] = _memory_class(program, n, buffered=buffered, schedule=None)
+    return Cluster(nodes=nodes, seed=seed, **options)
 
 
-def follow(run: Execution, **options: Any) -> Cluster:
-    """The cluster that does what a run did, step by step."""
-    members: dict[str, type[Node]] = {}
-    for me in range(run.n):
-        members[f"p{me}"] = _as_it_was(run, me)
-    members[MEMORY] = _memory(run.program, run.n, run.options["buffered"], list(run.schedule))
-    given: dict[str, Any] = {"latency": 0.01, "title": run.program.__name__, **options}
-    cluster = Cluster(nodes=members, **given)
-    cluster.run(TICK * (len(run.schedule) + 2))
+def replay_in_cluster(run: Execution, **options: Any) -> Cluster:
+    """Return a cluster that has repeated an execution step by step."""
+    nodes: dict[str, type[Node]] = {f"p{me}": _scripted_process(run, me) for me in range(run.n)}
+    nodes[MEMORY] = _memory_class(
+        run.program, run.n, buffered=run.options["buffered"], schedule=list(run.schedule)
+    )
+    options = {"latency": REPLAY_LATENCY, "title": run.program.__name__, **options}
+    cluster = Cluster(nodes=nodes, **options)
+    # The extra intervals let the last reply arrive.
+    cluster.run(REPLAY_STEP_INTERVAL * (len(run.schedule) + 2))
     return cluster
 
 
-def _as_it_was(run: Execution, me: int) -> type[Process]:
-    """A process that takes the steps that it took in a run."""
+def _scripted_process(run: Execution, me: int) -> type[Process]:
+    """Return a class that repeats the steps of process `me`, without running the program's code."""
 
-    async def again(self: Process) -> Any:
+    async def repeat_steps(self: Process) -> Any:
         for step in run.steps[me]:
             await StepAwaitable(step)
         return run.locals[me].result
 
-    changed = {
+    attributes = {
         "begins": run.program.begins,
         "rounds": run.options["rounds"],
         "inputs": run.inputs,
-        "run": again,
+        "run": repeat_steps,
     }
-    return type(run.program.__name__, (Process,), changed)
+    return type(run.program.__name__, (Process,), attributes)
 
 
-def _memory(
-    program: type[Process], n: int, buffered: bool, schedule: list[Any] | None
+def _memory_class(
+    program: type[Process], n: int, *, buffered: bool, schedule: list[Any] | None
 ) -> type[Node]:
-    return type(
-        "Memory",
-        (Memory,),
-        {"_program": program, "_n": n, "_buffered": buffered, "_schedule": schedule},
-    )
+    """Return a subclass of `Memory` that is configured for one cluster."""
+    settings = {"_program": program, "_n": n, "_buffered": buffered, "_schedule": schedule}
+    return type("Memory", (Memory,), settings)

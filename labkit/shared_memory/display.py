@@ -2,220 +2,332 @@
 
 from __future__ import annotations
 
-from html import escape
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from labkit.display import markup
+from labkit.shared_memory.process import CRITICAL
 
 if TYPE_CHECKING:
+    from markupsafe import Markup
+
     from labkit.shared_memory.execution import Execution
     from labkit.shared_memory.model_checker import Counterexample, SearchResult
 
-SHOWN = 60  # steps
+MAX_SHOWN_STEPS = 60
+
 _STYLE = """
 .labkit-shared { font: 14px/1.5 system-ui, sans-serif; }
 .labkit-shared table { border-collapse: collapse; margin: .4em 0 .6em; }
-.labkit-shared th, .labkit-shared td { padding: .12em .7em; text-align: left !important; white-space: nowrap;
-  border-bottom: 1px solid rgba(128,128,128,.25); }
+.labkit-shared th, .labkit-shared td { padding: .12em .7em; text-align: left !important;
+  white-space: nowrap; border-bottom: 1px solid rgba(128,128,128,.25); }
 .labkit-shared th { border-bottom: 2px solid rgba(128,128,128,.6); }
 .labkit-shared td.n { color: #767676; text-align: right !important; }
-.labkit-shared td.memory { font-family: ui-monospace, monospace; font-size: 12.5px; color: #767676; }
+.labkit-shared td.memory { font-family: ui-monospace, monospace; font-size: 12.5px;
+  color: #767676; }
 .labkit-shared td.memory.changed { font-weight: 700; color: inherit; }
 .labkit-shared td.critical { background: rgba(0,114,178,.18); }
 .labkit-shared tr.wrong td { border-bottom: 3px solid #d55e00; }
 .labkit-shared tr.loop td.n { border-left: 4px double #cc79a7; }
 .labkit-shared .bad { color: #d55e00; font-weight: 600; }
 .labkit-shared .good { color: #009e73; font-weight: 600; }
-.labkit-shared pre { background: rgba(128,128,128,.12); padding: .5em .8em; font-size: 12.5px; border-radius: 4px; }
+.labkit-shared pre { background: rgba(128,128,128,.12); padding: .5em .8em; font-size: 12.5px;
+  border-radius: 4px; }
 .labkit-shared summary { cursor: pointer; }
 """
 
+_FRAME = """
+<div class="labkit-shared">
+  <style>{{ style|safe }}</style>
+  {% for part in parts %}{{ part }}{% endfor %}
+</div>
+"""
 
-def groups(memory: dict[str, Any]) -> dict[str, str]:
-    """The memory with one text for each object or array."""
-    found: dict[str, list[str]] = {}
-    arrays = set()
-    for name, value in memory.items():
-        base = name.partition("[")[0]
-        if "[" in name:
-            arrays.add(base)
-        found.setdefault(base, []).append(brief(value))
-    return {
-        name: f"[{', '.join(values)}]" if name in arrays else values[0]
-        for name, values in found.items()
-    }
+_TABLE = """
+<table>
+  <tr>{% for title in header %}<th>{{ title }}</th>{% endfor %}</tr>
+  {% for row in rows %}
+    <tr class="{{ row.css_class }}">
+      {% for cell in row.cells %}
+        <td{% if cell.css_class %} class="{{ cell.css_class }}"{% endif %}>{{ cell.text }}</td>
+      {% endfor %}
+    </tr>
+  {% endfor %}
+</table>
+{% if hidden_steps > 0 %}<div>... and {{ hidden_steps }} more steps.</div>{% endif %}
+{% if loop_note %}<div>↻ {{ loop_note }}</div>{% endif %}
+"""
+
+_COUNTEREXAMPLE = """
+<div class="bad">✗ {{ property }}: {{ message }}.</div>
+{% if inputs %}<div>{{ inputs }}.</div>{% endif %}
+<div>The shortest counterexample:</div>
+{{ table }}
+<details>
+  <summary>As a test, to paste into a cell</summary>
+  <pre>{{ test }}</pre>
+</details>
+"""
+
+_PROPERTY = """
+<div>
+  <span class="{{ status.css_class }}">{{ status.sign }}</span> <b>{{ name }}</b> {{ status.text }}.
+</div>
+"""
+
+_HEADLINE = "<div><strong>{{ text }}.</strong></div>"
+_SENTENCE = "<div>{{ text }}.</div>"
+_VIOLATION = '<div class="bad">✗ {{ property }} is violated: {{ message }}.</div>'
 
 
-def brief(value: Any) -> str:
-    """A value, as short as can be."""
+class _Status(NamedTuple):
+    """How the status of a property is displayed."""
+
+    sign: str
+    text: str
+    css_class: str
+
+
+# By the values of `SearchResult.holds`.
+_STATUSES = {
+    True: _Status("✓", "holds", "good"),
+    False: _Status("✗", "is violated", "bad"),
+    None: _Status("?", "was not checked", ""),
+}
+
+
+class _HtmlCell(NamedTuple):
+    text: str
+    css_class: str
+
+
+class _HtmlRow(NamedTuple):
+    cells: list[_HtmlCell]
+    css_class: str
+
+
+def abbreviate(value: Any) -> str:
+    """Return the `repr` of a value, with True, False and None shortened to one character."""
     return {"True": "T", "False": "F", "None": "–"}.get(repr(value), repr(value))
 
 
-def _cells(run: Execution) -> tuple[list[str], list[list[str]]]:
-    """The head of the table, and a line of it for each step."""
-    names = list(groups(run.first))
-    head = ["", *(f"p{me}" for me in range(run.n)), *names]
-    lines = [["0", *([""] * run.n), *groups(run.first).values()]]
-    for number, row in enumerate(run.rows, 1):
-        texts = [row.text if me == row.process else "" for me in range(run.n)]
-        lines.append([str(number), *texts, *groups(row.memory).values()])
-    return head, lines
+def _frame(parts: list[Markup]) -> str:
+    return str(markup(_FRAME, style=_STYLE, parts=parts))
 
 
-def run_text(run: Execution) -> str:
-    """A run as a table of text."""
-    head, lines = _cells(run)
-    shown = lines[: SHOWN + 1]
-    widths = [max(len(line[column]) for line in [head, *shown]) for column in range(len(head))]
-    out = [
-        "  ".join(text.ljust(width) for text, width in zip(line, widths, strict=True)).rstrip()
-        for line in [head, *shown]
-    ]
-    out.insert(1, "-" * max(map(len, out)))
+# --- Executions
+
+
+def execution_text(run: Execution) -> str:
+    """Render an execution as a plain-text table."""
+    table = [_table_header(run), *_table_body(run)]
+    widths = [max(len(cell) for cell in column) for column in zip(*table, strict=True)]
+    lines = []
+    for row in table:
+        padded = [cell.ljust(width) for cell, width in zip(row, widths, strict=True)]
+        lines.append("  ".join(padded).rstrip())
+    lines.insert(1, "-" * max(map(len, lines)))
+
     if run.loop is not None:
-        out.append(f"{_circle(run)} forever.")
-    if len(lines) > len(shown):
-        out.append(f"... and {len(lines) - len(shown)} more steps.")
+        lines.append(_loop_note(run))
+    if len(run.rows) > MAX_SHOWN_STEPS:
+        lines.append(f"... and {len(run.rows) - MAX_SHOWN_STEPS} more steps.")
     if run.violation is not None:
-        out.append(f"{run.violation[0]} is violated: {run.violation[1]}.")
-    elif any(value is not None for value in run.results.values()):
-        out.append(
-            "They return "
-            + ", ".join(f"{value!r} (p{me})" for me, value in run.results.items())
-            + "."
-        )
-    return "\n".join(out)
-
-
-def _circle(run: Execution) -> str:
-    assert run.loop is not None
-    first = run.loop + 1
-    last = len(run.rows)
-    return f"Step {first} repeats" if first == last else f"Steps {first} to {last} repeat"
-
-
-def run_html(run: Execution) -> str:
-    """A run as a table."""
-    return f'<div class="labkit-shared"><style>{_STYLE}</style>{_table(run)}{_said(run)}</div>'
-
-
-def _said(run: Execution) -> str:
-    if run.violation is not None:
-        return f'<div class="bad">✗ {escape(run.violation[0])} is violated: {escape(run.violation[1])}.</div>'
-    if any(value is not None for value in run.results.values()):
-        told = ", ".join(f"p{me} returns {value!r}" for me, value in run.results.items())
-        return f"<div>{escape(told)}.</div>"
-    return ""
-
-
-def _table(run: Execution) -> str:
-    head, lines = _cells(run)
-    wrong = run.violation[2] if run.violation is not None and run.loop is None else -1
-    out = [f"<tr>{''.join(f'<th>{escape(text)}</th>' for text in head)}</tr>"]
-    before = lines[0]
-    for number, line in enumerate(lines[: SHOWN + 1]):
-        phases: tuple[str, ...] = run.rows[number - 1].phases if number else ("",) * run.n
-        loop = run.loop is not None and number > run.loop
-        kind = " ".join(name for name, so in (("wrong", number == wrong), ("loop", loop)) if so)
-        cells = [f'<td class="n">{line[0] if number else "start"}{" ↻" if loop else ""}</td>']
-        for me, phase in enumerate(phases):
-            inside = ' class="critical"' if phase == "critical" else ""
-            cells.append(f"<td{inside}>{escape(line[1 + me])}</td>")
-        for place in range(1 + run.n, len(line)):
-            changed = " changed" if line[place] != before[place] else ""
-            cells.append(f'<td class="memory{changed}">{escape(line[place])}</td>')
-        out.append(f'<tr class="{kind}">{"".join(cells)}</tr>')
-        before = line
-    more = len(lines) - SHOWN - 1
-    rest = f"<div>... and {more} more steps.</div>" if more > 0 else ""
-    if run.loop is not None:
-        rest += f"<div>↻ {_circle(run)} forever.</div>"
-    return f"<table>{''.join(out)}</table>{rest}"
-
-
-def finding_html(finding: Counterexample) -> str:
-    """A finding: what is wrong, the schedule, and the schedule as a test."""
-    return f'<div class="labkit-shared"><style>{_STYLE}</style>{_finding(finding)}</div>'
-
-
-def _finding(finding: Counterexample) -> str:
-    given = ""
-    if any(value is not None for value in finding.run.inputs):
-        given = (
-            "<div>"
-            + ", ".join(
-                f"p{me} starts with {escape(repr(v))}" for me, v in enumerate(finding.run.inputs)
-            )
-            + ".</div>"
-        )
-    return (
-        f'<div class="bad">✗ {escape(finding.property)}: {escape(finding.message)}.</div>{given}<div>The shortest '
-        f"counterexample:</div>{_table(finding.run)}<details><summary>As a test, to paste into a "
-        f"cell</summary><pre>{escape(finding.as_test())}</pre></details>"
-    )
-
-
-def as_test(finding: Counterexample) -> str:
-    """A finding as a test. A safety property is asked of the schedule, progress of a new search."""
-    run = finding.run
-    name = finding.property.lower().replace(" ", "_").replace("-", "_")
-    program = run.program.__name__
-    options = "".join(f", {key}={value!r}" for key, value in run.options.items() if value)
-    if any(value is not None for value in run.inputs):
-        options += f", inputs={run.inputs!r}"
-    if run.loop is not None:
-        return (
-            f"from labkit.shared_memory import search\n\n\ndef test_{name}():\n    # "
-            f"{finding.message}\n    # by {run.schedule}, repeating from step {run.loop + 1}\n    "
-            f"assert search({program}, {run.n}{options}).holds[{finding.property!r}]\n"
-        )
-    return (
-        f"from labkit.shared_memory import play\n\n\ndef test_{name}():\n"
-        f"    run = play({program}, {run.n}, {run.schedule}{options})\n"
-        "    assert run.violation is None, run.violation[1]\n"
-    )
-
-
-def headline(found: SearchResult) -> str:
-    """How much was searched."""
-    what = f"{found.program.__name__}, {found.n} process{'es' if found.n != 1 else ''}"
-    seen = f"{found.states:,} states, {found.steps:,} transitions"
-    if found.complete:
-        return f"{what}: exhaustive search, {seen}"
-    if found.stopped:
-        return f"{what}: {seen}, incomplete search: {found.stopped}"
-    return f"{what}: {seen}, up to the first violation"
-
-
-_SIGNS = {True: "holds", False: "is violated", None: "was not checked"}
-
-
-def searched_text(found: SearchResult) -> str:
-    lines = [headline(found)]
-    for name, holds in found.holds.items():
-        finding = found.findings.get(name)
-        told = f": {finding.message}" if finding is not None else ""
-        lines.append(
-            f"  {'✓' if holds else '✗' if holds is False else '?'} {name} {_SIGNS[holds]}{told}"
-        )
-    lines += [f"  {remark}." for remark in found.remarks]
-    for finding in found.findings.values():
-        lines += [
-            "",
-            f"The shortest schedule that violates {finding.property.lower()}:",
-            finding.text(),
-        ]
+        name, message, _ = run.violation
+        lines.append(f"{name} is violated: {message}.")
+    elif _has_results(run):
+        results = ", ".join(f"{value!r} (p{me})" for me, value in run.results.items())
+        lines.append(f"They return {results}.")
     return "\n".join(lines)
 
 
-def searched_html(found: SearchResult) -> str:
-    out = [f"<div><strong>{escape(headline(found))}.</strong></div>"]
-    for name, holds in found.holds.items():
-        finding = found.findings.get(name)
-        if finding is not None:
-            out.append(_finding(finding))
+def execution_html(run: Execution) -> str:
+    """Render an execution as an HTML table, followed by its violation or its results."""
+    parts = [_table_html(run)]
+    if run.violation is not None:
+        name, message, _ = run.violation
+        parts.append(markup(_VIOLATION, property=name, message=message))
+    elif _has_results(run):
+        results = ", ".join(f"p{me} returns {value!r}" for me, value in run.results.items())
+        parts.append(markup(_SENTENCE, text=results))
+    return _frame(parts)
+
+
+def _has_results(run: Execution) -> bool:
+    return any(value is not None for value in run.results.values())
+
+
+def _has_inputs(run: Execution) -> bool:
+    return any(value is not None for value in run.inputs)
+
+
+def _memory_columns(memory: dict[str, Any]) -> dict[str, str]:
+    """Return the text of each memory column, by its title. An array gets a single column."""
+    elements: dict[str, list[str]] = {}
+    array_names = set()
+    for location, value in memory.items():
+        name, bracket, _ = location.partition("[")
+        if bracket:
+            array_names.add(name)
+        elements.setdefault(name, []).append(abbreviate(value))
+    return {
+        name: f"[{', '.join(texts)}]" if name in array_names else texts[0]
+        for name, texts in elements.items()
+    }
+
+
+def _table_header(run: Execution) -> list[str]:
+    """Return the titles of the columns: the step number, each process, and each object."""
+    return ["", *(f"p{me}" for me in range(run.n)), *_memory_columns(run.first)]
+
+
+def _table_body(run: Execution) -> list[list[str]]:
+    """Return the cells of a row for the initial memory, and of a row for each step shown."""
+    body = [["0", *([""] * run.n), *_memory_columns(run.first).values()]]
+    for step_number, row in enumerate(run.rows[:MAX_SHOWN_STEPS], 1):
+        actions = [row.text if me == row.process else "" for me in range(run.n)]
+        body.append([str(step_number), *actions, *_memory_columns(row.memory).values()])
+    return body
+
+
+def _loop_note(run: Execution) -> str:
+    """Return a sentence that says which steps repeat, or "" if the execution has no cycle."""
+    if run.loop is None:
+        return ""
+    first = run.loop + 1
+    last = len(run.rows)
+    if first == last:
+        return f"Step {first} repeats forever."
+    return f"Steps {first} to {last} repeat forever."
+
+
+def _table_html(run: Execution) -> Markup:
+    body = _table_body(run)
+    return markup(
+        _TABLE,
+        header=_table_header(run),
+        rows=[_html_row(run, body, step_number) for step_number in range(len(body))],
+        hidden_steps=len(run.rows) - MAX_SHOWN_STEPS,
+        loop_note=_loop_note(run),
+    )
+
+
+def _html_row(run: Execution, body: list[list[str]], step_number: int) -> _HtmlRow:
+    """Style one row, to mark the cycle, the violation, critical sections and changed values."""
+    texts = body[step_number]
+    label = str(step_number) if step_number > 0 else "start"
+    row_class = ""
+    if run.loop is not None:
+        if step_number > run.loop:
+            label += " ↻"
+            row_class = "loop"
+    elif run.violation is not None:
+        _, _, violating_step = run.violation
+        if step_number == violating_step:
+            row_class = "wrong"
+
+    cells = [_HtmlCell(label, "n")]
+    for me in range(run.n):
+        is_critical = step_number > 0 and run.rows[step_number - 1].phases[me] == CRITICAL
+        cells.append(_HtmlCell(texts[1 + me], "critical" if is_critical else ""))
+
+    previous_texts = body[max(step_number - 1, 0)]
+    for column in range(1 + run.n, len(texts)):
+        changed = texts[column] != previous_texts[column]
+        cells.append(_HtmlCell(texts[column], "memory changed" if changed else "memory"))
+    return _HtmlRow(cells, row_class)
+
+
+# --- Counterexamples
+
+
+def counterexample_html(counterexample: Counterexample) -> str:
+    """Render a counterexample: the violation, the execution, and a test that reproduces it."""
+    return _frame([_counterexample_markup(counterexample)])
+
+
+def _counterexample_markup(counterexample: Counterexample) -> Markup:
+    run = counterexample.run
+    inputs = ""
+    if _has_inputs(run):
+        inputs = ", ".join(f"p{me} starts with {value!r}" for me, value in enumerate(run.inputs))
+    return markup(
+        _COUNTEREXAMPLE,
+        property=counterexample.property,
+        message=counterexample.message,
+        inputs=inputs,
+        table=_table_html(run),
+        test=counterexample.as_test(),
+    )
+
+
+def counterexample_test(counterexample: Counterexample) -> str:
+    """Return the source code of a test that fails because of a counterexample.
+
+    For a safety property, the test plays the schedule. A finite schedule cannot violate a liveness
+    property, so for those the test repeats the search.
+    """
+    run = counterexample.run
+    test_name = counterexample.property.lower().replace(" ", "_").replace("-", "_")
+    program = run.program.__name__
+    options = "".join(f", {key}={value!r}" for key, value in run.options.items() if value)
+    if _has_inputs(run):
+        options += f", inputs={run.inputs!r}"
+
+    if run.loop is None:
+        return (
+            "from labkit.shared_memory import play\n\n\n"
+            f"def test_{test_name}():\n"
+            f"    run = play({program}, {run.n}, {run.schedule}{options})\n"
+            "    assert run.violation is None, run.violation[1]\n"
+        )
+    return (
+        "from labkit.shared_memory import search\n\n\n"
+        f"def test_{test_name}():\n"
+        f"    # {counterexample.message}\n"
+        f"    # by {run.schedule}, repeating from step {run.loop + 1}\n"
+        f"    assert search({program}, {run.n}{options}).holds[{counterexample.property!r}]\n"
+    )
+
+
+# --- Search results
+
+
+def search_text(result: SearchResult) -> str:
+    """Render a search result as plain text: each property's status, then the counterexamples."""
+    lines = [_headline(result)]
+    for name, holds in result.holds.items():
+        status = _STATUSES[holds]
+        line = f"  {status.sign} {name} {status.text}"
+        if name in result.findings:
+            line += f": {result.findings[name].message}"
+        lines.append(line)
+    lines += [f"  {remark}." for remark in result.remarks]
+
+    for counterexample in result.findings.values():
+        title = f"The shortest schedule that violates {counterexample.property.lower()}:"
+        lines += ["", title, counterexample.text()]
+    return "\n".join(lines)
+
+
+def search_html(result: SearchResult) -> str:
+    """Render a search result as HTML: for each property, its status or its counterexample."""
+    parts = [markup(_HEADLINE, text=_headline(result))]
+    for name, holds in result.holds.items():
+        if name in result.findings:
+            parts.append(_counterexample_markup(result.findings[name]))
         else:
-            sign, kind = {True: ("✓", "good"), False: ("✗", "bad"), None: ("?", "")}[holds]
-            out.append(
-                f'<div><span class="{kind}">{sign}</span> <b>{escape(name)}</b> {_SIGNS[holds]}.</div>'
-            )
-    out += [f"<div>{escape(remark)}.</div>" for remark in found.remarks]
-    return f'<div class="labkit-shared"><style>{_STYLE}</style>{"".join(out)}</div>'
+            parts.append(markup(_PROPERTY, name=name, status=_STATUSES[holds]))
+    parts += [markup(_SENTENCE, text=remark) for remark in result.remarks]
+    return _frame(parts)
+
+
+def _headline(result: SearchResult) -> str:
+    """Describe what was searched, and how far the search got."""
+    processes = "process" if result.n == 1 else "processes"
+    subject = f"{result.program.__name__}, {result.n} {processes}"
+    size = f"{result.states:,} states, {result.steps:,} transitions"
+    if result.complete:
+        return f"{subject}: exhaustive search, {size}"
+    if result.stopped:
+        return f"{subject}: {size}, incomplete search: {result.stopped}"
+    return f"{subject}: {size}, up to the first violation"

@@ -1,30 +1,54 @@
 """Executes a program under a given schedule.
 
 A schedule is a list such as `[0, 1, 1, 0]`: process 0 takes a step, process 1 takes two, and
-process 0 one more. If a step has several outcomes (a read of a safe register during a write), `(0,
-True)` selects one. `("crash", 1)` crashes process 1, and `("flush", 0)` moves the oldest write in
-the store buffer of process 0 to memory.
+process 0 one more. If a step has several outcomes (a read of a safe register during a write), an
+entry such as `(0, True)` selects one. `("crash", 1)` crashes process 1, and `("flush", 0)` moves
+the oldest write in the store buffer of process 0 to memory.
+
+An execution is a path through the model checker's state graph, so both follow the same semantics.
 """
 
 from __future__ import annotations
 
 import itertools
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from labkit.errors import LabkitError
+from labkit.shared_memory import display
 from labkit.shared_memory.graph import FLUSH, STEP, Action, Graph
-from labkit.shared_memory.local_states import LocalStates, here
-from labkit.shared_memory.memory import MemoryModel, Move
-from labkit.shared_memory.objects import MemoryStep, name_of
-from labkit.shared_memory.process import CRASHED, CRITICAL, FAILED, REMAINDER, LocalState, Process
+from labkit.shared_memory.local_states import LocalStates, local_replayer
+from labkit.shared_memory.memory import MemoryModel, Outcome
+from labkit.shared_memory.objects import MemoryStep, format_location
+from labkit.shared_memory.process import (
+    CRASHED,
+    CRITICAL,
+    DONE,
+    FAILED,
+    REMAINDER,
+    LocalState,
+    Process,
+    default_input,
+)
 from labkit.shared_memory.properties import Property
+
+MAX_PROCESSES = 10
+
+_LOCAL_STEP_DESCRIPTIONS = {CRITICAL: "leaves", REMAINDER: "tries", "step": "continues"}
 
 
 class Row(NamedTuple):
-    """One step of a run: of which process, what it did, in words, and the memory and the phases
-    after it.
+    """One row of an execution's table, which corresponds to one entry of its schedule.
+
+    Attributes:
+        process: The number of the process that acted.
+        text: A description of what it did.
+        memory: The value of each object afterwards.
+        phases: The phase of each process afterwards.
+        kind: "step", "flush" or "crash".
+        step: The step that the process took, or None for a flush or a crash.
+        ends: False if the step only began an operation on a safe or regular register.
     """
 
     process: int
@@ -38,12 +62,30 @@ class Row(NamedTuple):
 
 @dataclass
 class Execution:
-    """The result of running `program` with `n` processes under a `schedule`, with these `options`
-    and `inputs`.
+    """A run of a program under one schedule. A notebook displays it as a table.
 
-    first, memory: the initial and the final memory. rows: the table of steps. locals: the final
-    local states. violation: None, or (property, explanation, number of steps). loop: the step at
-    which a cycle begins, if any.
+    Attributes:
+        program: The program.
+        n: The number of processes.
+        schedule: The schedule, in the format that `play` accepts.
+        options: The values of `rounds` and `buffered`.
+        inputs: The input of each process.
+        first: The initial value of each object, by name.
+        rows: What happened, with one row for each entry of the schedule.
+        locals: The final local state of each process.
+        memory: The final value of each object, by name.
+        steps: For each process, the steps that it took, followed by the one it would take next.
+        violation: The first violation as (property, explanation, number of steps), or None.
+        loop: If the execution ends in a cycle that repeats forever, the number of steps before it.
+
+    Example:
+        >>> from labkit.protocols.mutual_exclusion import Peterson
+        >>> from labkit.shared_memory import play
+        >>> run = play(Peterson, 2, [0, 0])
+        >>> [row.text for row in run.rows]
+        ['tries', 'flag[0] ← True']
+        >>> run.phases
+        ['trying', 'remainder']
     """
 
     program: type[Process]
@@ -55,15 +97,14 @@ class Execution:
     rows: list[Row]
     locals: tuple[LocalState, ...]
     memory: dict[str, Any]
-    # of each process, up to the one that it is about to take
     steps: tuple[tuple[MemoryStep, ...], ...]
     violation: tuple[str, str, int] | None = None
-    loop: int | None = field(default=None)  # the step from which on it goes in a circle
+    loop: int | None = None
 
     @property
     def results(self) -> dict[int, Any]:
-        """The return values of the processes that have finished."""
-        return {me: local.result for me, local in enumerate(self.locals) if local.phase == "done"}
+        """The return value of each process that has finished, by process number."""
+        return {me: local.result for me, local in enumerate(self.locals) if local.phase == DONE}
 
     @property
     def phases(self) -> list[str]:
@@ -71,74 +112,38 @@ class Execution:
         return [local.phase for local in self.locals]
 
     def cluster(self, **options: Any) -> Any:
-        """The same execution as a cluster that has already run, to `view()`.
+        """Return a cluster that has already run this execution, ready to `view()`.
 
-        options: passed to `Cluster`.
+        Args:
+            **options: Arguments for `Cluster`.
         """
-        from labkit.shared_memory.cluster import follow
+        from labkit.shared_memory.cluster import replay_in_cluster
 
-        return follow(self, **options)
+        return replay_in_cluster(self, **options)
 
     def document(self) -> dict[str, Any]:
-        """The recording as JSON data. It ends at the violation, if there is one."""
+        """Return the cluster's recording as JSON data, ending at the violation if there is one."""
         from labkit.check import Violation
         from labkit.explore.causes import picture
 
         trace = self.cluster().trace
         if self.violation is None:
             return trace.document()  # type: ignore[no-any-return]
-        ids = tuple(f"p{me}" for me in range(self.n))
-        return picture(
-            trace, Violation(*self.violation[:2], max(len(trace) - 1, 0), trace.now, ids)
-        )
+
+        name, message, _ = self.violation
+        last_event = max(len(trace) - 1, 0)
+        process_ids = tuple(f"p{me}" for me in range(self.n))
+        return picture(trace, Violation(name, message, last_event, trace.now, process_ids))
 
     def text(self) -> str:
-        """The run as a table, for a terminal."""
-        from labkit.shared_memory.display import run_text
-
-        return run_text(self)
+        """Return the execution as a table, for a terminal."""
+        return display.execution_text(self)
 
     def __repr__(self) -> str:
         return self.text()
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
-        from labkit.shared_memory.display import run_html
-
-        return {"text/plain": self.text(), "text/html": run_html(self)}
-
-
-def item(action: Action) -> Any:
-    """An action as it stands in a schedule."""
-    if action.kind != STEP:
-        return (action.kind, action.process)
-    return (action.process, action.choice) if action.chosen else action.process
-
-
-def actions(schedule: Iterable[Any], n: int) -> list[Action]:
-    """A schedule, understood. Raises LabkitError, naming the step, if it is none."""
-    found = []
-    for number, entry in enumerate(schedule, 1):
-        match entry:
-            case bool():
-                action = None
-            case int():
-                action = Action(STEP, entry)
-            case ("crash" | "flush" as kind, int(me)):
-                action = Action(kind, me)
-            case (int(me), choice):
-                action = Action(
-                    STEP, me, True, tuple(choice) if isinstance(choice, list) else choice
-                )
-            case _:
-                action = None
-        if action is None or not 0 <= action.process < n:
-            raise LabkitError(
-                f"step {number} of the schedule is {entry!r}: write the number of the process "
-                f"that takes it, 0 to {n - 1}; (0, value) if the step has several outcomes; or "
-                "('crash', 0)"
-            )
-        found.append(action)
-    return found
+        return {"text/plain": self.text(), "text/html": display.execution_html(self)}
 
 
 def play(
@@ -151,164 +156,243 @@ def play(
     buffered: bool = False,
     properties: Iterable[Property] | None = None,
 ) -> Execution:
-    """Run `program` with `n` processes under a `schedule`: the number of the process that takes
-    each step. inputs, rounds, buffered, properties: as for `search`.
+    """Run a program under one schedule.
 
-    Raises LabkitError if a step cannot be taken.
+    Args:
+        program: A subclass of `Process`.
+        n: The number of processes, from 1 to 10.
+        schedule: For each step, the number of the process that takes it. An entry can also be
+            `(process, value)` to select one of a step's outcomes, `("crash", process)`, or
+            `("flush", process)` to move the process's oldest buffered write to memory.
+        inputs: The input of each process. By default, the processes take the program's `inputs`
+            in rotation.
+        rounds: As for `search`.
+        buffered: As for `search`.
+        properties: As for `search`, but only safety properties are checked.
+
+    Raises:
+        LabkitError: An argument is invalid, or a step of the schedule cannot be taken.
     """
     check_program(program, n)
-    rounds = rounds_of(program, rounds)
-    properties = properties_of(program, properties)
-    given = tuple(program.inputs[me % len(program.inputs)] for me in range(n))
-    if inputs is not None:
-        (given,) = inputs_of(program, n, inputs)
-    table = LocalStates(program.__name__, here(program, n, rounds))
-    graph = Graph(MemoryModel(program, n, buffered=buffered), table, [given], properties, crashes=n)
-    return execute(graph, 0, schedule, program, {"rounds": rounds, "buffered": buffered})
+    rounds = resolve_rounds(program, rounds)
+    properties = resolve_properties(program, properties)
+    if inputs is None:
+        inputs = [default_input(program, me) for me in range(n)]
+    input_assignments = resolve_inputs(program, n, inputs)
+
+    table = LocalStates(program.__name__, local_replayer(program, n, rounds))
+    model = MemoryModel(program, n, buffered=buffered)
+    graph = Graph(model, table, input_assignments, properties, max_crashes=n)
+    options = {"rounds": rounds, "buffered": buffered}
+    return execute(graph, root_id=0, schedule=schedule, program=program, options=options)
 
 
 def execute(
     graph: Graph,
-    start: int,
+    root_id: int,
     schedule: Sequence[Any],
     program: type[Process],
     options: dict[str, Any],
 ) -> Execution:
-    """The run that takes the steps of a schedule through a graph of states, from one of them on."""
-    number = start
+    """Follow a schedule through a state graph, starting in the initial state `root_id`."""
+    violation = _violation_in(graph, root_id, step_count=0)
+    initial = graph.global_state(root_id)
+    steps = [[local.step] if local.step else [] for local in initial.locals]
+
+    state_id = root_id
     rows: list[Row] = []
-    wrong = graph.wrong(start)
-    steps = [[step] if (step := graph.step_of(start, me)) else [] for me in range(graph.n)]
-    violation = None if wrong is None else (wrong.property, wrong.message, 0)
-    for place, action in enumerate(actions(schedule, graph.n), 1):
+    for step_count, action in enumerate(parse_schedule(schedule, graph.n), 1):
         try:
-            row, number = _take(graph, number, action)
-        except LabkitError as why:
-            raise LabkitError(f"step {place} of the schedule: {why}") from None
+            row, state_id = _take_action(graph, state_id, action)
+        except LabkitError as error:
+            raise LabkitError(f"step {step_count} of the schedule: {error}") from None
         rows.append(row)
-        following = graph.step_of(number, action.process)
-        if row.ends and row.step is not None and following is not None:
-            steps[action.process].append(following)
-        if violation is None and (wrong := graph.wrong(number)):
-            violation = (wrong.property, wrong.message, place)
-    first = graph.moment(start)
-    last = graph.moment(number)
+
+        next_step = graph.local_state(state_id, action.process).step
+        if row.kind == STEP and row.ends and next_step is not None:
+            steps[action.process].append(next_step)
+        if violation is None:
+            violation = _violation_in(graph, state_id, step_count)
+
+    final = graph.global_state(state_id)
     return Execution(
-        program,
-        graph.n,
-        list(schedule),
-        options,
-        graph.given(start),
-        first.memory,
-        rows,
-        last.locals,
-        last.memory,
-        tuple(map(tuple, steps)),
-        violation,
+        program=program,
+        n=graph.n,
+        schedule=list(schedule),
+        options=options,
+        inputs=initial.inputs,
+        first=initial.memory,
+        rows=rows,
+        locals=final.locals,
+        memory=final.memory,
+        steps=tuple(map(tuple, steps)),
+        violation=violation,
     )
 
 
-def _take(graph: Graph, number: int, action: Action) -> tuple[Row, int]:
-    """Take a step: what happens, and the state after it.
+def _violation_in(graph: Graph, state_id: int, step_count: int) -> tuple[str, str, int] | None:
+    violation = graph.check_safety(state_id)
+    if violation is None:
+        return None
+    return (violation.property, violation.message, step_count)
 
-    Raises LabkitError if nobody can take it.
-    """
-    me = action.process
-    memory = graph.memories[graph.states[number][0]]
-    before = graph.moment(number).locals[me]
+
+# --- Schedules
+
+
+def schedule_entry(action: Action) -> Any:
+    """Return the entry of a schedule that stands for an action."""
     if action.kind != STEP:
-        graph.expand(number)
-        to = next((to for one, to in graph.after(number) if one[:2] == action[:2]), None)
-        if to is not None:
-            text = "crashes"
-            if action.kind == FLUSH:
-                place, value = memory.buffers[me][0]
-                text = (
-                    f"its buffered write {name_of(graph.space.places[place])} ← {value!r} reaches "
-                    "memory"
-                )
-            return _row(graph, to, me, text, action.kind), to
-        if action.kind == FLUSH:
-            raise LabkitError(f"the store buffer of p{me} is empty")
-    if before.step is None:
-        what = {CRASHED: "has crashed", FAILED: f"has failed with {before.error}"}.get(
-            before.phase, "has finished"
+        return (action.kind, action.process)
+    if action.has_choice:
+        return (action.process, action.choice)
+    return action.process
+
+
+def parse_schedule(schedule: Iterable[Any], n: int) -> list[Action]:
+    """Convert a schedule to actions, or raise a LabkitError that names the invalid entry."""
+    actions = []
+    for position, entry in enumerate(schedule, 1):
+        action = _parse_entry(entry)
+        if action is None or not 0 <= action.process < n:
+            raise LabkitError(
+                f"step {position} of the schedule is {entry!r}: write the number of the process "
+                f"that takes it, 0 to {n - 1}; (0, value) if the step has several outcomes; or "
+                "('crash', 0)"
+            )
+        actions.append(action)
+    return actions
+
+
+def _parse_entry(entry: Any) -> Action | None:
+    match entry:
+        case bool():
+            return None  # A boolean would otherwise match as an integer.
+        case int(process):
+            return Action(STEP, process)
+        case ("crash" | "flush" as kind, int(process)):
+            return Action(kind, process)
+        case (int(process), list(choice)):
+            return Action(STEP, process, has_choice=True, choice=tuple(choice))
+        case (int(process), choice):
+            return Action(STEP, process, has_choice=True, choice=choice)
+    return None
+
+
+# --- Taking one action. Each of these functions returns the action's row and the next state.
+
+
+def _take_action(graph: Graph, state_id: int, action: Action) -> tuple[Row, int]:
+    if action.kind == FLUSH:
+        return _take_flush(graph, state_id, action)
+
+    local = graph.local_state(state_id, action.process)
+    if local.step is None:
+        raise LabkitError(f"p{action.process} {_why_stopped(local)}, so it cannot take a step")
+    if action.kind == STEP:
+        return _take_step(graph, state_id, action, local.step)
+
+    target_id = graph.follow(state_id, action)
+    assert target_id is not None, "a process that has not stopped can crash"
+    return _make_row(graph, target_id, action, "crashes"), target_id
+
+
+def _take_flush(graph: Graph, state_id: int, action: Action) -> tuple[Row, int]:
+    target_id = graph.follow(state_id, action)
+    if target_id is None:
+        raise LabkitError(f"the store buffer of p{action.process} is empty")
+
+    address, value = graph.memory(state_id).buffers[action.process][0]
+    name = format_location(graph.model.locations[address])
+    text = f"its buffered write {name} ← {value!r} reaches memory"
+    return _make_row(graph, target_id, action, text), target_id
+
+
+def _take_step(graph: Graph, state_id: int, action: Action, step: MemoryStep) -> tuple[Row, int]:
+    process = action.process
+    memory = graph.memory(state_id)
+    taken = graph.take_step(state_id, action)
+    if taken is None:
+        outcomes = graph.model.outcomes(memory, process, step)
+        if not outcomes:
+            raise LabkitError(f"p{process} waits for its store buffer to empty")
+        choices = ", ".join(repr(outcome.choice) for outcome in outcomes if outcome.has_choice)
+        raise LabkitError(
+            f"{step} has no outcome {action.choice!r} ({choices or 'only one outcome'})"
         )
-        raise LabkitError(f"p{me} {what}, so it cannot take a step")
-    found = graph.outcome(number, action)
-    if found is None:
-        moves = graph.space.moves(memory, me, before.step)
-        if not moves:
-            raise LabkitError(f"p{me} waits for its store buffer to empty")
-        may = ", ".join(repr(move.choice) for move in moves if move.chosen) or "only one outcome"
-        raise LabkitError(f"{before.step} has no outcome {action.choice!r} ({may})")
-    move, to = found
-    begins = memory.under_way[me] is None
-    put_off = memory.buffers[me] != move.memory.buffers[me]
-    row = _row(graph, to, me, told(before, move, begins, graph.moment(to).locals[me], put_off))
-    return row._replace(step=before.step, ends=move.done), to
+    outcome, target_id = taken
 
-
-def _row(graph: Graph, number: int, me: int, text: str, kind: str = STEP) -> Row:
-    moment = graph.moment(number)
-    return Row(me, text, moment.memory, tuple(moment.phases), kind)
-
-
-def told(
-    local: LocalState, move: Move, began: bool, after: LocalState, put_off: bool = False
-) -> str:
-    """A step in words."""
-    assert local.step is not None
-    text = step_words(local.step, move, began)
-    if put_off:
+    text = _describe_step(step, outcome, was_pending=memory.pending[process] is not None)
+    if outcome.memory.buffers[process] != memory.buffers[process]:
         text += " (into its buffer)"
-    if after.phase == CRITICAL and local.phase != CRITICAL:
-        text += "; enters"
-    if after.phase == "done" and move.done:
-        text += f"; returns {after.result!r}" if after.result is not None else "; finishes"
-    if after.phase == FAILED:
-        text += f"; raises {after.error}"
-    return text
+    before = graph.local_state(state_id, process)
+    after = graph.local_state(target_id, process)
+    text += _describe_phase_change(before, after)
+
+    row = _make_row(graph, target_id, action, text)
+    return row._replace(step=step, ends=outcome.completed), target_id
 
 
-def step_words(step: MemoryStep, move: Move, began: bool) -> str:
-    """An operation and what came of it: `turn ← 1`, `turn → 1`, `lock.test_and_set() → False`."""
+def _make_row(graph: Graph, target_id: int, action: Action, text: str) -> Row:
+    state = graph.global_state(target_id)
+    return Row(action.process, text, state.memory, tuple(state.phases), kind=action.kind)
+
+
+def _why_stopped(local: LocalState) -> str:
+    if local.phase == CRASHED:
+        return "has crashed"
+    if local.phase == FAILED:
+        return f"has failed with {local.error}"
+    return "has finished"
+
+
+def _describe_step(step: MemoryStep, outcome: Outcome, *, was_pending: bool) -> str:
+    """Describe a step and its outcome: `turn ← 1`, `turn → 1`, `lock.test_and_set() → False`."""
     if step.place is None:
-        return {CRITICAL: "leaves", REMAINDER: "tries", "step": "continues"}.get(step.op, step.op)
-    name = name_of(step.place)
-    if not move.done:
-        return f"starts to {'read' if step.op == 'read' else 'write'} {name}" + (
-            f" ← {step.args[0]!r}" if step.op == "write" else ""
-        )
+        return _LOCAL_STEP_DESCRIPTIONS.get(step.op, step.op)
+
+    name = format_location(step.place)
     if step.op == "read":
-        return f"{name} → {move.result!r}"
-    if step.op == "write":
-        ended = (
-            ""
-            if began
-            else f", ends (the register holds {move.choice!r})"
-            if move.chosen
-            else ", ends"
-        )
-        return f"{name} ← {step.args[0]!r}{ended}"
-    return f"{step} → {move.result!r}" if move.result is not None else str(step)
+        return f"{name} → {outcome.result!r}" if outcome.completed else f"starts to read {name}"
+    if step.op != "write":
+        return str(step) if outcome.result is None else f"{step} → {outcome.result!r}"
+
+    assignment = f"{name} ← {step.args[0]!r}"
+    if not outcome.completed:
+        return f"starts to write {assignment}"
+    if not was_pending:
+        return assignment
+    if outcome.has_choice:
+        return f"{assignment}, ends (the register holds {outcome.choice!r})"
+    return f"{assignment}, ends"
 
 
-# --- what may be asked for
+def _describe_phase_change(before: LocalState, after: LocalState) -> str:
+    """Return a suffix for the description of a step, if the process enters or stops after it."""
+    if after.phase == CRITICAL and before.phase != CRITICAL:
+        return "; enters"
+    if after.phase == DONE:
+        return "; finishes" if after.result is None else f"; returns {after.result!r}"
+    if after.phase == FAILED:
+        return f"; raises {after.error}"
+    return ""
+
+
+# --- Validating the arguments of `play`, `search` and `run_together`
 
 
 def check_program(program: Any, n: Any) -> None:
-    """Raises LabkitError if this is not a program, or not a number of processes."""
+    """Raise LabkitError unless `program` is a process class and `n` a valid number of processes."""
     if not (isinstance(program, type) and issubclass(program, Process)):
         raise LabkitError(
             f"{program!r} is not a program: pass a process class, such as a subclass of Lock"
         )
-    if not isinstance(n, int) or isinstance(n, bool) or not 1 <= n <= 10:
-        raise LabkitError(f"{n!r} processes: pass a number from 1 to 10")
+    if not isinstance(n, int) or isinstance(n, bool) or not 1 <= n <= MAX_PROCESSES:
+        raise LabkitError(f"{n!r} processes: pass a number from 1 to {MAX_PROCESSES}")
 
 
-def rounds_of(program: type[Process], rounds: Any) -> int | None:
-    """How often each process does its work."""
+def resolve_rounds(program: type[Process], rounds: Any) -> int | None:
+    """Validate `rounds`. `...` selects the program's default, because None means forever."""
     if rounds is ...:
         return program.rounds
     if rounds is not None and (not isinstance(rounds, int) or rounds < 1):
@@ -319,24 +403,24 @@ def rounds_of(program: type[Process], rounds: Any) -> int | None:
     return rounds
 
 
-def properties_of(
+def resolve_properties(
     program: type[Process], properties: Iterable[Property] | None
 ) -> tuple[Property, ...]:
-    """What must hold: as given, or as the program says."""
-    asked = tuple(program.properties if properties is None else properties)
-    for one in asked:
-        if not isinstance(one, Property):
+    """Validate the properties to check, which default to the program's own."""
+    resolved = tuple(program.properties if properties is None else properties)
+    for prop in resolved:
+        if not isinstance(prop, Property):
             raise LabkitError(
-                f"{one!r} is not a property: use one from labkit.shared_memory, or create one "
+                f"{prop!r} is not a property: use one from labkit.shared_memory, or create one "
                 "with always(name, check)"
             )
-    return asked
+    return resolved
 
 
-def inputs_of(
+def resolve_inputs(
     program: type[Process], n: int, inputs: Sequence[Any] | None
 ) -> list[tuple[Any, ...]]:
-    """All assignments of inputs to processes."""
+    """Return the assignments of inputs to processes: the given one, or else all possible ones."""
     if inputs is None:
         return list(itertools.product(program.inputs, repeat=n))
     if len(inputs) != n:

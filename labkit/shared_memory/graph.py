@@ -1,8 +1,12 @@
-"""The reachable state graph of a shared-memory program, explored breadth-first.
+"""The graph of a shared-memory program's reachable states, explored breadth-first.
 
-A state is a tuple of small ids: the memory, and each process's local state. Transitions are
-memoized per component. A spin loop returns to a known state, so it does not make the graph
-infinite.
+A state consists of the memory and the local state of each process. There are far fewer distinct
+memories and local states than combinations of them, so each is stored once and given an integer id.
+A state is then a short tuple of ids, and the effect of a step is computed once for each memory and
+once for each local state, however many states contain them.
+
+A spin loop returns to a known state, so it adds a cycle and does not make the graph infinite.
+Because the search is breadth-first, the path by which it first reaches a state is a shortest one.
 """
 
 from __future__ import annotations
@@ -12,360 +16,429 @@ from random import Random
 from typing import Any, NamedTuple
 
 from labkit.errors import LabkitError
-from labkit.shared_memory.local_states import LocalStates
-from labkit.shared_memory.memory import MemoryModel, MemoryState, Move, typed
-from labkit.shared_memory.objects import MemoryStep
-from labkit.shared_memory.process import FAILED, REMAINDER
+from labkit.shared_memory.local_states import CRASHED_ID, NO_STEP, LocalStates
+from labkit.shared_memory.memory import MemoryModel, MemoryState, Outcome, typed_key
+from labkit.shared_memory.process import FAILED, LocalState
 from labkit.shared_memory.properties import GlobalState, Property
 
+# The kinds of action.
 STEP = "step"
 FLUSH = "flush"
 CRASH = "crash"
+
+# The name of the implicit property that no process raises an exception.
+NO_ERRORS = "No errors"
+
+# The id of the memory, followed by the local id of each process.
 State = tuple[int, ...]
+# An `Outcome` in terms of ids: (action id, memory id, completed, result).
+_InternedOutcome = tuple[int, int, bool, Any]
+# Local transitions that have not been computed yet, each as (local id, result), by a unique key.
+_MissingTransitions = dict[Any, tuple[int, Any]]
+
+_NO_PARENT = -1
 
 
 class Action(NamedTuple):
-    """What happens between two states: a step of a process (with the outcome chosen, where there
-    are several), the oldest write of its buffer reaching the memory, or its crash.
+    """The label of an edge: a process takes a step, flushes a buffered write, or crashes.
+
+    Attributes:
+        kind: `STEP`, `FLUSH` or `CRASH`.
+        process: The number of the process.
+        has_choice: Whether `choice` selects one of several outcomes of the step.
+        choice: The value that identifies the outcome.
     """
 
     kind: str
     process: int
-    chosen: bool = False
+    has_choice: bool = False
     choice: Any = None
 
 
 class PropertyViolation(NamedTuple):
-    """A violated property: its name, the explanation, and the state in which it fails."""
+    """The name of a violated property, an explanation, and the state in which it is violated."""
 
     property: str
     message: str
-    state: int
+    state_id: int
 
 
 class Graph:
-    """Searches from all roots (one for each assignment of inputs) until everything is seen, a
-    property is broken or `limit` states are known.
+    """The states found so far and the edges between them.
+
+    A state's id is its position in `states`. The initial states come first, one for each
+    assignment of inputs. Safety properties are checked as each state is added.
+
+    Attributes:
+        model: The semantics of the shared objects.
+        table: The local states of the processes.
+        n: The number of processes.
+        states: The states, in the order of their discovery.
+        edges: For each state, its outgoing edges as a flat tuple (action id, target id, action id,
+            target id, ...), which takes less memory than pairs. Empty until the state is expanded.
+        depths: For each state, the number of steps by which it was first reached.
+        root_count: The number of initial states.
+        violation: The first violation of a safety property, which ends the search.
+        complete: Whether the search has expanded every reachable state.
+        stopped: A description of where the search hit its limit, or "".
     """
 
     def __init__(
         self,
-        space: MemoryModel,
+        model: MemoryModel,
         table: LocalStates,
-        inputs: Sequence[tuple[Any, ...]],
+        input_assignments: Sequence[tuple[Any, ...]],
         properties: Sequence[Property],
-        crashes: int = 0,
+        max_crashes: int = 0,
     ):
-        self.space = space
+        self.model = model
         self.table = table
-        self.n = space.n
-        self.crashes = crashes
-        self.checks = [one for one in properties if one.check is not None]
-        self.memories: list[MemoryState] = []
+        self.n = model.n
+        self._max_crashes = max_crashes
+        self._invariants = [(prop.name, prop.check) for prop in properties if prop.check]
+
         self.states: list[State] = []
-        # the state it was first reached from, and the number of the action
-        self.parents: list[tuple[int, int]] = []
-        # of each state: action, next state, action, next state, ...
         self.edges: list[tuple[int, ...]] = []
         self.depths: list[int] = []
-        self.broken: PropertyViolation | None = None
+        # For each state, the (state id, action id) by which it was first reached.
+        self._parents: list[tuple[int, int]] = []
+        self._state_ids: dict[State, int] = {}
+
+        self._memories: list[MemoryState] = []
+        self._memory_ids: dict[Any, int] = {}
+        self._actions: list[Action] = []
+        self._action_ids: dict[Any, int] = {}
+        # By (memory id, process, step id).
+        self._outcome_cache: dict[tuple[int, int, int], list[_InternedOutcome]] = {}
+        # Maps (memory id, process) to (action id, memory id), or to None for an empty buffer.
+        self._flush_cache: dict[tuple[int, int], tuple[int, int] | None] = {}
+
+        self.violation: PropertyViolation | None = None
         self.complete = False
         self.stopped = ""
-        self.actions: list[Action] = []
-        self._action_numbers: dict[Any, int] = {}
-        self._memory_numbers: dict[Any, int] = {}
-        self._numbers: dict[State, int] = {}
-        self._moves: dict[tuple[int, int, int], list[tuple[int, int, bool, Any]]] = {}
-        self._flushes: dict[tuple[int, int], tuple[int, int] | None] = {}
-        self.inputs: dict[int, tuple[Any, ...]] = {}
-        memory = self._memory(space.first())
-        for given in inputs:
-            locals_ = [table.first(me, value) for me, value in enumerate(given)]
-            self._add((memory, *locals_), -1, -1)
-        self.roots = len(self.states)
 
-    # --- searching
+        self._root_inputs: list[tuple[Any, ...]] = []
+        memory_id = self._intern_memory(model.initial_state())
+        for inputs in input_assignments:
+            local_ids = [table.initial(me, value) for me, value in enumerate(inputs)]
+            self._root_inputs.append(inputs)
+            self._add_state((memory_id, *local_ids), _NO_PARENT, _NO_PARENT)
+        self.root_count = len(self.states)
+
+    # --- Searching
 
     def search(self, limit: int) -> None:
-        """See all states, level by level.
-
-        What there is to learn of the programs is asked for a level at once.
-        """
-        frontier = list(range(len(self.states)))
-        while frontier and self.broken is None:
-            found: list[int] = []
-            waiting = frontier
-            while waiting and self.broken is None:
-                missing: dict[Any, tuple[int, Any]] = {}
-                again = []
-                for number in waiting:
-                    lacking = self._expand(number, found)
-                    if lacking:
-                        again.append(number)
-                        missing.update(lacking)
-                    if len(self.states) > limit:
-                        self.stopped = (
-                            f"it stopped at {limit:,} states, {max(self.depths)} steps deep"
-                        )
-                        return
-                    if self.broken is not None:
-                        break
-                self.table.learn(list(missing.values()))
-                waiting = again
-            frontier = found
-        self.complete = self.broken is None
-
-    def random_walk(self, rng: Random, longest: int) -> None:
-        """Take a random walk from an initial state, beyond the searched states, until a property is
-        violated.
-        """
-        number = rng.randrange(self.roots)
-        for _ in range(longest):
-            self.expand(number)
-            if not self.edges[number] or self.broken is not None:
+        """Expand all states, until a property is violated or more than `limit` states are known."""
+        # New states are appended, so each level of the search is a range of ids.
+        level = range(len(self.states))
+        while level and self.violation is None:
+            self._expand_level(level, limit)
+            if self.stopped:
                 return
-            number = rng.choice(self.edges[number][1::2])
+            level = range(level.stop, len(self.states))
+        self.complete = self.violation is None
 
-    def expand(self, number: int) -> None:
-        """Find out what comes after a state."""
-        if not self.edges[number]:
-            while missing := self._expand(number, []):
-                self.table.learn(list(missing.values()))
+    def random_walk(self, rng: Random, max_steps: int) -> None:
+        """Follow random edges from an initial state, adding new states, until a violation."""
+        state_id = rng.randrange(self.root_count)
+        for _ in range(max_steps):
+            self.expand(state_id)
+            if not self.edges[state_id] or self.violation is not None:
+                return
+            state_id = rng.choice(self.targets(state_id))
 
-    def _expand(self, number: int, found: list[int]) -> dict[Any, tuple[int, Any]]:
-        """Add what comes after a state.
+    def expand(self, state_id: int) -> None:
+        """Add the outgoing edges of a state, unless it already has them."""
+        if self.edges[state_id]:
+            return
+        while missing := self._try_expand(state_id):
+            self.table.compute_successors(missing.values())
 
-        Returns what must be learnt of programs first; then nothing is added.
+    def _expand_level(self, level: Sequence[int], limit: int) -> None:
+        """Expand some states, computing the local transitions that they need in batches."""
+        unexpanded = level
+        while unexpanded and self.violation is None:
+            missing: _MissingTransitions = {}
+            postponed = []
+            for state_id in unexpanded:
+                if needed := self._try_expand(state_id):
+                    postponed.append(state_id)
+                    missing.update(needed)
+                if len(self.states) > limit:
+                    self.stopped = f"it stopped at {limit:,} states, {max(self.depths)} steps deep"
+                    return
+                if self.violation is not None:
+                    break
+            self.table.compute_successors(missing.values())
+            unexpanded = postponed
+
+    def _try_expand(self, state_id: int) -> _MissingTransitions:
+        """Add the outgoing edges of a state, if all the local transitions for them are known.
+
+        This is the inner loop of the search, so it avoids calls and works on ids directly.
+
+        Returns:
+            The local transitions that must be computed first. If there are any, nothing was added.
         """
-        state = self.states[number]
+        state = self.states[state_id]
         table = self.table
-        after = []
-        missing: dict[Any, tuple[int, Any]] = {}
-        for me in range(self.n):
-            local = state[1 + me]
-            step = table.step[local]
-            if step < 0:
+        successors = []
+        missing: _MissingTransitions = {}
+        for process in range(self.n):
+            local_id = state[1 + process]
+            step_id = table.step_ids[local_id]
+            if step_id == NO_STEP:
                 continue
-            key = (state[0], me, step)
-            moves = self._moves.get(key)
-            if moves is None:
-                moves = self._moves[key] = self._find_moves(*key)
-            for action, memory, done, result in moves:
-                to = local
-                if done:
-                    next_ = table.after(local, result)
-                    if next_ is None:
-                        missing[local, typed(result)] = (local, result)
-                        continue
-                    to = next_
-                after.append((action, memory, me, to))
+
+            cache_key = (state[0], process, step_id)
+            outcomes = self._outcome_cache.get(cache_key)
+            if outcomes is None:
+                outcomes = self._outcome_cache[cache_key] = self._compute_outcomes(*cache_key)
+
+            for action_id, memory_id, completed, result in outcomes:
+                # A process that has only begun an operation stays in the same local state.
+                next_local_id = table.successor(local_id, result) if completed else local_id
+                if next_local_id is None:
+                    missing[local_id, typed_key(result)] = (local_id, result)
+                    continue
+                target = (memory_id, *state[1 : 1 + process], next_local_id, *state[2 + process :])
+                successors.append((action_id, target))
         if missing:
             return missing
+
+        if self.model.buffered or self._max_crashes:
+            successors.extend(self._flushes_and_crashes(state))
         edges: list[int] = []
-        for action, memory, me, to in after:
-            new = (memory, *state[1 : 1 + me], to, *state[2 + me :])
-            edges += (action, self._reach(new, number, action, found))
-        if self.space.buffered or self.crashes:
-            self._others(state, number, edges, found)
-        self.edges[number] = tuple(edges)
-        return missing
+        for action_id, target in successors:
+            target_id = self._state_ids.get(target)
+            if target_id is None:
+                target_id = self._add_state(target, state_id, action_id)
+            edges += (action_id, target_id)
+        self.edges[state_id] = tuple(edges)
+        return {}
 
-    def _others(self, state: State, number: int, edges: list[int], found: list[int]) -> None:
-        """What happens besides steps: buffers are emptied, processes crash."""
-        for me in range(self.n):
-            if self.space.buffered:
-                if (state[0], me) not in self._flushes:
-                    memory = self.space.flush(self.memories[state[0]], me)
-                    self._flushes[state[0], me] = (
-                        None
-                        if memory is None
-                        else (self._action(Action(FLUSH, me)), self._memory(memory))
-                    )
-                flushed = self._flushes[state[0], me]
-                if flushed is not None:
-                    edges += (
-                        flushed[0],
-                        self._reach((flushed[1], *state[1:]), number, flushed[0], found),
-                    )
-            runs = self.table.step[state[1 + me]] >= 0
-            if runs and sum(not local for local in state[1:]) < self.crashes:
-                action = self._action(Action(CRASH, me))
-                after = self._memory(self.space.crash(self.memories[state[0]], me))
-                new = (after, *state[1 : 1 + me], 0, *state[2 + me :])
-                edges += (action, self._reach(new, number, action, found))
+    def _compute_outcomes(
+        self, memory_id: int, process: int, step_id: int
+    ) -> list[_InternedOutcome]:
+        memory = self._memories[memory_id]
+        interned = []
+        for outcome in self.model.outcomes(memory, process, self.table.steps[step_id]):
+            action = Action(STEP, process, outcome.has_choice, outcome.choice)
+            action_id = self._intern_action(action)
+            next_memory_id = self._intern_memory(outcome.memory)
+            interned.append((action_id, next_memory_id, outcome.completed, outcome.result))
+        return interned
 
-    def _find_moves(self, memory: int, me: int, step: int) -> list[tuple[int, int, bool, Any]]:
-        def numbered(move: Move) -> tuple[int, int, bool, Any]:
-            action = self._action(Action(STEP, me, move.chosen, move.choice))
-            return action, self._memory(move.memory), move.done, move.result
+    def _flushes_and_crashes(self, state: State) -> Iterator[tuple[int, State]]:
+        """Yield (action id, next state) for each flush and each crash that can happen."""
+        memory_id = state[0]
+        local_ids = state[1:]
+        may_crash = local_ids.count(CRASHED_ID) < self._max_crashes
+        for process, local_id in enumerate(local_ids):
+            if self.model.buffered and (flush := self._flush(memory_id, process)):
+                action_id, next_memory_id = flush
+                yield action_id, (next_memory_id, *local_ids)
 
-        return [
-            numbered(move)
-            for move in self.space.moves(self.memories[memory], me, self.table.steps[step])
-        ]
+            if may_crash and self.table.step_ids[local_id] != NO_STEP:
+                action_id = self._intern_action(Action(CRASH, process))
+                next_memory = self.model.crash(self._memories[memory_id], process)
+                next_local_ids = (*local_ids[:process], CRASHED_ID, *local_ids[process + 1 :])
+                yield action_id, (self._intern_memory(next_memory), *next_local_ids)
 
-    def _reach(self, state: State, parent: int, action: int, found: list[int]) -> int:
-        number = self._numbers.get(state)
-        if number is None:
-            number = self._add(state, parent, action)
-            found.append(number)
-        return number
+    def _flush(self, memory_id: int, process: int) -> tuple[int, int] | None:
+        """Return (action id, next memory id) for a flush, or None if the buffer is empty."""
+        key = (memory_id, process)
+        if key not in self._flush_cache:
+            next_memory = self.model.flush(self._memories[memory_id], process)
+            if next_memory is None:
+                self._flush_cache[key] = None
+            else:
+                action_id = self._intern_action(Action(FLUSH, process))
+                self._flush_cache[key] = (action_id, self._intern_memory(next_memory))
+        return self._flush_cache[key]
 
-    def _add(self, state: State, parent: int, action: int) -> int:
-        number = self._numbers[state] = len(self.states)
+    def _add_state(self, state: State, parent_id: int, action_id: int) -> int:
+        state_id = len(self.states)
+        self._state_ids[state] = state_id
         self.states.append(state)
-        self.parents.append((parent, action))
-        self.depths.append(self.depths[parent] + 1 if parent >= 0 else 0)
+        self._parents.append((parent_id, action_id))
+        self.depths.append(0 if parent_id == _NO_PARENT else self.depths[parent_id] + 1)
         self.edges.append(())
-        if parent < 0:
-            self.inputs[number] = tuple(self.table.owner[local][1] for local in state[1:])
-        if self.broken is None:
-            self.broken = self.wrong(number)
-        return number
+        if self.violation is None:
+            self.violation = self.check_safety(state_id)
+        return state_id
 
-    # --- judging
+    def _intern_memory(self, memory: MemoryState) -> int:
+        """Return the id of a memory, assigning one if it is new."""
+        key = typed_key(memory)
+        if key not in self._memory_ids:
+            self._memory_ids[key] = len(self._memories)
+            self._memories.append(memory)
+        return self._memory_ids[key]
 
-    def wrong(self, number: int) -> PropertyViolation | None:
-        """What is wrong in a state, by the properties of states."""
-        state = self.states[number]
-        records = self.table.records
-        for me, local in enumerate(state[1:]):
-            if records[local].phase == FAILED:
-                return PropertyViolation(
-                    "No errors", f"p{me} raised {records[local].error}", number
-                )
-        moment = self.moment(number)
-        for check in self.checks:
-            assert check.check is not None
-            why = check.check(moment)
-            if why is not None:
-                return PropertyViolation(check.name, why, number)
+    def _intern_action(self, action: Action) -> int:
+        """Return the id of an action, assigning one if it is new."""
+        key = (action.kind, action.process, action.has_choice, typed_key(action.choice))
+        if key not in self._action_ids:
+            self._action_ids[key] = len(self._actions)
+            self._actions.append(action)
+        return self._action_ids[key]
+
+    # --- Inspecting a state
+
+    def check_safety(self, state_id: int) -> PropertyViolation | None:
+        """Return the first violation in a state: an exception in a process, or of an invariant."""
+        state = self.global_state(state_id)
+        for process, local in enumerate(state.locals):
+            if local.phase == FAILED:
+                return PropertyViolation(NO_ERRORS, f"p{process} raised {local.error}", state_id)
+        for name, check in self._invariants:
+            message = check(state)
+            if message is not None:
+                return PropertyViolation(name, message, state_id)
         return None
 
-    # --- numbers for things
-
-    def _memory(self, memory: MemoryState) -> int:
-        key = typed(memory)
-        if key not in self._memory_numbers:
-            self._memory_numbers[key] = len(self.memories)
-            self.memories.append(memory)
-        return self._memory_numbers[key]
-
-    def _action(self, action: Action) -> int:
-        key = (*action[:3], typed(action.choice))
-        if key not in self._action_numbers:
-            self._action_numbers[key] = len(self.actions)
-            self.actions.append(action)
-        return self._action_numbers[key]
-
-    # --- reading
-
-    def moment(self, number: int) -> GlobalState:
-        """A state in full."""
-        state = self.states[number]
+    def global_state(self, state_id: int) -> GlobalState:
+        """Return a state with its ids resolved."""
+        state = self.states[state_id]
+        memory = self._memories[state[0]]
         records = self.table.records
-        memory = self.memories[state[0]]
         return GlobalState(
-            lambda: self.space.shown(memory),
-            tuple(records[local] for local in state[1:]),
-            self.given(number),
+            get_memory=lambda: self.model.values_by_name(memory),
+            locals=tuple(records[local_id] for local_id in state[1:]),
+            inputs=self._inputs(state_id),
         )
 
-    def given(self, number: int) -> tuple[Any, ...]:
-        """The inputs of the run that a state was first reached in."""
-        if len(self.inputs) == 1:
-            return self.inputs[0]
-        owners = [self.table.owner[local] for local in self.states[number][1:]]
-        if all(me >= 0 for me, _ in owners):
-            return tuple(input for _, input in owners)
-        return self.inputs[self.root_of(number)]
+    def memory(self, state_id: int) -> MemoryState:
+        """Return the memory of a state."""
+        return self._memories[self.states[state_id][0]]
 
-    def root_of(self, number: int) -> int:
-        """The state in which the shortest way to a state begins."""
-        while self.parents[number][0] >= 0:
-            number = self.parents[number][0]
-        return number
+    def local_id(self, state_id: int, process: int) -> int:
+        """Return the id of a process's local state."""
+        return self.states[state_id][1 + process]
 
-    def path(self, number: int) -> list[Action]:
-        """The shortest way to a state, from the beginning."""
+    def local_state(self, state_id: int, process: int) -> LocalState:
+        """Return a process's local state."""
+        return self.table.records[self.states[state_id][1 + process]]
+
+    def _inputs(self, state_id: int) -> tuple[Any, ...]:
+        """Return the inputs of the run in which a state was first reached."""
+        if len(self._root_inputs) == 1:
+            return self._root_inputs[0]
+        local_ids = self.states[state_id][1:]
+        if CRASHED_ID in local_ids:
+            # The local state of a crashed process does not record its input.
+            return self._root_inputs[self.root_of(state_id)]
+        owners = [self.table.owner[local_id] for local_id in local_ids]
+        return tuple(input for _, input in owners)
+
+    # --- Following edges
+
+    def root_of(self, state_id: int) -> int:
+        """Return the initial state from which a state was first reached."""
+        while self._parents[state_id][0] != _NO_PARENT:
+            state_id, _ = self._parents[state_id]
+        return state_id
+
+    def path_to(self, state_id: int) -> list[Action]:
+        """Return the actions by which a state was first reached from an initial state."""
         path = []
-        while self.parents[number][0] >= 0:
-            number, action = self.parents[number]
-            path.append(self.actions[action])
+        while self._parents[state_id][0] != _NO_PARENT:
+            state_id, action_id = self._parents[state_id]
+            path.append(self._actions[action_id])
         return path[::-1]
 
-    def after(self, number: int) -> Iterator[tuple[Action, int]]:
-        """What can happen in a state, and where it leads."""
-        edges = self.edges[number]
-        for place in range(0, len(edges), 2):
-            yield self.actions[edges[place]], edges[place + 1]
+    def successors(self, state_id: int) -> Iterator[tuple[Action, int]]:
+        """Yield the action and the target of each edge that leaves a state."""
+        edges = self.edges[state_id]
+        for index in range(0, len(edges), 2):
+            yield self._actions[edges[index]], edges[index + 1]
 
-    def outcome(self, number: int, action: Action) -> tuple[Move, int] | None:
-        """What comes of a step that a process takes in a state, and where that leads; None if it
-        cannot come out so.
+    def targets(self, state_id: int) -> tuple[int, ...]:
+        """Return the target of each edge that leaves a state."""
+        return self.edges[state_id][1::2]
 
-        Of a step that is not chosen, the first outcome.
-        """
-        self.expand(number)
-        step = self.step_of(number, action.process)
-        if step is None:
-            return None
-        for move in self.space.moves(self.memories[self.states[number][0]], action.process, step):
-            if not action.chosen or (move.chosen and typed(move.choice) == typed(action.choice)):
-                taken = (STEP, action.process, move.chosen, typed(move.choice))
-                targets = [
-                    to for one, to in self.after(number) if (*one[:3], typed(one.choice)) == taken
-                ]
-                return move, targets[0]
+    def follow(self, state_id: int, action: Action) -> int | None:
+        """Return the state to which an action leads, or None if the action cannot happen."""
+        self.expand(state_id)
+        for candidate, target_id in self.successors(state_id):
+            if candidate == action and typed_key(candidate.choice) == typed_key(action.choice):
+                return target_id
         return None
 
-    def obliged(self, number: int, me: int) -> bool:
-        """Whether a process takes a step sooner or later, if others do not keep it from it: not if
-        it is done, or has crashed, or stays in its remainder.
+    def take_step(self, state_id: int, action: Action) -> tuple[Outcome, int] | None:
+        """Return the outcome of a process's step and the next state, or None if it is impossible.
+
+        If the step has several outcomes and the action selects none, the first is taken.
         """
-        record = self.table.records[self.states[number][1 + me]]
-        return record.step is not None and record.phase != REMAINDER
+        self.expand(state_id)
+        step = self.local_state(state_id, action.process).step
+        if step is None:
+            return None
 
-    def step_of(self, number: int, me: int) -> MemoryStep | None:
-        """What a process does next, in a state."""
-        return self.table.records[self.states[number][1 + me]].step
+        outcomes = self.model.outcomes(self.memory(state_id), action.process, step)
+        outcome = select_outcome(outcomes, action)
+        if outcome is None:
+            return None
+        exact_action = Action(STEP, action.process, outcome.has_choice, outcome.choice)
+        target_id = self.follow(state_id, exact_action)
+        assert target_id is not None
+        return outcome, target_id
 
-    def finals(self) -> list[int]:
-        """The states in which every process is done (or has crashed)."""
-        step = self.table.step
+    # --- Properties of the whole graph
+
+    def final_states(self) -> list[int]:
+        """Return the states in which every process has stopped."""
+        step_ids = self.table.step_ids
         return [
-            number
-            for number, state in enumerate(self.states)
-            if all(step[local] < 0 for local in state[1:])
+            state_id
+            for state_id, state in enumerate(self.states)
+            if all(step_ids[local_id] == NO_STEP for local_id in state[1:])
         ]
 
-    def schedules(self) -> int:
-        """How many schedules there are: ways from the beginning to an end.
+    def count_schedules(self) -> int:
+        """Count the paths from an initial state to a state without successors.
 
-        Raises LabkitError if there are infinitely many, because the program can go round in
-        circles.
+        The states are visited in topological order (Kahn's algorithm). The number of paths to a
+        state is the sum of the numbers of paths to its predecessors.
+
+        Raises:
+            LabkitError: The search is incomplete, or a cycle makes the number infinite.
         """
         if not self.complete:
-            raise LabkitError(
-                f"not all schedules are known: {self.stopped or 'a property is violated'}"
-            )
-        missing = [0] * len(self.states)
-        for edges in self.edges:
-            for target in edges[1::2]:
-                missing[target] += 1
-        ways = [int(number < self.roots) for number in range(len(self.states))]
-        ready = [number for number in range(self.roots) if not missing[number]]
-        seen = 0
+            reason = self.stopped or "a property is violated"
+            raise LabkitError(f"not all schedules are known: {reason}")
+
+        state_ids = range(len(self.states))
+        in_degree = [0] * len(self.states)
+        for state_id in state_ids:
+            for target_id in self.targets(state_id):
+                in_degree[target_id] += 1
+
+        path_counts = [1 if state_id < self.root_count else 0 for state_id in state_ids]
+        ready = [state_id for state_id in range(self.root_count) if in_degree[state_id] == 0]
+        visited_count = 0
         while ready:
-            number = ready.pop()
-            seen += 1
-            for target in self.edges[number][1::2]:
-                ways[target] += ways[number]
-                missing[target] -= 1
-                if not missing[target]:
-                    ready.append(target)
-        if seen < len(self.states):
+            state_id = ready.pop()
+            visited_count += 1
+            for target_id in self.targets(state_id):
+                path_counts[target_id] += path_counts[state_id]
+                in_degree[target_id] -= 1
+                if in_degree[target_id] == 0:
+                    ready.append(target_id)
+
+        if visited_count < len(self.states):
             raise LabkitError(
                 "this program has infinitely many schedules, because its state graph has a cycle"
             )
-        return sum(ways[number] for number in range(len(self.states)) if not self.edges[number])
+        return sum(path_counts[state_id] for state_id in state_ids if not self.edges[state_id])
+
+
+def select_outcome(outcomes: Sequence[Outcome], action: Action) -> Outcome | None:
+    """Return the outcome that an action selects: by default the first, and None if none matches."""
+    for outcome in outcomes:
+        if not action.has_choice:
+            return outcome
+        if outcome.has_choice and typed_key(outcome.choice) == typed_key(action.choice):
+            return outcome
+    return None

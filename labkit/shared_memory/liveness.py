@@ -1,288 +1,338 @@
 """Liveness of shared-memory programs (Alpern and Schneider 1985).
 
-An infinite execution in a finite graph ends in a cycle, so each liveness property is a search for
-cycles:
+Only an infinite execution can violate a liveness property. In a finite state graph, such an
+execution can be shown as a lasso: a path from an initial state, followed by a cycle that repeats
+forever. So each check looks for a certain kind of cycle:
 
-- deadlock: some process is trying, and no process ever enters;
+- deadlock: some process is waiting, and no process ever enters the critical section;
 - starvation: one process tries forever, while others may enter;
 - no wait-freedom: a process takes infinitely many steps without finishing.
 
-The first two assume weak fairness: every enabled process eventually steps, unless it is in its
-remainder section. Wait-freedom must hold under all schedules (Herlihy 1991).
+Each check keeps only the edges that such a cycle may use, and splits the remaining graph into
+strongly connected components (Tarjan 1972). Every cycle lies within one component.
 
-A strongly connected component (Tarjan 1972) contains a fair cycle if and only if each process
-either steps in it or is not obliged to step in one of its states.
+A cycle in which the scheduler just ignores a process is not the lock's fault. So the first two
+checks assume weak fairness: every process eventually takes its next step, unless it is in its
+remainder section. A component contains a fair cycle if and only if each process either takes a step
+in it or is not obliged to step in one of its states, because a single cycle can pass through all of
+a component's edges. Wait-freedom must hold under all schedules, fair or not (Herlihy 1991).
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import NamedTuple
 
 from labkit.shared_memory.graph import FLUSH, STEP, Action, Graph
-from labkit.shared_memory.process import CRITICAL, EXITING, RUNNING, TRYING
+from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, RUNNING, TRYING
 
-Keeps = Callable[[int, Action, int], bool]  # (state, action, next state): does this edge count?
+# A predicate on an edge, which is given as (source state, action, target state).
+EdgeTest = Callable[[int, Action, int], bool]
 
 
 class Lasso(NamedTuple):
-    """A path from an initial state into a cycle and once around it, with who waits and whether
-    others enter.
+    """An infinite execution: the shortest path to a state, followed by a cycle back to that state.
+
+    Attributes:
+        loop_start: The state in which the cycle begins and ends.
+        loop: The actions of the cycle.
+        message: A description of the violation, for the learner.
     """
 
-    stem: list[Action]
+    loop_start: int
     loop: list[Action]
-    waiting: tuple[int, ...]
-    others_pass: bool
-    state: int
+    message: str
 
 
-def deadlock(graph: Graph) -> Lasso | None:
-    """Somebody tries (or cannot get out), nobody ever enters."""
-    stuck = {TRYING, EXITING}
+def find_deadlock(graph: Graph) -> Lasso | None:
+    """Find a fair cycle in which a process is stuck in acquire or release, and none enters."""
 
-    def keeps(state: int, action: Action, after: int) -> bool:
-        phase = _phase(graph, after, action.process)
-        return not (phase == CRITICAL and _phase(graph, state, action.process) != CRITICAL)
+    def nobody_enters(source: int, action: Action, target: int) -> bool:
+        return not _enters(graph, source, action, target)
 
-    best = None
-    for part in parts(graph, keeps):
-        waiting = tuple(
-            me for me in range(graph.n) if all(_phase(graph, s, me) in stuck for s in part)
-        )
-        if waiting and _fair(graph, part, keeps) and (best is None or min(part) < best.state):
-            best = _circle(graph, part, keeps, waiting)
-    return best
-
-
-def starvation(graph: Graph) -> Lasso | None:
-    """One process tries for ever."""
-    best = None
-    for me in range(graph.n):
-
-        def keeps(state: int, action: Action, after: int, me: int = me) -> bool:
-            return _phase(graph, state, me) == TRYING and _phase(graph, after, me) == TRYING
-
-        for part in parts(graph, keeps):
-            if _fair(graph, part, keeps):
-                found = _circle(graph, part, keeps, (me,))
-                if best is None or len(found.stem) + len(found.loop) < len(best.stem) + len(
-                    best.loop
-                ):
-                    best = found
-    return best
+    # State ids grow with depth, so the deadlock with the lowest id is reached in the fewest steps.
+    components = sorted(_components(graph, nobody_enters), key=lambda component: component.entry)
+    for component in components:
+        stuck = [process for process in range(graph.n) if component.is_stuck(process)]
+        if stuck and component.has_fair_cycle():
+            names = " and ".join(f"p{process}" for process in stuck)
+            verb = "waits" if len(stuck) == 1 else "wait"
+            loop = component.cycle(component.entry, fair_to=range(graph.n))
+            return Lasso(component.entry, loop, f"{names} {verb} forever, and no process enters")
+    return None
 
 
-def endless(graph: Graph) -> Lasso | None:
-    """A process takes steps for ever and is never done, whether or not others take any."""
-    best = None
-    for me in range(graph.n):
-
-        def keeps(state: int, action: Action, after: int, me: int = me) -> bool:
-            return _phase(graph, after, me) == RUNNING
-
-        def mine(state: int, action: Action, after: int, me: int = me) -> bool:
-            return action.process == me and action.kind == STEP
-
-        for part in parts(graph, keeps):
-            inner = [
-                (s, action, t)
-                for s in part
-                for action, t in graph.after(s)
-                if t in part and keeps(s, action, t) and mine(s, action, t)
-            ]
-            if inner:
-                start = min(s for s, _, _ in inner)
-                loop = _tour(graph, part, keeps, start, (), mine)
-                if best is None or len(graph.path(start)) + len(loop) < len(best.stem) + len(
-                    best.loop
-                ):
-                    best = Lasso(graph.path(start), loop, (me,), False, start)
-    return best
+def find_starvation(graph: Graph) -> Lasso | None:
+    """Find a fair cycle in which one process never gets out of acquire."""
+    lassos = (lasso for process in range(graph.n) for lasso in _starving_lassos(graph, process))
+    return _shortest(graph, lassos)
 
 
-KINDS = {"deadlock": deadlock, "starvation": starvation, "wait-free": endless}
+def find_endless_run(graph: Graph) -> Lasso | None:
+    """Find a cycle, fair or not, in which a process takes steps and never finishes."""
+    lassos = (lasso for process in range(graph.n) for lasso in _endless_lassos(graph, process))
+    return _shortest(graph, lassos)
 
 
-def say(kind: str, lasso: Lasso) -> str:
-    """What a circle shows, in words."""
-    who = " and ".join(f"p{me}" for me in lasso.waiting)
-    if kind == "deadlock":
-        return f"{who} wait{'s' if len(lasso.waiting) == 1 else ''} forever, and no process enters"
-    if kind == "starvation":
-        passing = (
-            ", while other processes keep entering"
-            if lasso.others_pass
-            else ", and no process enters"
-        )
-        return f"{who} waits forever{passing}"
-    return (
-        f"{who} takes steps forever and never finishes: it waits for another process, which may "
-        "have crashed"
-    )
+# The check for each value of `Property.progress`.
+CHECKS = {"deadlock": find_deadlock, "starvation": find_starvation, "wait-free": find_endless_run}
 
 
-def parts(graph: Graph, keeps: Keeps) -> Iterator[set[int]]:
-    """The strongly connected parts of the graph of these edges, those without an edge left out
-    (Tarjan 1972).
-    """
-    index: dict[int, int] = {}
-    low: dict[int, int] = {}
-    stack: list[int] = []
-    on_stack: set[int] = set()
-    targets = [
-        [after for action, after in graph.after(s) if keeps(s, action, after)]
-        for s in range(len(graph.states))
-    ]
-    for root in range(len(graph.states)):
-        if root in index or not targets[root]:
+def _starving_lassos(graph: Graph, process: int) -> Iterator[Lasso]:
+    """Yield a lasso for each component in which `process` can starve."""
+    trying = _states_in_phase(graph, process, TRYING)
+
+    def keeps_trying(source: int, action: Action, target: int) -> bool:
+        return source in trying and target in trying
+
+    # The starving process keeps trying, so any process that enters is another one.
+    enters = partial(_enters, graph)
+
+    for component in _components(graph, keeps_trying):
+        if not component.has_fair_cycle():
             continue
-        work = [(root, 0)]
-        while work:
-            state, place = work.pop()
-            if place == 0:
-                index[state] = low[state] = len(index)
-                stack.append(state)
-                on_stack.add(state)
-            for number in range(place, len(targets[state])):
-                after = targets[state][number]
-                if after not in index:
-                    work += ((state, number + 1), (after, 0))
-                    break
-                if after in on_stack:
-                    low[state] = min(low[state], index[after])
-            else:
-                if low[state] == index[state]:
-                    part: set[int] = set()
-                    while state not in part:
-                        part.add(stack.pop())
-                    on_stack -= part
-                    if len(part) > 1 or state in targets[state]:
-                        yield part
-                if work:
-                    low[work[-1][0]] = min(low[work[-1][0]], low[state])
+        if any(enters(*edge) for edge in component.edges()):
+            loop = component.cycle(component.entry, fair_to=range(graph.n), through=enters)
+            message = f"p{process} waits forever, while other processes keep entering"
+        else:
+            loop = component.cycle(component.entry, fair_to=range(graph.n))
+            message = f"p{process} waits forever, and no process enters"
+        yield Lasso(component.entry, loop, message)
 
 
-def _phase(graph: Graph, state: int, me: int) -> str:
-    return graph.table.records[graph.states[state][1 + me]].phase
+def _endless_lassos(graph: Graph, process: int) -> Iterator[Lasso]:
+    """Yield a lasso for each component in which `process` can take steps forever."""
+    running = _states_in_phase(graph, process, RUNNING)
+
+    def keeps_running(source: int, action: Action, target: int) -> bool:
+        return target in running
+
+    def is_own_step(source: int, action: Action, target: int) -> bool:
+        return action.process == process and action.kind == STEP
+
+    message = (
+        f"p{process} takes steps forever and never finishes: it waits for another process, which "
+        "may have crashed"
+    )
+    for component in _components(graph, keeps_running):
+        sources = [
+            source
+            for source, action, target in component.edges()
+            if is_own_step(source, action, target)
+        ]
+        if sources:
+            start = min(sources)
+            yield Lasso(start, component.cycle(start, fair_to=(), through=is_own_step), message)
 
 
-def _inner(graph: Graph, part: set[int], keeps: Keeps, state: int) -> Iterator[tuple[Action, int]]:
+def _shortest(graph: Graph, lassos: Iterable[Lasso]) -> Lasso | None:
+    def length(lasso: Lasso) -> int:
+        return graph.depths[lasso.loop_start] + len(lasso.loop)
+
+    return min(lassos, key=length, default=None)
+
+
+def _states_in_phase(graph: Graph, process: int, phase: str) -> set[int]:
+    state_ids = range(len(graph.states))
+    return {state for state in state_ids if graph.local_state(state, process).phase == phase}
+
+
+def _enters(graph: Graph, source: int, action: Action, target: int) -> bool:
+    """Return whether the acting process enters the critical section on this edge."""
     return (
-        (action, after)
-        for action, after in graph.after(state)
-        if after in part and keeps(state, action, after)
+        graph.local_state(target, action.process).phase == CRITICAL
+        and graph.local_state(source, action.process).phase != CRITICAL
     )
 
 
-def _fair(graph: Graph, part: set[int], keeps: Keeps) -> bool:
-    steps = {
-        action.process
-        for s in part
-        for action, _ in _inner(graph, part, keeps, s)
-        if action.kind == STEP
-    }
-    for me in range(graph.n):
-        if me not in steps and all(graph.obliged(s, me) for s in part):
-            return False
-    flushes = {
-        action.process
-        for s in part
-        for action, _ in _inner(graph, part, keeps, s)
-        if action.kind == FLUSH
-    }
-    buffered = [
-        me
-        for me in range(graph.n)
-        if all(graph.memories[graph.states[s][0]].buffers[me] for s in part)
-    ]
-    return all(me in flushes for me in buffered)
+class _Component:
+    """A strongly connected component of the subgraph whose edges pass the test `is_allowed`."""
 
+    def __init__(self, graph: Graph, states: set[int], is_allowed: EdgeTest):
+        self._graph = graph
+        self._states = states
+        self._is_allowed = is_allowed
+        self.entry = min(states)  # the state that the breadth-first search reached first
 
-def _circle(graph: Graph, part: set[int], keeps: Keeps, waiting: tuple[int, ...]) -> Lasso:
-    start = min(part)
+    def edges(self) -> Iterator[tuple[int, Action, int]]:
+        """Yield (source, action, target) for each edge inside the component."""
+        for source in self._states:
+            for action, target in self._successors(source):
+                yield source, action, target
 
-    def passes(state: int, action: Action, after: int) -> bool:
-        me = action.process
-        return (
-            me not in waiting
-            and _phase(graph, after, me) == CRITICAL
-            and _phase(graph, state, me) != CRITICAL
+    def is_stuck(self, process: int) -> bool:
+        """Return whether a process is in acquire or release in every state of the component."""
+        return all(
+            self._graph.local_state(state, process).phase in (TRYING, EXITING)
+            for state in self._states
         )
 
-    others = any(
-        passes(s, action, after) for s in part for action, after in _inner(graph, part, keeps, s)
-    )
-    loop = _tour(graph, part, keeps, start, range(graph.n), passes if others else None)
-    return Lasso(graph.path(start), loop, waiting, others, start)
+    def has_fair_cycle(self) -> bool:
+        """Return whether a weakly fair execution can stay in the component forever."""
+        processes = range(self._graph.n)
+        actions = {(action.kind, action.process) for _, action, _ in self.edges()}
+        for process in processes:
+            if (STEP, process) not in actions and self._must_step(process, self._states):
+                return False
+
+        # Store buffers are fair too: a buffered write eventually reaches the memory.
+        for process in processes:
+            buffers = (self._graph.memory(state).buffers[process] for state in self._states)
+            if (FLUSH, process) not in actions and all(buffers):
+                return False
+        return True
+
+    def cycle(
+        self, start: int, *, fair_to: Iterable[int], through: EdgeTest | None = None
+    ) -> list[Action]:
+        """Return a short cycle, built greedily from shortest paths.
+
+        Args:
+            start: The state in which the cycle begins and ends.
+            fair_to: The processes that must each take a step in the cycle, or else pass a state
+                in which they are not obliged to.
+            through: A test that one of the cycle's edges must pass.
+        """
+        actions: list[Action] = []
+        visited = [start]
+
+        def extend_to(is_goal: EdgeTest) -> None:
+            for action, target in self._shortest_path(visited[-1], is_goal):
+                actions.append(action)
+                visited.append(target)
+
+        def neglected_processes() -> list[int]:
+            stepped = {action.process for action in actions if action.kind == STEP}
+            return [
+                process
+                for process in fair_to
+                if process not in stepped and self._must_step(process, visited)
+            ]
+
+        if through is not None:
+            extend_to(through)
+        while neglected := neglected_processes():
+            extend_to(partial(self._is_fair_to_any, neglected))
+        if visited[-1] != start or not actions:
+            extend_to(lambda source, action, target: target == start)
+        return actions
+
+    def _successors(self, source: int) -> Iterator[tuple[Action, int]]:
+        for action, target in self._graph.successors(source):
+            if target in self._states and self._is_allowed(source, action, target):
+                yield action, target
+
+    def _must_step(self, process: int, states: Iterable[int]) -> bool:
+        """Return whether fairness obliges a process to take a step in all of these states."""
+        for state in states:
+            local = self._graph.local_state(state, process)
+            if local.step is None or local.phase == REMAINDER:
+                return False
+        return True
+
+    def _is_fair_to_any(
+        self, processes: list[int], source: int, action: Action, target: int
+    ) -> bool:
+        """Return whether one of the processes steps on this edge, or need not step after it."""
+        if action.kind == STEP and action.process in processes:
+            return True
+        return any(not self._must_step(process, [target]) for process in processes)
+
+    def _shortest_path(self, start: int, is_goal: EdgeTest) -> list[tuple[Action, int]]:
+        """Return a shortest path whose last edge passes `is_goal`, as (action, target) pairs."""
+        parents: dict[int, tuple[int, Action]] = {}
+        queue = deque([start])
+        while queue:
+            state = queue.popleft()
+            for action, target in self._successors(state):
+                if is_goal(state, action, target):
+                    return [*_trace_back(parents, state), (action, target)]
+                if target != start and target not in parents:
+                    parents[target] = (state, action)
+                    queue.append(target)
+        raise AssertionError(
+            "every state of a strongly connected component is reachable from every other"
+        )
 
 
-def _tour(
-    graph: Graph,
-    part: set[int],
-    keeps: Keeps,
-    start: int,
-    fair_to: Iterable[int],
-    through: Keeps | None = None,
-) -> list[Action]:
-    """A short way from a state around a part and back, by an edge like `through`, and fair to these
-    processes.
+def _trace_back(parents: dict[int, tuple[int, Action]], state: int) -> list[tuple[Action, int]]:
+    """Return the path from the root of a search tree to `state`, as (action, target) pairs."""
+    path = []
+    while state in parents:
+        parent, action = parents[state]
+        path.append((action, state))
+        state = parent
+    return path[::-1]
+
+
+def _components(graph: Graph, is_allowed: EdgeTest) -> Iterator[_Component]:
+    """Yield the strongly connected components that contain a cycle of allowed edges."""
+    targets = [
+        [target for action, target in graph.successors(state) if is_allowed(state, action, target)]
+        for state in range(len(graph.states))
+    ]
+    for states in _Tarjan(targets).components():
+        has_cycle = len(states) > 1 or any(state in targets[state] for state in states)
+        if has_cycle:
+            yield _Component(graph, states, is_allowed)
+
+
+class _Tarjan:
+    """Tarjan's algorithm for strongly connected components.
+
+    A depth-first search numbers the states in the order of their discovery. A state's low link is
+    the lowest number that it is known to reach among the states that are in no component yet. If a
+    state's low link is still its own number when the search leaves it, then it forms a component
+    with all the unassigned states that were discovered after it.
+
+    The search keeps its own stack, because paths can be longer than Python's recursion limit.
     """
-    loop: list[Action] = []
-    here = start
-    seen = [start]
 
-    def go(reached: Keeps) -> None:
-        nonlocal here
-        for action, after in _way(graph, part, keeps, here, reached):
-            loop.append(action)
-            seen.append(after)
-        here = seen[-1]
+    def __init__(self, targets: list[list[int]]):
+        self._targets = targets
+        self._number: dict[int, int] = {}
+        self._low_link: dict[int, int] = {}
+        # The states that are in no component yet: an ordered set, used as a stack.
+        self._unassigned: dict[int, None] = {}
 
-    if through:
-        go(through)
-    while True:
-        left = [
-            me
-            for me in fair_to
-            if not any(a.process == me and a.kind == STEP for a in loop)
-            and all(graph.obliged(s, me) for s in seen)
-        ]
-        if not left:
-            break
-        go(
-            lambda s, a, after: (
-                (a.process in left and a.kind == STEP)
-                or not all(graph.obliged(after, m) for m in left)
-            )
-        )  # noqa: B023
-    if here != start or not loop:
-        go(lambda s, action, after: after == start)
-    return loop
+    def components(self) -> Iterator[set[int]]:
+        """Yield the components. States that have no edges at all are skipped."""
+        for root, targets in enumerate(self._targets):
+            if targets and root not in self._number:
+                yield from self._search_from(root)
 
+    def _search_from(self, root: int) -> Iterator[set[int]]:
+        number = self._number
+        low_link = self._low_link
+        path = [self._discover(root)]
+        while path:
+            state, remaining_targets = path[-1]
+            for target in remaining_targets:
+                if target not in number:
+                    path.append(self._discover(target))
+                    break
+                if target in self._unassigned:
+                    low_link[state] = min(low_link[state], number[target])
+            else:
+                # All edges of this state have been followed, so the search returns to its parent.
+                path.pop()
+                if low_link[state] == number[state]:
+                    yield self._pop_component(state)
+                if path:
+                    parent, _ = path[-1]
+                    low_link[parent] = min(low_link[parent], low_link[state])
 
-def _way(
-    graph: Graph, part: set[int], keeps: Keeps, start: int, reached: Keeps
-) -> list[tuple[Action, int]]:
-    """The shortest way inside a part that ends with an edge like this: what happens, and where that
-    leads.
-    """
-    came: dict[int, tuple[int, Action] | None] = {start: None}
-    queue = deque([start])
-    while queue:
-        state = queue.popleft()
-        for action, after in _inner(graph, part, keeps, state):
-            if reached(state, action, after):
-                way = [(action, after)]
-                back = state
-                while (step := came[back]) is not None:
-                    way.append((step[1], back))
-                    back = step[0]
-                return way[::-1]
-            if after not in came:
-                came[after] = (state, action)
-                queue.append(after)
-    raise AssertionError(
-        "every state of a strongly connected component is reachable from every other"
-    )
+    def _discover(self, state: int) -> tuple[int, Iterator[int]]:
+        """Number a new state, and return it with an iterator over its targets."""
+        self._number[state] = self._low_link[state] = len(self._number)
+        self._unassigned[state] = None
+        return state, iter(self._targets[state])
+
+    def _pop_component(self, root: int) -> set[int]:
+        component: set[int] = set()
+        while root not in component:
+            state, _ = self._unassigned.popitem()
+            component.add(state)
+        return component

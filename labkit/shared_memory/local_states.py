@@ -1,196 +1,248 @@
-"""The local states of each process and their transitions, computed on demand.
+"""The local states of each process and the transitions between them, computed on demand.
 
-A coroutine cannot be copied, but a process is a function of the results of its steps. So each local
-state is stored with one sequence of results that reaches it, and is restored by feeding them to a
-new coroutine.
+A model checker must continue from one state in several ways, but a coroutine cannot be copied.
+However, a process is a function of the results of its steps. So each local state is stored with one
+sequence of results that reaches it, and is restored by feeding those results to a new coroutine.
+Each transition is replayed once and then remembered.
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from inspect import CO_COROUTINE
 from types import FrameType
-from typing import Any
+from typing import Any, NamedTuple
 
-from labkit.shared_memory.memory import typed
+from labkit.shared_memory.memory import typed_key
 from labkit.shared_memory.objects import MemoryStep, ProgramError
 from labkit.shared_memory.process import (
     CRASHED,
     CRITICAL,
     DONE,
     FAILED,
+    Identity,
     LocalState,
     Process,
     phase_after,
-    state_after,
+    replay,
 )
 
-# (process, input, lists of results)
+# Replays a program. Takes a process's number, its input and several sequences of results, and
+# returns the local state that each sequence leads to.
 Ask = Callable[[int, Any, Sequence[tuple[Any, ...]]], list[LocalState]]
 
-GONE = LocalState(None, CRASHED, None, "", ("crashed",))
-LINES = 2_000  # that a program may execute between two steps
+CRASHED_ID = 0  # the id of the local state that all crashed processes share
+NO_STEP = -1  # replaces the id of the next step for a process that has stopped
+
+# A program that executes more lines than this between two steps is assumed to loop forever.
+MAX_LINES_PER_STEP = 2_000
 
 
 @contextmanager
 def _line_budget() -> Iterator[None]:
-    """Raise ProgramError in a program that loops without taking a step, which would otherwise hang
-    the kernel.
-    """
-    left = LINES
-    before = sys.gettrace()
+    """Raise ProgramError in a program that loops without taking a step, instead of hanging."""
+    lines_left = MAX_LINES_PER_STEP
+    previous_tracer = sys.gettrace()
 
-    def count(frame: FrameType, event: str, arg: Any) -> Any:
-        nonlocal left
+    def count_line(frame: FrameType, event: str, arg: Any) -> Any:
+        nonlocal lines_left
         if not frame.f_code.co_flags & CO_COROUTINE:
-            # an error elsewhere, such as in the printing of a warning, may be swallowed
+            # Raise only in the program's coroutines. Other code, such as the code that prints a
+            # warning, might swallow the exception.
             return None
-        left -= 1
-        if left < 0:
+        lines_left -= 1
+        if lines_left < 0:
             raise ProgramError(
-                f"{LINES:,} lines ran without a step: does this loop await a shared object each "
-                "time?"
+                f"{MAX_LINES_PER_STEP:,} lines ran without a step: does this loop await a shared "
+                "object each time?"
             )
-        return count
+        return count_line
 
-    sys.settrace(count)
+    sys.settrace(count_line)
     try:
         yield
     finally:
-        sys.settrace(before)
+        sys.settrace(previous_tracer)
 
 
-def here(program: type[Process], n: int, rounds: int | None) -> Ask:
-    """Asks a program in this process of the operating system."""
+def local_replayer(program: type[Process], n: int, rounds: int | None) -> Ask:
+    """Return a function that replays `program` in this interpreter."""
 
-    def ask(me: int, input: Any, lists: Sequence[tuple[Any, ...]]) -> list[LocalState]:
-        return [
-            state_after(program, me, n, input, rounds, results, _line_budget) for results in lists
-        ]
+    def ask(me: int, input: Any, sequences: Sequence[tuple[Any, ...]]) -> list[LocalState]:
+        identity = Identity(me, n, input)
+        return [replay(program, identity, rounds, results, _line_budget) for results in sequences]
 
     return ask
 
 
+class ProcessPath(NamedTuple):
+    """The results that process `me` received in one run, and the local state they should reach."""
+
+    me: int
+    input: Any
+    results: tuple[Any, ...]
+    local_id: int
+
+
 class LocalStates:
-    """Local states, numbered from 1; 0 is that of a process that crashed."""
+    """A table of the local states found so far, each identified by an integer, its local id.
 
-    def __init__(self, name: str, ask: Ask):
-        self._name = name
+    Attributes:
+        records: The local states, by local id.
+        owner: For each local id, the number and the input of the process.
+        entered: For each local id, how many critical sections the process had completed when it
+            first reached that state.
+        step_ids: For each local id, the position of its next step in `steps`, or `NO_STEP`.
+        steps: The distinct steps.
+        incomparable: A description of the first variable that could not be compared, or "".
+    """
+
+    def __init__(self, program_name: str, ask: Ask):
+        self._program_name = program_name
         self._ask = ask
-        self.records: list[LocalState] = [GONE]
-        self.results: list[tuple[Any, ...]] = [()]  # a way to get there
-        self.owner: list[tuple[int, Any]] = [(-1, None)]  # whose it is, and its input
-        self.entered: list[int] = [0]  # critical sections left, on that way
-        self.step: list[int] = [-1]  # the number of its next step
+
+        # The first entry of each of these lists belongs to `CRASHED_ID`.
+        self.records: list[LocalState] = [LocalState(None, CRASHED, key=(CRASHED,))]
+        self.owner: list[tuple[int, Any]] = [(-1, None)]
+        self.entered: list[int] = [0]
+        self.step_ids: list[int] = [NO_STEP]
+        self._results_to_reach: list[tuple[Any, ...]] = [()]
+
         self.steps: list[MemoryStep] = []
-        self._numbers: dict[Any, int] = {}
-        self._step_numbers: dict[Any, int] = {}
-        self._next: dict[tuple[int, Any], int] = {}
-        self.unplain = ""
+        self.incomparable = ""
+        self._ids_by_key: dict[Any, int] = {}
+        self._step_ids_by_key: dict[Any, int] = {}
+        self._successors: dict[tuple[int, Any], int] = {}  # by (local id, key of the result)
 
-    def first(self, me: int, input: Any) -> int:
-        """The local state in which a process begins."""
-        return self._number(me, input, (), self._ask(me, input, [()])[0], 0)
+    def initial(self, me: int, input: Any) -> int:
+        """Return the id of the local state in which a process starts."""
+        (state,) = self._ask(me, input, [()])
+        return self._intern(me, input, state, results=(), entered=0)
 
-    def after(self, number: int, result: Any) -> int | None:
-        """The local state after a step that returned this; None if that is to be learnt first."""
-        return self._next.get((number, result if type(result) is int else typed(result)))
+    def successor(self, local_id: int, result: Any) -> int | None:
+        """Return the local id after a step that returned `result`, or None if not yet computed."""
+        # This runs for every transition of a search, so the common integers skip `typed_key`.
+        result_key = result if type(result) is int else typed_key(result)
+        return self._successors.get((local_id, result_key))
 
     def ways(self) -> Iterator[tuple[LocalState, LocalState]]:
-        """Each step of a process that was met: the local states before and after it."""
-        for (number, _), after in self._next.items():
-            yield self.records[number], self.records[after]
+        """Yield the local states before and after each transition computed so far."""
+        for (local_id, _), successor_id in self._successors.items():
+            yield self.records[local_id], self.records[successor_id]
 
-    def learn(self, wanted: Sequence[tuple[int, Any]]) -> None:
-        """Find out what comes after these local states, with these results of their steps."""
-        groups: dict[Any, list[tuple[int, Any]]] = {}
-        for number, result in wanted:
-            me, input = self.owner[number]
-            groups.setdefault((me, typed(input)), []).append((number, result))
-        for items in groups.values():
-            me, input = self.owner[items[0][0]]
-            lists = [(*self.results[number], result) for number, result in items]
-            for (number, result), results, local in zip(
-                items, lists, self._ask(me, input, lists), strict=True
-            ):
-                before = self.records[number]
-                if local.phase not in (
-                    DONE,
-                    FAILED,
-                    phase_after(before.phase, before.step, local.step),
-                ):
-                    raise ProgramError(
-                        f"{self._name} says that it is {local.phase}, which it cannot be after "
-                        f"{before.step}"
-                    )
-                left = self.entered[number] + (
-                    before.step is not None and before.step.op == CRITICAL
-                )
-                found = self._number(me, input, results, local, left)
-                self._next[number, result if type(result) is int else typed(result)] = found
+    def compute_successors(self, transitions: Iterable[tuple[int, Any]]) -> None:
+        """Replay the program to find the successor of each (local id, result of its step).
 
-    def number(self, me: int, input: Any, local: LocalState) -> int | None:
-        """The number of a local state; None if it was never met.
-
-        Raises ProgramError if it is not as it was.
+        The replays of one process are requested together, because a request to a program in a
+        sandbox is a round trip to another interpreter.
         """
-        number = self._numbers.get(_key(me, input, local))
-        if number is not None:
-            known = self.records[number]
-            if (known.step, known.phase) != (local.step, local.phase):
+        batches: dict[Any, list[tuple[int, Any]]] = {}
+        for local_id, result in transitions:
+            me, input = self.owner[local_id]
+            batches.setdefault((me, typed_key(input)), []).append((local_id, result))
+
+        for batch in batches.values():
+            first_id, _ = batch[0]
+            me, input = self.owner[first_id]
+            sequences = [(*self._results_to_reach[local_id], result) for local_id, result in batch]
+            successors = self._ask(me, input, sequences)
+            for (local_id, result), successor in zip(batch, successors, strict=True):
+                self._add_transition(local_id, result, successor)
+
+    def check_determinism(self, paths: Iterable[ProcessPath]) -> None:
+        """Replay each path from the start, and check that it reaches the expected local state.
+
+        The table assumes that states with equal keys behave alike. This detects a program that
+        breaks the assumption, for example by keeping state in a global variable.
+
+        Raises:
+            ProgramError: A replay reached a different state.
+        """
+        for path in paths:
+            (state,) = self._ask(path.me, path.input, [path.results])
+            if self._find(path.me, path.input, state) != path.local_id:
+                expected = self.records[path.local_id]
                 raise ProgramError(
-                    f"{self._name} is not deterministic: from the same state and with the same "
-                    f"results, it continues once with {known.step} and once with {local.step}. "
-                    "Does it keep something in a global variable or a class attribute, use "
-                    "randomness, or read a clock? Processes share the declared objects and "
+                    f"{self._program_name} is not deterministic: when it is replayed, the same "
+                    f"results lead to a different step ({expected.step or 'its end'}, and "
+                    f"then {state.step or 'its end'}). Processes share the declared objects and "
                     "nothing else"
                 )
-        return number
 
-    def _number(
-        self, me: int, input: Any, results: tuple[Any, ...], local: LocalState, entered: int
+    def _add_transition(self, local_id: int, result: Any, successor: LocalState) -> None:
+        state = self.records[local_id]
+        # A program in a sandbox reports its own phase, so the report cannot be trusted.
+        expected_phase = phase_after(state.phase, state.step, successor.step)
+        if successor.phase not in (DONE, FAILED, expected_phase):
+            raise ProgramError(
+                f"{self._program_name} says that it is {successor.phase}, which it cannot be "
+                f"after {state.step}"
+            )
+
+        entered = self.entered[local_id]
+        if state.step is not None and state.step.op == CRITICAL:
+            entered += 1
+        me, input = self.owner[local_id]
+        results = (*self._results_to_reach[local_id], result)
+        successor_id = self._intern(me, input, successor, results=results, entered=entered)
+
+        result_key = result if type(result) is int else typed_key(result)
+        self._successors[local_id, result_key] = successor_id
+
+    def _find(self, me: int, input: Any, state: LocalState) -> int | None:
+        """Return the id of a local state, or None if it is new.
+
+        Raises:
+            ProgramError: A known state has the same key, but a different step or phase.
+        """
+        local_id = self._ids_by_key.get(_table_key(me, input, state))
+        if local_id is None:
+            return None
+
+        known = self.records[local_id]
+        if (known.step, known.phase) != (state.step, state.phase):
+            raise ProgramError(
+                f"{self._program_name} is not deterministic: from the same state and with the same "
+                f"results, it continues once with {known.step} and once with {state.step}. "
+                "Does it keep something in a global variable or a class attribute, use "
+                "randomness, or read a clock? Processes share the declared objects and "
+                "nothing else"
+            )
+        return local_id
+
+    def _intern(
+        self, me: int, input: Any, state: LocalState, *, results: tuple[Any, ...], entered: int
     ) -> int:
-        number = self.number(me, input, local)
-        if number is None:
-            number = self._numbers[_key(me, input, local)] = len(self.records)
-            self.records.append(local)
-            self.results.append(results)
-            self.owner.append((me, input))
-            self.entered.append(entered)
-            self.step.append(self._step_number(local.step))
-            if not local.plain and not self.unplain:
-                self.unplain = local.why
-        return number
+        """Return the id of a local state, adding the state to the table if it is new."""
+        local_id = self._find(me, input, state)
+        if local_id is not None:
+            return local_id
 
-    def _step_number(self, step: MemoryStep | None) -> int:
+        local_id = len(self.records)
+        self._ids_by_key[_table_key(me, input, state)] = local_id
+        self.records.append(state)
+        self.owner.append((me, input))
+        self.entered.append(entered)
+        self.step_ids.append(self._intern_step(state.step))
+        self._results_to_reach.append(results)
+        if not state.plain and not self.incomparable:
+            self.incomparable = state.why
+        return local_id
+
+    def _intern_step(self, step: MemoryStep | None) -> int:
         if step is None:
-            return -1
-        key = (step.op, typed(step.place), typed(step.args))
-        if key not in self._step_numbers:
-            self._step_numbers[key] = len(self.steps)
+            return NO_STEP
+        key = (step.op, typed_key(step.place), typed_key(step.args))
+        if key not in self._step_ids_by_key:
+            self._step_ids_by_key[key] = len(self.steps)
             self.steps.append(step)
-        return self._step_numbers[key]
-
-    def audit(self, histories: Sequence[tuple[int, Any, tuple[Any, ...], int]]) -> None:
-        """Hold the program to what it said: each of these (process, input, results, local state
-        that they lead to) is run again from the beginning.
-
-        Raises ProgramError if one leads elsewhere.
-        """
-        for me, input, results, expected in histories:
-            (local,) = self._ask(me, input, [results])
-            if self.number(me, input, local) != expected:
-                raise ProgramError(
-                    f"{self._name} is not deterministic: when it is replayed, the same results "
-                    f"lead to a different step ({self.records[expected].step or 'its end'}, and "
-                    f"then {local.step or 'its end'}). Processes share the declared objects and "
-                    "nothing else"
-                )
+        return self._step_ids_by_key[key]
 
 
-def _key(me: int, input: Any, local: LocalState) -> Any:
-    if local.phase == FAILED:
-        return (me, typed(input), FAILED, local.error)
-    return (me, typed(input), local.key)
+def _table_key(me: int, input: Any, state: LocalState) -> Any:
+    """Return a key that identifies a local state among those of all processes and inputs."""
+    if state.phase == FAILED:
+        return (me, typed_key(input), FAILED, state.error)
+    return (me, typed_key(input), state.key)

@@ -1,231 +1,307 @@
 """The memory model: a memory is an immutable value, and a step maps it to its possible successors.
 
-An operation on an atomic object is one step. One on a safe or regular register is an interval: a
-step in which it begins, and one in which it ends; what a read may return is decided by the writes
-that overlap it (Lamport 1986). Lamport's registers have one writer. Where two writes overlap, this
-memory promises the least: a regular register then holds any of the values written, a safe one any
-value of its domain.
+An operation on an atomic object is one step. An operation on a safe or regular register takes two
+steps, one in which it begins and one in which it ends. The writes that overlap a read decide what
+it may return (Lamport 1986). Lamport's registers have a single writer. If two writes overlap, this
+model assumes the worst: afterwards a regular register may hold any of the values written, and a
+safe register any value of its domain.
 
-With `buffered`, a write to a register first goes into a queue of its process (a store buffer), from
-where it reaches the memory some time later; the process itself reads its own latest write. That is
-total store order, the memory of x86 (Owens, Sarkar and Sewell, "A Better x86 Memory Model:
-x86-TSO", TPHOLs 2009). Operations that read and write at once wait until the buffer is empty, and
-so does a `fence`.
+With `buffered`, a write to a register first goes into its process's store buffer, a queue from
+which it reaches the memory some time later. The process itself reads its own latest write. This is
+total store order, the memory model of x86 (Owens, Sarkar and Sewell, "A Better x86 Memory Model:
+x86-TSO", TPHOLs 2009). Read-modify-write operations and fences wait until the buffer is empty.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from labkit.shared_memory.objects import (
-    ARGUMENTS,
+    ARGUMENT_COUNTS,
     ATOMIC,
     SAFE,
+    Location,
     MemoryStep,
-    Place,
     ProgramError,
-    Shared,
-    apply,
-    declared,
-    name_of,
+    SharedObject,
+    apply_operation,
+    declared_objects,
+    format_location,
 )
 
-ANYTHING = "anything"  # what a safe register may return while it is written
+
+class PendingRead(NamedTuple):
+    """A read of a safe or regular register that has begun and not yet ended.
+
+    Attributes:
+        address: The register's position in `MemoryState.values`.
+        candidates: The values that the read may return. None stands for the register's whole
+            domain, which applies once a write has overlapped a read of a safe register.
+    """
+
+    address: int
+    candidates: tuple[Any, ...] | None
+
+
+class PendingWrite(NamedTuple):
+    """A write to a safe or regular register that has begun and not yet ended.
+
+    Attributes:
+        address: The register's position in `MemoryState.values`.
+        value: The value being written.
+        overlapping: The values of the other writes that have overlapped this one.
+    """
+
+    address: int
+    value: Any
+    overlapping: tuple[Any, ...]
+
+
+PendingOperation = PendingRead | PendingWrite
 
 
 class MemoryState(NamedTuple):
-    """The values of all objects, the operations under way (of each process, at most one), and the
-    store buffers.
+    """The state of the whole memory.
+
+    Attributes:
+        values: The value of each object. An object's position in this tuple is its address.
+        pending: For each process, the operation that it has begun and not yet ended, if any.
+        buffers: For each process, its buffered writes as (address, value), oldest first.
     """
 
     values: tuple[Any, ...]
-    under_way: tuple[Any, ...]
-    buffers: tuple[tuple[Any, ...], ...]
+    pending: tuple[PendingOperation | None, ...]
+    buffers: tuple[tuple[tuple[int, Any], ...], ...]
 
 
-class Move(NamedTuple):
-    """What may come of a step.
+class Outcome(NamedTuple):
+    """One possible outcome of a step.
 
-    `done` says whether the operation is over, and `result` what it then returned; `choice` tells
-    this outcome from others of the same step, where there are several.
+    Attributes:
+        memory: The memory after the step.
+        completed: Whether the operation has ended. False after the first of its two steps.
+        result: What the operation returned.
+        choice: The value that distinguishes this outcome from the step's other outcomes.
+        has_choice: Whether the step has other outcomes.
     """
 
     memory: MemoryState
-    done: bool
+    completed: bool
     result: Any = None
     choice: Any = None
-    chosen: bool = False
+    has_choice: bool = False
 
 
 class MemoryModel:
-    """The objects that a program declares, for `n` processes."""
+    """The semantics of the objects that a program declares, for `n` processes.
+
+    It holds no values: every method takes a `MemoryState`, and none changes it.
+    """
 
     def __init__(self, program: type, n: int, *, buffered: bool = False):
         self.n = n
         self.buffered = buffered
-        self.places: list[Place] = []
-        self.objects: list[Shared] = []
-        for place, thing in declared(program, n):
-            self.places.append(place)
-            self.objects.append(thing)
-        self._number = {place: number for number, place in enumerate(self.places)}
 
-    def first(self) -> MemoryState:
-        """The memory at the beginning."""
+        # Both lists are indexed by address.
+        self.locations: list[Location] = []
+        self.objects: list[SharedObject] = []
+        for location, shared_object in declared_objects(program, n):
+            self.locations.append(location)
+            self.objects.append(shared_object)
+        self._addresses = {location: address for address, location in enumerate(self.locations)}
+
+    def initial_state(self) -> MemoryState:
+        """Return the memory before the first step."""
         return MemoryState(
-            tuple(thing.initial for thing in self.objects), (None,) * self.n, ((),) * self.n
+            values=tuple(shared_object.initial for shared_object in self.objects),
+            pending=(None,) * self.n,
+            buffers=((),) * self.n,
         )
 
-    def shown(self, memory: MemoryState) -> dict[str, Any]:
-        """The values, by name, as a reader sees them."""
+    def values_by_name(self, memory: MemoryState) -> dict[str, Any]:
+        """Return the value of each object, by a name such as "flag[0]"."""
         return {
-            name_of(place): value for place, value in zip(self.places, memory.values, strict=True)
+            format_location(location): value
+            for location, value in zip(self.locations, memory.values, strict=True)
         }
 
-    def moves(self, memory: MemoryState, process: int, step: MemoryStep) -> list[Move]:
-        """What may come of it when a process takes this step now.
+    def outcomes(self, memory: MemoryState, process: int, step: MemoryStep) -> list[Outcome]:
+        """Return the possible outcomes if `process` takes `step` now.
 
-        Nothing: it must wait (for its buffer to empty).
+        The list is empty if the process must wait for its store buffer to drain.
         """
+        buffer = memory.buffers[process]
         if step.place is None:
-            waits = step.op == "fence" and memory.buffers[process]
-            return [] if waits else [Move(memory, True)]
-        number = self._known(step)
-        kind = self.objects[number].kind
-        if kind != ATOMIC:
-            return (
-                self._end(memory, process, number)
-                if memory.under_way[process]
-                else [self._begin(memory, process, step, number)]
-            )
-        value = memory.values[number]
-        if self.buffered:
-            buffer = memory.buffers[process]
-            if step.op == "write":
-                return [
-                    Move(
-                        memory._replace(
-                            buffers=_put(memory.buffers, process, (*buffer, (number, step.args[0])))
-                        ),
-                        True,
-                    )
-                ]
-            if step.op == "read":
-                own = [new for where, new in buffer if where == number]
-                return [Move(memory, True, own[-1] if own else value)]
-            if buffer:
+            if step.op == "fence" and buffer:
                 return []
-        try:
-            new, result = apply(step.op, value, step.args)
-        except TypeError as error:
-            raise ProgramError(
-                f"{step} cannot be executed: {name_of(step.place)} holds {value!r} ({error})"
-            ) from None
-        return [Move(memory._replace(values=_put(memory.values, number, new)), True, result)]
+            return [Outcome(memory, completed=True)]
 
-    def _known(self, step: MemoryStep) -> int:
-        """The number of a step's object.
+        address = self._address_of(step)
+        if self.objects[address].kind != ATOMIC:
+            return self._non_atomic_outcomes(memory, process, step, address)
 
-        Raises ProgramError if there is no such object, or no such operation.
-        """
-        number = self._number.get(step.place) if step.place is not None else None
-        if (
-            number is None
-            or step.op not in self.objects[number].operations
-            or len(step.args) not in ARGUMENTS[step.op]
-        ):
-            raise ProgramError(f"{step}: the program declares no object with this operation")
-        return number
+        if self.buffered and step.op == "write":
+            buffers = _replaced(memory.buffers, process, (*buffer, (address, step.args[0])))
+            return [Outcome(memory._replace(buffers=buffers), completed=True)]
+        if self.buffered and step.op == "read":
+            own_writes = [value for written, value in buffer if written == address]
+            value = own_writes[-1] if own_writes else memory.values[address]
+            return [Outcome(memory, completed=True, result=value)]
+        if buffer:
+            return []
+        return [_apply_atomically(memory, step, address)]
 
     def flush(self, memory: MemoryState, process: int) -> MemoryState | None:
-        """The oldest write in a process's buffer reaches the memory; None if there is none."""
+        """Move a process's oldest buffered write to the memory. Return None if there is none."""
         buffer = memory.buffers[process]
         if not buffer:
             return None
-        number, new = buffer[0]
+        address, value = buffer[0]
         return memory._replace(
-            values=_put(memory.values, number, new),
-            buffers=_put(memory.buffers, process, buffer[1:]),
+            values=_replaced(memory.values, address, value),
+            buffers=_replaced(memory.buffers, process, buffer[1:]),
         )
 
     def crash(self, memory: MemoryState, process: int) -> MemoryState:
-        """A process stops for ever.
+        """Return the memory after a process has crashed.
 
-        A write of its own that was under way stays so; what was buffered is still written.
+        Its pending read is dropped. Its pending write stays pending forever, and its buffered
+        writes can still reach the memory.
         """
-        operation = memory.under_way[process]
-        if operation is not None and operation[0] == "read":
-            return memory._replace(under_way=_put(memory.under_way, process, None))
+        if isinstance(memory.pending[process], PendingRead):
+            return _with_pending(memory, process, None)
         return memory
 
-    # --- operations that take time: ("read", object, values that it may return) and ("write",
-    # object, new, overlapped)
+    def _address_of(self, step: MemoryStep) -> int:
+        """Return the address of a step's object, after checking that it has this operation."""
+        address = None if step.place is None else self._addresses.get(step.place)
+        if (
+            address is None
+            or step.op not in self.objects[address].operations
+            or len(step.args) not in ARGUMENT_COUNTS[step.op]
+        ):
+            raise ProgramError(f"{step}: the program declares no object with this operation")
+        return address
 
-    def _begin(self, memory: MemoryState, process: int, step: MemoryStep, number: int) -> Move:
-        under_way = memory.under_way
-        others = [op for op in under_way if op and op[0] == "write" and op[1] == number]
+    # --- Safe and regular registers, whose operations take two steps
+
+    def _non_atomic_outcomes(
+        self, memory: MemoryState, process: int, step: MemoryStep, address: int
+    ) -> list[Outcome]:
+        """Begin the operation, or end it if the process has already begun it."""
+        operation = memory.pending[process]
+        if isinstance(operation, PendingRead):
+            return self._end_read(_with_pending(memory, process, None), operation)
+        if isinstance(operation, PendingWrite):
+            return self._end_write(_with_pending(memory, process, None), operation)
+
         if step.op == "read":
-            if others and self.objects[number].kind == SAFE:
-                may: Any = ANYTHING
-            else:
-                may = _distinct([memory.values[number], *(op[2] for op in others)])
-            return Move(
-                memory._replace(under_way=_put(under_way, process, ("read", number, may))), False
-            )
-        new = step.args[0]
-        changed = tuple(self._overlapped(op, number, new) for op in under_way)
-        written = ("write", number, new, _distinct([op[2] for op in others]))
-        return Move(memory._replace(under_way=_put(changed, process, written)), False)
+            after = self._begin_read(memory, process, address)
+        else:
+            after = self._begin_write(memory, process, address, step.args[0])
+        return [Outcome(after, completed=False)]
 
-    def _overlapped(self, operation: Any, number: int, new: Any) -> Any:
-        """An operation under way, now that a write of `new` to this object begins beside it."""
-        if operation is None or operation[1] != number:
+    def _begin_read(self, memory: MemoryState, process: int, address: int) -> MemoryState:
+        being_written = _values_being_written(memory, address)
+        if being_written and self.objects[address].kind == SAFE:
+            candidates = None
+        else:
+            candidates = _distinct([memory.values[address], *being_written])
+        return _with_pending(memory, process, PendingRead(address, candidates))
+
+    def _begin_write(
+        self, memory: MemoryState, process: int, address: int, value: Any
+    ) -> MemoryState:
+        write = PendingWrite(address, value, _distinct(_values_being_written(memory, address)))
+        pending = tuple(self._overlap(operation, write) for operation in memory.pending)
+        return memory._replace(pending=_replaced(pending, process, write))
+
+    def _overlap(
+        self, operation: PendingOperation | None, write: PendingWrite
+    ) -> PendingOperation | None:
+        """Return a pending operation, updated for a `write` that begins while it is pending."""
+        if operation is None or operation.address != write.address:
             return operation
-        if operation[0] == "write":
-            return (*operation[:3], _distinct([*operation[3], new]))
-        anything = self.objects[number].kind == SAFE
-        return ("read", number, ANYTHING if anything else _distinct([*operation[2], new]))
+        if isinstance(operation, PendingWrite):
+            return operation._replace(overlapping=_distinct([*operation.overlapping, write.value]))
+        if operation.candidates is None or self.objects[write.address].kind == SAFE:
+            return operation._replace(candidates=None)
+        return operation._replace(candidates=_distinct([*operation.candidates, write.value]))
 
-    def _end(self, memory: MemoryState, process: int, number: int) -> list[Move]:
-        operation = memory.under_way[process]
-        after = memory._replace(under_way=_put(memory.under_way, process, None))
-        thing = self.objects[number]
-        if operation[0] == "read":
-            may = (
-                _distinct([memory.values[number], *thing.domain])
-                if operation[2] == ANYTHING
-                else operation[2]
-            )
-            return [Move(after, True, value, value, len(may) > 1) for value in may]
-        _, _, new, overlapped = operation
-        left = (
-            [new]
-            if not overlapped
-            else _distinct([new, *overlapped, *(thing.domain if thing.kind == SAFE else ())])
-        )
+    def _end_read(self, memory: MemoryState, read: PendingRead) -> list[Outcome]:
+        """Return one outcome for each value that the read may return."""
+        candidates = read.candidates
+        if candidates is None:
+            domain = self.objects[read.address].domain
+            candidates = _distinct([memory.values[read.address], *domain])
+
+        has_choice = len(candidates) > 1
         return [
-            Move(
-                after._replace(values=_put(after.values, number, value)),
-                True,
-                None,
-                value,
-                len(left) > 1,
-            )
-            for value in left
+            Outcome(memory, completed=True, result=value, choice=value, has_choice=has_choice)
+            for value in candidates
         ]
 
+    def _end_write(self, memory: MemoryState, write: PendingWrite) -> list[Outcome]:
+        """Return one outcome for each value that the register may hold after the write."""
+        register = self.objects[write.address]
+        candidates = _distinct([write.value, *write.overlapping])
+        if write.overlapping and register.kind == SAFE:
+            candidates = _distinct([*candidates, *register.domain])
 
-def _put(items: tuple[Any, ...], index: int, item: Any) -> tuple[Any, ...]:
+        has_choice = len(candidates) > 1
+        outcomes = []
+        for value in candidates:
+            after = _with_value(memory, write.address, value)
+            outcomes.append(Outcome(after, completed=True, choice=value, has_choice=has_choice))
+        return outcomes
+
+
+def _apply_atomically(memory: MemoryState, step: MemoryStep, address: int) -> Outcome:
+    value = memory.values[address]
+    try:
+        new_value, result = apply_operation(step.op, value, step.args)
+    except TypeError as error:
+        raise ProgramError(
+            f"{step} cannot be executed: {format_location(step.place)} holds {value!r} ({error})"
+        ) from None
+    return Outcome(_with_value(memory, address, new_value), completed=True, result=result)
+
+
+def _values_being_written(memory: MemoryState, address: int) -> list[Any]:
+    return [
+        operation.value
+        for operation in memory.pending
+        if isinstance(operation, PendingWrite) and operation.address == address
+    ]
+
+
+def _with_value(memory: MemoryState, address: int, value: Any) -> MemoryState:
+    return memory._replace(values=_replaced(memory.values, address, value))
+
+
+def _with_pending(
+    memory: MemoryState, process: int, operation: PendingOperation | None
+) -> MemoryState:
+    return memory._replace(pending=_replaced(memory.pending, process, operation))
+
+
+def _replaced(items: tuple[Any, ...], index: int, item: Any) -> tuple[Any, ...]:
+    """Return a copy of `items` with `item` at `index`."""
     return (*items[:index], item, *items[index + 1 :])
 
 
-def _distinct(values: Any) -> tuple[Any, ...]:
-    """Each value once, in order; 1 is not True."""
-    return tuple({typed(value): value for value in values}.values())
+def _distinct(values: Iterable[Any]) -> tuple[Any, ...]:
+    """Remove duplicates, keeping the order. 1 and True count as different values."""
+    return tuple({typed_key(value): value for value in values}.values())
 
 
-def typed(value: Any) -> Any:
-    """A key that is equal only for equal values of equal types: to Python, 1 == True."""
+def typed_key(value: Any) -> Any:
+    """Return a dictionary key for `value` that includes its type.
+
+    Python considers 1, 1.0 and True equal, but a program can tell them apart, so states that
+    differ in this way must not be merged.
+    """
     if isinstance(value, tuple):
-        return tuple(typed(item) for item in value)
+        return tuple(typed_key(item) for item in value)
     return (type(value).__name__, value)

@@ -1,40 +1,60 @@
-"""The model checker: `search(MyLock, 2)` checks a program's properties in every interleaving of two
-processes.
+"""The model checker, which checks a program's properties in every interleaving of its processes.
+
+`search` builds the graph of reachable states, and checks the safety properties in each new state
+(`graph`). If the graph is complete, it looks for cycles that violate the liveness properties
+(`liveness`). The path to a violation is then replayed to give a counterexample (`execution`).
 """
 
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from labkit.errors import LabkitError
-from labkit.shared_memory import liveness
+from labkit.shared_memory import display, liveness
 from labkit.shared_memory.execution import (
     Execution,
     check_program,
     execute,
-    inputs_of,
-    item,
-    properties_of,
-    rounds_of,
+    resolve_inputs,
+    resolve_properties,
+    resolve_rounds,
+    schedule_entry,
 )
-from labkit.shared_memory.graph import STEP, Action, Graph
-from labkit.shared_memory.local_states import Ask, LocalStates, here
-from labkit.shared_memory.memory import MemoryModel, typed
+from labkit.shared_memory.graph import NO_ERRORS, STEP, Action, Graph
+from labkit.shared_memory.local_states import Ask, LocalStates, ProcessPath, local_replayer
+from labkit.shared_memory.memory import MemoryModel, typed_key
 from labkit.shared_memory.process import Process
 from labkit.shared_memory.properties import NO_DEADLOCK, Property
 
-LIMIT = 300_000  # states
-WALK_LENGTH = 400  # steps of one walk at random
-NO_ERRORS = "No errors"
+# Some programs have infinitely many states, such as the bakery lock with its growing numbers.
+DEFAULT_STATE_LIMIT = 300_000
+# The maximum steps of a random walk, which samples states that lie deeper than the search got.
+RANDOM_WALK_STEPS = 400
+# Determinism is checked on a sample of paths, because replaying all of them would take too long.
+DETERMINISM_CHECK_WALKS = 12
+DETERMINISM_CHECK_STEPS = 80
 
 
 @dataclass
 class Counterexample:
-    """A violated `property`, with an explanation (`message`) and the execution that violates it
-    (`run`).
+    """An execution that violates a property.
+
+    Attributes:
+        property: The name of the property.
+        message: An explanation of the violation.
+        run: The execution.
+
+    Example:
+        >>> from labkit.protocols.mutual_exclusion import Peterson
+        >>> from labkit.shared_memory import search
+        >>> counterexample = search(Peterson, 2, buffered=True).finding
+        >>> counterexample.message
+        'p0 and p1 are in the critical section at the same time'
+        >>> counterexample.run.phases
+        ['critical', 'critical']
     """
 
     property: str
@@ -42,31 +62,44 @@ class Counterexample:
     run: Execution
 
     def as_test(self) -> str:
-        """The source of a test that fails until the program is fixed."""
-        from labkit.shared_memory.display import as_test
-
-        return as_test(self)
+        """Return the source code of a test that fails until the program is fixed."""
+        return display.counterexample_test(self)
 
     def text(self) -> str:
-        """The execution as a table, for a terminal."""
+        """Return the execution as a table, for a terminal."""
         return self.run.text()
 
     def __repr__(self) -> str:
         return f"{self.property}: {self.message}\n{self.text()}"
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
-        from labkit.shared_memory.display import finding_html
-
-        return {"text/plain": repr(self), "text/html": finding_html(self)}
+        return {"text/plain": repr(self), "text/html": display.counterexample_html(self)}
 
 
 @dataclass
 class SearchResult:
-    """The result of searching `program` with `n` processes and these `options`.
+    """The result of `search`. It is true if all properties are known to hold.
 
-    holds: maps each property to True, False, or None if the search stopped before deciding it.
-    findings: the counterexamples, by property. graph: the state graph. complete, stopped: whether
-    all reachable states were visited, and if not, why. remarks: sentences that qualify the result.
+    Attributes:
+        program: The program that was searched.
+        n: The number of processes.
+        options: The values of `rounds` and `buffered`.
+        graph: The state graph.
+        holds: For each property's name, True, False, or None if the search stopped before
+            deciding it.
+        findings: The counterexamples, by the name of the property.
+        complete: Whether all reachable states were visited.
+        stopped: A description of where the search hit its limit, or "".
+        remarks: Sentences that qualify the result.
+
+    Example:
+        >>> from labkit.protocols.mutual_exclusion import Peterson
+        >>> from labkit.shared_memory import search
+        >>> result = search(Peterson, 2)
+        >>> result.complete, result.states
+        (True, 102)
+        >>> result.holds["Mutual exclusion"]
+        True
     """
 
     program: type[Process]
@@ -86,67 +119,80 @@ class SearchResult:
 
     @property
     def steps(self) -> int:
-        """The number of transitions between them."""
-        return sum(len(edges) for edges in self.graph.edges) // 2
+        """The number of transitions between the visited states."""
+        return sum(len(self.graph.targets(state_id)) for state_id in range(self.states))
 
     @property
     def finding(self) -> Counterexample | None:
-        """The first finding, if there is one."""
+        """The first counterexample, if there is one."""
         return next(iter(self.findings.values()), None)
 
     @property
     def schedules(self) -> int:
         """The number of distinct complete schedules.
 
-        Raises LabkitError if there are infinitely many.
+        Raises:
+            LabkitError: There are infinitely many, or the search is incomplete.
         """
-        return self.graph.schedules()
+        return self.graph.count_schedules()
 
     def outcomes(self, what: str | None = None) -> list[Any]:
-        """The possible final values of the object named `what`; without a name, the tuples of
-        process results.
+        """Return the distinct ways in which the program can end, sorted.
 
-        Raises LabkitError for an unknown object.
+        Args:
+            what: The name of a shared object, such as "x" or "flag[0]".
+
+        Returns:
+            The object's possible final values. Without a name, the possible tuples of the
+            processes' return values.
+
+        Raises:
+            LabkitError: There is no object with this name.
         """
-        found: dict[Any, Any] = {}
-        for number in self.graph.finals():
-            moment = self.graph.moment(number)
-            if what is not None and what not in moment.memory:
-                raise LabkitError(
-                    f"unknown object {what!r}; the objects are {', '.join(moment.memory)}"
-                )
-            value = moment.memory[what] if what else tuple(local.result for local in moment.locals)
-            found[typed(value)] = value
-        return sorted(
-            found.values(), key=lambda value: (str(type(value)), value) if what else repr(value)
-        )
+        distinct: dict[Any, Any] = {}
+        for state_id in self.graph.final_states():
+            state = self.graph.global_state(state_id)
+            if what is None:
+                outcome = tuple(local.result for local in state.locals)
+            elif what in state.memory:
+                outcome = state.memory[what]
+            else:
+                names = ", ".join(state.memory)
+                raise LabkitError(f"unknown object {what!r}; the objects are {names}")
+            distinct[typed_key(outcome)] = outcome
+
+        # Values of different types, such as None and 1, cannot be compared directly.
+        if what is None:
+            return sorted(distinct.values(), key=repr)
+        return sorted(distinct.values(), key=lambda value: (str(type(value)), value))
 
     def schedule_to(self, wanted: Callable[[Any], Any]) -> Execution:
-        """A shortest schedule to a state for which `wanted(state)` is true.
+        """Return a shortest execution that reaches a certain kind of state.
 
-        Raises LabkitError if there is none.
+        Args:
+            wanted: A predicate on a state, which has the attributes `memory`, `phases`, `inputs`,
+                `results` and `done`.
+
+        Raises:
+            LabkitError: No visited state satisfies the predicate.
         """
-        for number in range(len(self.graph.states)):
-            if wanted(self.graph.moment(number)):
-                return _run_to(self.graph, number, self.program, self.options)
+        for state_id in range(self.states):
+            if wanted(self.graph.global_state(state_id)):
+                return _execution_to(self, state_id)
         raise LabkitError("no explored state matches")
 
     def __bool__(self) -> bool:
         return all(self.holds.values())
 
     def text(self) -> str:
-        """The result for a terminal."""
-        from labkit.shared_memory.display import searched_text
-
-        return searched_text(self)
+        """Return the result as text, for a terminal."""
+        return display.search_text(self)
 
     def __repr__(self) -> str:
         return self.text()
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
-        from labkit.shared_memory.display import searched_html
-
-        return {"text/plain": self.text(), "text/html": searched_html(self)}
+        return {"text/plain": self.text(), "text/html": display.search_html(self)}
 
 
 def search(
@@ -158,125 +204,141 @@ def search(
     crashes: int = 0,
     buffered: bool = False,
     properties: Iterable[Property] | None = None,
-    limit: int = LIMIT,
+    limit: int = DEFAULT_STATE_LIMIT,
     random_walks: int = 0,
     ask: Ask | None = None,
 ) -> SearchResult:
-    """Check every interleaving of `n` processes that run this program.
+    """Check a program's properties in every interleaving of its processes.
 
-    inputs: the input of each process; by default all assignments of the program's `inputs`. rounds:
-    how often each process repeats its work (None: forever); by default the program's `rounds`.
-    crashes: how many processes may crash, at any point. buffered: whether writes pass through store
-    buffers (total store order). properties: the properties to check, instead of the program's own.
-    limit: the maximum number of states. random_walks: how many random walks to take if the limit is
-    reached. ask: a function that computes local states, for a program that runs outside this
-    interpreter.
+    Args:
+        program: A subclass of `Process`.
+        n: The number of processes, from 1 to 10.
+        inputs: The input of each process. By default, every assignment of the program's `inputs`
+            is searched.
+        rounds: How many times each process repeats its work. None means forever. The default is
+            the program's `rounds`.
+        crashes: How many processes may crash, each at any point.
+        buffered: Whether writes pass through store buffers (total store order).
+        properties: The properties to check, instead of the program's own.
+        limit: The number of states after which the search stops.
+        random_walks: How many random walks to take if the limit is reached.
+        ask: A function that replays the program, if it runs outside this interpreter.
 
-    Raises LabkitError if the program is invalid or not deterministic.
+    Returns:
+        Which properties hold, with counterexamples for those that do not.
+
+    Raises:
+        LabkitError: An argument or the program is invalid, or the program is not deterministic.
     """
     check_program(program, n)
-    rounds = rounds_of(program, rounds)
-    asked = properties_of(program, properties)
-    table = LocalStates(program.__name__, ask or here(program, n, rounds))
-    graph = Graph(
-        MemoryModel(program, n, buffered=buffered),
-        table,
-        inputs_of(program, n, inputs),
-        asked,
-        crashes,
-    )
+    rounds = resolve_rounds(program, rounds)
+    properties = resolve_properties(program, properties)
+
+    table = LocalStates(program.__name__, ask or local_replayer(program, n, rounds))
+    model = MemoryModel(program, n, buffered=buffered)
+    graph = Graph(model, table, resolve_inputs(program, n, inputs), properties, crashes)
     graph.search(limit)
     if graph.stopped:
-        for number in range(random_walks):
-            if graph.broken is None:
-                graph.random_walk(random.Random(f"roam/{number}"), WALK_LENGTH)
-    table.audit(list(walks(graph)))
-    options = {"rounds": rounds, "buffered": buffered}
-    return _judged(program, options, asked, graph)
+        for walk in range(random_walks):
+            if graph.violation is None:
+                graph.random_walk(random.Random(f"roam/{walk}"), RANDOM_WALK_STEPS)
+    table.check_determinism(list(_sample_paths(graph)))
 
-
-def _run_to(
-    graph: Graph,
-    number: int,
-    program: type[Process],
-    options: dict[str, Any],
-    loop: Sequence[Action] = (),
-) -> Execution:
-    """The shortest run to a state, and then once round a loop, if there is one."""
-    way = graph.path(number)
-    run = execute(
-        graph, graph.root_of(number), [item(action) for action in (*way, *loop)], program, options
+    result = SearchResult(
+        program=program,
+        n=n,
+        options={"rounds": rounds, "buffered": buffered},
+        graph=graph,
+        holds={},
+        findings={},
+        complete=graph.complete,
+        stopped=graph.stopped,
     )
-    run.loop = len(way) if loop else None
+    _decide_properties(result, properties)
+    if table.incomparable:
+        result.remarks.append(
+            "States were distinguished by their whole history, because a process keeps "
+            f"{table.incomparable}, which cannot be compared: keep numbers, strings, lists and "
+            "the like in variables"
+        )
+    return result
+
+
+def _decide_properties(result: SearchResult, properties: Sequence[Property]) -> None:
+    """Fill in `result.holds` and `result.findings`."""
+    violation = result.graph.violation
+    if violation is not None:
+        _add_counterexample(result, violation.property, violation.message, violation.state_id)
+
+    for prop in properties:
+        if not result.complete:
+            is_violated = violation is not None and violation.property == prop.name
+            result.holds[prop.name] = False if is_violated else None
+        elif prop.progress:
+            _decide_liveness(result, prop)
+        else:
+            result.holds[prop.name] = True  # A violation would have ended the search early.
+
+    if violation is not None and violation.property == NO_ERRORS:
+        result.holds[NO_ERRORS] = False
+
+
+def _decide_liveness(result: SearchResult, prop: Property) -> None:
+    lasso = liveness.CHECKS[prop.progress](result.graph)
+    result.holds[prop.name] = lasso is None
+    if lasso is None:
+        return
+    if prop.progress == "starvation" and result.holds.get(NO_DEADLOCK.name) is False:
+        return  # The counterexample for the deadlock already shows processes that wait forever.
+    _add_counterexample(result, prop.name, lasso.message, lasso.loop_start, lasso.loop)
+
+
+def _add_counterexample(
+    result: SearchResult, name: str, message: str, state_id: int, loop: Sequence[Action] = ()
+) -> None:
+    run = _execution_to(result, state_id, loop)
+    if run.violation is None:
+        run.violation = (name, message, len(run.rows))
+    result.findings[name] = Counterexample(name, message, run)
+
+
+def _execution_to(result: SearchResult, state_id: int, loop: Sequence[Action] = ()) -> Execution:
+    """Return the shortest execution that reaches a state and then takes the actions of `loop`."""
+    graph = result.graph
+    path = graph.path_to(state_id)
+    schedule = [schedule_entry(action) for action in (*path, *loop)]
+    run = execute(graph, graph.root_of(state_id), schedule, result.program, result.options)
+    if loop:
+        run.loop = len(path)
     return run
 
 
-def _judged(
-    program: type[Process], options: dict[str, Any], asked: tuple[Property, ...], graph: Graph
-) -> SearchResult:
-    holds: dict[str, bool | None] = {}
-    findings: dict[str, Counterexample] = {}
-
-    def found(name: str, message: str, state: int, loop: Sequence[Action] = ()) -> None:
-        run = _run_to(graph, state, program, options, loop)
-        run.violation = run.violation or (name, message, len(run.rows))
-        findings[name] = Counterexample(name, message, run)
-
-    broken = graph.broken
-    if broken is not None:
-        found(broken.property, broken.message, broken.state)
-    for one in asked:
-        if not one.progress:
-            holds[one.name] = (
-                False
-                if broken and broken.property == one.name
-                else True
-                if graph.complete
-                else None
-            )
-            continue
-        holds[one.name] = None
-        if graph.complete:
-            lasso = liveness.KINDS[one.progress](graph)
-            holds[one.name] = lasso is None
-            # all wait: shown already
-            implied = one.progress == "starvation" and holds.get(NO_DEADLOCK.name) is False
-            if lasso is not None and not implied:
-                found(one.name, liveness.say(one.progress, lasso), lasso.state, lasso.loop)
-    if broken is not None and broken.property == NO_ERRORS:
-        holds[NO_ERRORS] = False
-    remarks = []
-    if graph.table.unplain:
-        remarks.append(
-            "States were distinguished by their whole history, because a process keeps "
-            f"{graph.table.unplain}, which cannot be compared: keep numbers, strings, lists and "
-            "the like in variables"
-        )
-    return SearchResult(
-        program, graph.n, options, graph, holds, findings, graph.complete, graph.stopped, remarks
-    )
-
-
-def walks(
-    graph: Graph, number: int = 12, longest: int = 80
-) -> Iterable[tuple[int, Any, tuple[Any, ...], int]]:
-    """Some runs through the graph at random: what each process went through, and where that leads."""
+def _sample_paths(graph: Graph) -> Iterator[ProcessPath]:
+    """Take random walks through the graph, and yield each process's part of each walk."""
     rng = random.Random("walks")
-    for turn in range(number):
-        state = turn % graph.roots
-        results: list[tuple[Any, ...]] = [() for _ in range(graph.n)]
-        locals_ = list(graph.states[state][1:])
-        owners = [graph.table.owner[local] for local in locals_]
-        for _ in range(longest):
-            after = list(graph.after(state))
-            if not after:
-                break
-            action, target = rng.choice(after)
-            me = action.process
-            taken = graph.outcome(state, action) if action.kind == STEP else None
-            if taken is not None and taken[0].done:
-                results[me] = (*results[me], taken[0].result)
-                locals_[me] = graph.states[target][1 + me]
-            state = target
-        for (me, input), state_after, local in zip(owners, results, locals_, strict=True):
-            yield me, input, state_after, local
+    for walk in range(DETERMINISM_CHECK_WALKS):
+        yield from _sample_walk(graph, walk % graph.root_count, rng)
+
+
+def _sample_walk(graph: Graph, state_id: int, rng: random.Random) -> list[ProcessPath]:
+    paths = []
+    for process in range(graph.n):
+        local_id = graph.local_id(state_id, process)
+        me, input = graph.table.owner[local_id]
+        paths.append(ProcessPath(me, input, results=(), local_id=local_id))
+
+    for _ in range(DETERMINISM_CHECK_STEPS):
+        successors = list(graph.successors(state_id))
+        if not successors:
+            break
+        action, target_id = rng.choice(successors)
+        if action.kind == STEP and (taken := graph.take_step(state_id, action)):
+            outcome, _ = taken
+            if outcome.completed:
+                path = paths[action.process]
+                paths[action.process] = path._replace(
+                    results=(*path.results, outcome.result),
+                    local_id=graph.local_id(target_id, action.process),
+                )
+        state_id = target_id
+    return paths

@@ -1,30 +1,35 @@
-"""The objects that processes share: registers, and stronger ones.
+"""The objects that processes share: registers and read-modify-write objects.
 
 A program declares them as attributes of its class::
 
     class Peterson(Lock):
-        flag = Array(Register(False))       # one for each process
+        flag = Array(Register(False))  # one for each process
         turn = Register(0)
 
-and each operation on one is awaited: `await self.turn.write(1)`. That is one step; between two
-steps of a process any other process may take any number of its own.
+A declaration holds no value. It is a descriptor: `self.turn` gives a handle, and
+`await self.turn.write(1)` suspends the process and passes a `MemoryStep` to whoever runs it.
+Between two steps of a process, the other processes may take any number of steps.
 
-The objects and what they are worth are those of Maurice Herlihy, "Wait-Free Synchronization", ACM
-TOPLAS 13(1), 1991; safe, regular and atomic registers those of Leslie Lamport, "On Interprocess
-Communication", Distributed Computing 1(2), 1986.
+The read-modify-write objects follow Maurice Herlihy, "Wait-Free Synchronization", ACM TOPLAS 13(1),
+1991. Safe, regular and atomic registers follow Leslie Lamport, "On Interprocess Communication",
+Distributed Computing 1(2), 1986.
 """
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Generator, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from labkit.errors import LabkitError
 
+# The kinds of object, which differ in what a read may return while a write is in progress.
 ATOMIC = "atomic"
 REGULAR = "regular"
 SAFE = "safe"
-Place = tuple[str, Any]  # an object's name, and its index in an array (None: it stands alone)
+
+# An object's name and its index in an array. The index is None for an object outside any array.
+Location = tuple[str, Any]
 
 
 class ProgramError(LabkitError):
@@ -32,17 +37,27 @@ class ProgramError(LabkitError):
 
 
 class MemoryStep(NamedTuple):
-    """The next step of a process: an operation on an object, or a local step, whose `place` is
-    None.
+    """One step of a process: an operation on a shared object, or a local step.
+
+    Attributes:
+        op: The name of the operation, such as "write".
+        place: The object's name and its array index (None outside an array). For a local step,
+            `place` itself is None.
+        args: The arguments of the operation.
+
+    Example:
+        >>> from labkit.shared_memory import MemoryStep
+        >>> print(MemoryStep("write", ("flag", 0), (True,)))
+        flag[0].write(True)
     """
 
     op: str
-    place: Place | None = None
+    place: Location | None = None
     args: tuple[Any, ...] = ()
 
     def __str__(self) -> str:
         arguments = ", ".join(map(repr, self.args))
-        return f"{name_of(self.place)}.{self.op}({arguments})" if self.place else self.op
+        return f"{format_location(self.place)}.{self.op}({arguments})" if self.place else self.op
 
 
 class StepAwaitable:
@@ -62,20 +77,20 @@ class StepAwaitable:
         )
 
 
-def name_of(place: Place | None) -> str:
-    """A place as it is written: turn, flag[0], flag[1, 0]."""
-    if place is None:
+def format_location(location: Location | None) -> str:
+    """Format a location as a program writes it: `turn`, `flag[0]` or `flag[1, 0]`."""
+    if location is None:
         return ""
-    name, index = place
+    name, index = location
     if index is None:
         return name
-    return (
-        f"{name}[{', '.join(map(str, index))}]" if isinstance(index, tuple) else f"{name}[{index}]"
-    )
+    if isinstance(index, tuple):
+        return f"{name}[{', '.join(map(str, index))}]"
+    return f"{name}[{index}]"
 
 
 def check_plain(value: Any, where: str) -> Any:
-    """The value, if it is one that a register can hold. Raises LabkitError."""
+    """Return `value` if a register can hold it, or raise a LabkitError that begins with `where`."""
     if type(value) in (int, str, bool, float, bytes, type(None)):
         return value
     if isinstance(value, tuple):
@@ -86,11 +101,19 @@ def check_plain(value: Any, where: str) -> Any:
     )
 
 
-# --- what a program declares
+# --- Declarations
 
 
-class Shared:
-    """A declared object: its value at the beginning, and how it behaves when operations overlap."""
+class SharedObject:
+    """The declaration of a shared object.
+
+    Attributes:
+        kind: How overlapping operations behave: atomic, regular or safe.
+        operations: The names of the operations that the object supports.
+        domain: The values that a read of a safe register may return during a write.
+        initial: The initial value.
+        name: The name of the class attribute that declares the object.
+    """
 
     kind = ATOMIC
     operations: tuple[str, ...] = ()
@@ -111,25 +134,48 @@ class Shared:
             f"self.{self.name} is shared: write `await self.{self.name}.write({value!r})`"
         )
 
-    def places(self, n: int) -> Iterator[tuple[Place, Shared]]:
-        """Yield the location of this object and the object itself, for any number `n` of processes."""
-        yield (self.name, None), self
-
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.initial!r})"
 
 
-class Register(Shared):
-    """An atomic register: each read and each write happens at one point in time."""
+class Register(SharedObject):
+    """An atomic register: each read and each write takes effect at one point in time.
+
+    Args:
+        initial: The initial value.
+
+    Example:
+        >>> from labkit.shared_memory import Process, Register, search
+        >>> class Increment(Process):
+        ...     x = Register(0)
+        ...     async def run(self):
+        ...         await self.x.write(await self.x.read() + 1)
+        >>> search(Increment, 2).outcomes("x")  # an update can be lost
+        [1, 2]
+    """
 
     operations = ("read", "write")
 
 
 class Regular(Register):
-    """A regular register that starts at `initial`: a read that overlaps writes may return the
-    previous value or any value being written.
+    """A regular register: a read that overlaps writes returns the old value or any new one.
 
-    domain: its possible values, which only `Safe` needs.
+    Args:
+        initial: The initial value.
+        domain: The register's possible values. Only `Safe` uses them.
+
+    Example:
+        A second read can return an older value than the first:
+
+        >>> from labkit.shared_memory import Process, Regular, search
+        >>> class ReadTwice(Process):
+        ...     x = Regular("old")
+        ...     async def run(self):
+        ...         if self.me == 0:
+        ...             return await self.x.write("new")
+        ...         return await self.x.read(), await self.x.read()
+        >>> (None, ("new", "old")) in search(ReadTwice, 2).outcomes()
+        True
     """
 
     kind = REGULAR
@@ -140,16 +186,36 @@ class Regular(Register):
 
 
 class Safe(Regular):
-    """A safe register: a read that overlaps a write may return any value of its `domain` (both
-    booleans if the initial value is one).
+    """A safe register: a read that overlaps a write may return any value of the domain.
 
-    Values outside the domain can still be written. Raises LabkitError if a domain is needed.
+    Args:
+        initial: The initial value.
+        domain: The values that such a read may return. If `initial` is a boolean, the default is
+            both booleans. Values outside the domain can still be written.
+
+    Raises:
+        LabkitError: The domain is missing, and `initial` is not a boolean.
+
+    Example:
+        A read can return 2, which no process wrote:
+
+        >>> from labkit.shared_memory import Process, Safe, search
+        >>> class ReadOnce(Process):
+        ...     x = Safe(0, domain=range(3))
+        ...     async def run(self):
+        ...         if self.me == 0:
+        ...             return await self.x.write(1)
+        ...         return await self.x.read()
+        >>> search(ReadOnce, 2).outcomes()
+        [(None, 0), (None, 1), (None, 2)]
     """
 
     kind = SAFE
 
     def __init__(self, initial: Any = None, domain: Iterable[Any] = ()):
-        domain = tuple(domain) or ((False, True) if isinstance(initial, bool) else ())
+        domain = tuple(domain)
+        if not domain and isinstance(initial, bool):
+            domain = (False, True)
         if not domain:
             raise LabkitError(
                 f"Safe({initial!r}): specify what a read may return during a write, as in "
@@ -158,21 +224,48 @@ class Safe(Regular):
         super().__init__(initial, domain)
 
 
-class TestAndSet(Shared):
-    """A bit that starts at `initial`.
+class TestAndSet(SharedObject):
+    """A bit with the operations `test_and_set()`, `reset()` and `read()`.
 
-    `test_and_set()` sets it and returns its old value; `reset()` clears it.
+    `test_and_set()` atomically sets the bit and returns its old value. `reset()` clears it.
+
+    Args:
+        initial: The initial value.
+
+    Example:
+        >>> from labkit.shared_memory import Process, TestAndSet, search
+        >>> class Race(Process):
+        ...     taken = TestAndSet()
+        ...     async def run(self):
+        ...         return "lost" if await self.taken.test_and_set() else "won"
+        >>> search(Race, 2).outcomes()
+        [('lost', 'won'), ('won', 'lost')]
     """
 
     operations = ("test_and_set", "reset", "read")
-    __test__ = False  # pytest: this is no test
+    __test__ = False  # Otherwise pytest would collect this class because of its name.
 
     def __init__(self, initial: bool = False):
         super().__init__(initial)
 
 
-class FetchAndAdd(Shared):
-    """A counter that starts at `initial`. `fetch_and_add(k)` adds k and returns the old value."""
+class FetchAndAdd(SharedObject):
+    """A counter with the operations `fetch_and_add(k=1)` and `read()`.
+
+    `fetch_and_add(k)` atomically adds `k` and returns the old value.
+
+    Args:
+        initial: The initial value.
+
+    Example:
+        >>> from labkit.shared_memory import FetchAndAdd, Process, search
+        >>> class TakeTicket(Process):
+        ...     tickets = FetchAndAdd(0)
+        ...     async def run(self):
+        ...         return await self.tickets.fetch_and_add(1)
+        >>> search(TakeTicket, 2).outcomes()
+        [(0, 1), (1, 0)]
+    """
 
     operations = ("fetch_and_add", "read")
 
@@ -180,23 +273,50 @@ class FetchAndAdd(Shared):
         super().__init__(initial)
 
 
-class CompareAndSwap(Shared):
-    """`compare_and_swap(expected, new)` writes `new` if the value is `expected`, and returns
-    whether it did.
+class CompareAndSwap(SharedObject):
+    """An atomic register with the additional operation `compare_and_swap(expected, new)`.
+
+    That operation writes `new` if the current value is `expected`, and returns whether it did.
+
+    Args:
+        initial: The initial value.
+
+    Example:
+        >>> from labkit.shared_memory import CompareAndSwap, Process, search
+        >>> class Elect(Process):
+        ...     leader = CompareAndSwap(None)
+        ...     async def run(self):
+        ...         return await self.leader.compare_and_swap(None, self.me)
+        >>> search(Elect, 2).outcomes()
+        [(False, True), (True, False)]
     """
 
     operations = ("compare_and_swap", "read", "write")
 
 
 class Array:
-    """An array of objects like `of`.
+    """An array of shared objects.
 
-    size: None for one per process, a number, or a shape such as (2, 3) for two rows of three.
-    Raises LabkitError if `of` is not a shared object, such as `Register(0)`.
+    Args:
+        of: The declaration of each element, such as `Register(0)`.
+        size: The number of elements, or a shape such as (2, 3) for two rows of three. None gives
+            one element for each process.
+
+    Raises:
+        LabkitError: `of` is not a shared object.
+
+    Example:
+        >>> from labkit.shared_memory import Array, Process, Register, play
+        >>> class RaiseFlag(Process):
+        ...     flag = Array(Register(False))
+        ...     async def run(self):
+        ...         await self.flag[self.me].write(True)
+        >>> play(RaiseFlag, 2, [1]).memory
+        {'flag[0]': False, 'flag[1]': True}
     """
 
-    def __init__(self, of: Shared, size: int | tuple[int, ...] | None = None):
-        if not isinstance(of, Shared):
+    def __init__(self, of: SharedObject, size: int | tuple[int, ...] | None = None):
+        if not isinstance(of, SharedObject):
             raise LabkitError(
                 f"Array({of!r}): specify the element type, as in Array(Register(False))"
             )
@@ -216,108 +336,125 @@ class Array:
         )
 
     def indices(self, n: int) -> list[Any]:
-        """All indices of the array, in a program with `n` processes."""
-        sides = (n,) if self.size is None else self.size
-        if isinstance(sides, int):
-            sides = (sides,)
-        found: list[tuple[int, ...]] = [()]
-        for side in sides:
-            found = [(*index, i) for index in found for i in range(side)]
-        return [index[0] if len(sides) == 1 else index for index in found]
-
-    def places(self, n: int) -> Iterator[tuple[Place, Shared]]:
-        """Yield the location and the object of each element, in a program with `n` processes."""
-        for index in self.indices(n):
-            yield (self.name, index), self.of
+        """Return all indices for `n` processes: integers, or tuples for several dimensions."""
+        size = n if self.size is None else self.size
+        shape = (size,) if isinstance(size, int) else size
+        if len(shape) == 1:
+            return list(range(shape[0]))
+        return list(itertools.product(*map(range, shape)))
 
     def __repr__(self) -> str:
         return f"Array({self.of!r})"
 
 
-# --- how a process sees them
+def declarations(program: type) -> dict[str, SharedObject | Array]:
+    """Return the objects and arrays that a program declares or inherits, by name, in order."""
+    by_name: dict[str, SharedObject | Array] = {}
+    for base in reversed(program.__mro__):
+        for name, value in vars(base).items():
+            if isinstance(value, SharedObject | Array):
+                by_name[name] = value
+            elif name in by_name:
+                # A subclass has overridden the declaration with an ordinary attribute.
+                del by_name[name]
+    return by_name
+
+
+def declared_objects(program: type, n: int) -> Iterator[tuple[Location, SharedObject]]:
+    """Yield each shared object of a program with `n` processes, with arrays expanded."""
+    for declaration in declarations(program).values():
+        if isinstance(declaration, Array):
+            for index in declaration.indices(n):
+                yield (declaration.name, index), declaration.of
+        else:
+            yield (declaration.name, None), declaration
+
+
+# --- Handles, through which a process uses the objects
 
 
 class ObjectHandle:
-    """An object, as a process sees it: each operation gives a step to await."""
+    """The value of `self.turn` in a process. Its attributes are the object's operations."""
 
-    __slots__ = ("_of", "place")
+    __slots__ = ("_declaration", "location")
 
-    def __init__(self, of: Shared, place: Place):
-        self._of = of
-        self.place = place
+    def __init__(self, declaration: SharedObject, location: Location):
+        self._declaration = declaration
+        self.location = location
 
     def __getattr__(self, op: str) -> ObjectOperation:
-        if op.startswith("_") or op not in self._of.operations:
-            has = ", ".join(self._of.operations)
+        operations = self._declaration.operations
+        if op.startswith("_") or op not in operations:
             raise AttributeError(
-                f"{name_of(self.place)} is a {type(self._of).__name__}: it has {has}, and no {op!r}"
+                f"{format_location(self.location)} is a {type(self._declaration).__name__}: "
+                f"it has {', '.join(operations)}, and no {op!r}"
             )
-        return ObjectOperation(op, self.place)
+        return ObjectOperation(op, self.location)
+
+    # Without these methods, `if self.flag:` and `self.turn == 1` would silently test the handle.
 
     def __eq__(self, other: object) -> bool:
-        raise LabkitError(
-            f"{name_of(self.place)} is a shared object, not a value: read it, as in "
-            f"{self._reading()}"
-        )
+        raise self._not_a_value_error()
 
     def __bool__(self) -> bool:
-        raise LabkitError(
-            f"{name_of(self.place)} is a shared object, not a value: read it, as in "
-            f"{self._reading()}"
-        )
+        raise self._not_a_value_error()
 
     __hash__ = None  # type: ignore[assignment]
 
-    def _reading(self) -> str:
-        return f"`await self.{name_of(self.place)}.read()`"
+    def _not_a_value_error(self) -> LabkitError:
+        name = format_location(self.location)
+        return LabkitError(
+            f"{name} is a shared object, not a value: read it, as in `await self.{name}.read()`"
+        )
 
 
 class ObjectOperation(NamedTuple):
-    """An operation of an object, to be called."""
+    """The value of `self.turn.write` in a process. Calling it gives a step to await."""
 
     op: str
-    place: Place
+    location: Location
 
     def __call__(self, *args: Any) -> StepAwaitable:
-        step = MemoryStep(self.op, self.place, args)
-        needed = ARGUMENTS[self.op]
-        if len(args) not in needed:
-            wanted = " or ".join(map(str, needed))
-            raise LabkitError(
-                f"{step}: {self.op} takes {wanted} argument{'s' if needed != (1,) else ''}"
-            )
+        step = MemoryStep(self.op, self.location, args)
+        allowed_counts = ARGUMENT_COUNTS[self.op]
+        if len(args) not in allowed_counts:
+            counts = " or ".join(map(str, allowed_counts))
+            noun = "argument" if allowed_counts == (1,) else "arguments"
+            raise LabkitError(f"{step}: {self.op} takes {counts} {noun}")
+
         if self.op == "fetch_and_add" and not args:
             step = step._replace(args=(1,))
         return StepAwaitable(step._replace(args=check_plain(step.args, str(step))))
 
 
 class ArrayHandle:
-    """An array, as a process sees it."""
+    """The value of `self.flag` in a process, for an array: a sequence of object handles."""
 
-    __slots__ = ("_n", "_of")
+    __slots__ = ("_array", "_n")
 
-    def __init__(self, of: Array, n: int):
-        self._of = of
+    def __init__(self, array: Array, n: int):
+        self._array = array
         self._n = n
 
     def __getitem__(self, index: Any) -> ObjectHandle:
-        indices = self._of.indices(self._n)
+        indices = self._array.indices(self._n)
         if index not in indices:
             raise IndexError(
-                f"{self._of.name}[{index!r}]: its indices are {indices[0]} to {indices[-1]}"
+                f"{self._array.name}[{index!r}]: its indices are {indices[0]} to {indices[-1]}"
             )
-        return ObjectHandle(self._of.of, (self._of.name, index))
+        return ObjectHandle(self._array.of, (self._array.name, index))
 
     def __len__(self) -> int:
-        return len(self._of.indices(self._n))
+        return len(self._array.indices(self._n))
 
     def __iter__(self) -> Iterator[ObjectHandle]:
-        return (self[index] for index in self._of.indices(self._n))
+        return (self[index] for index in self._array.indices(self._n))
 
 
-# --- what an operation does, at the point where it happens: (value, arguments) -> new value, result
+# --- The sequential specification of the operations
 
-ARGUMENTS = {
+# The numbers of arguments that each operation accepts.
+ARGUMENT_COUNTS = {
     "read": (0,),
     "write": (1,),
     "test_and_set": (0,),
@@ -327,10 +464,8 @@ ARGUMENTS = {
 }
 
 
-def apply(op: str, value: Any, args: tuple[Any, ...]) -> tuple[Any, Any]:
-    """Carry out an operation on an object that holds `value`: its new value, and what the operation
-    returns.
-    """
+def apply_operation(op: str, value: Any, args: tuple[Any, ...]) -> tuple[Any, Any]:
+    """Apply an operation to an object that holds `value`, and return (new value, result)."""
     match op:
         case "read":
             return value, value
@@ -343,22 +478,9 @@ def apply(op: str, value: Any, args: tuple[Any, ...]) -> tuple[Any, Any]:
         case "fetch_and_add":
             return value + args[0], value
         case "compare_and_swap":
-            return (args[1], True) if same(value, args[0]) else (value, False)
+            expected, new_value = args
+            # The types are compared too, so that 1 does not match True.
+            if type(value) is type(expected) and value == expected:
+                return new_value, True
+            return value, False
     raise LabkitError(f"there is no operation {op!r}")
-
-
-def same(one: Any, other: Any) -> bool:
-    """Equal, and of one type: 1 is not True."""
-    return type(one) is type(other) and bool(one == other)
-
-
-def declared(program: type, n: int) -> list[tuple[Place, Shared]]:
-    """All objects that a program declares, for n processes, in the order of their declaration."""
-    found: dict[str, Any] = {}
-    for base in reversed(program.__mro__):
-        for name, value in vars(base).items():
-            if isinstance(value, Shared | Array):
-                found[name] = value
-            elif name in found:
-                del found[name]
-    return [place for thing in found.values() for place in thing.places(n)]

@@ -1,6 +1,8 @@
-"""Shared-memory processes.
+"""Shared-memory processes, and the driver that runs them one step at a time.
 
-A process is a `Node`, so the same class runs in a cluster and in the model checker.
+A process is a `Node`, so the same class runs in a cluster and in the model checker. In a cluster,
+each step is a request to the memory node. The model checker instead calls `replay`, either directly
+or, for a program in the grader's sandbox, by sending it a `Probe`.
 
 A process may await only operations on the objects that it declares. Its behaviour is therefore a
 function of their results, which is all that the model checker relies on.
@@ -8,6 +10,7 @@ function of their results, which is all that the model checker relies on.
 
 from __future__ import annotations
 
+import hashlib
 import inspect
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
@@ -18,25 +21,46 @@ from labkit.engine.tracebacks import student_frames
 from labkit.errors import LabkitError
 from labkit.message import Message
 from labkit.node import Node, on
-from labkit.shared_memory.memory import typed
-from labkit.shared_memory.objects import Array, MemoryStep, Shared, StepAwaitable, check_plain
+from labkit.shared_memory.memory import typed_key
+from labkit.shared_memory.objects import (
+    Array,
+    MemoryStep,
+    SharedObject,
+    StepAwaitable,
+    check_plain,
+)
 
-MEMORY = "memory"  # the id of the node that holds the objects
+MEMORY = "memory"  # the id of the node that holds the shared objects
+
+# The phases of a process that uses a lock.
 REMAINDER = "remainder"
 TRYING = "trying"
 CRITICAL = "critical"
 EXITING = "exiting"
+# The phase of any other process that still takes steps.
 RUNNING = "running"
+# The phases of a process that has stopped: it returned, raised an exception, or crashed.
 DONE = "done"
 FAILED = "failed"
 CRASHED = "crashed"
-REPLAYED = 10_000  # steps of a process, at most
-# surrounds a program's code from one step to the next
+
+# Bounds the work of one replay.
+MAX_REPLAYED_STEPS = 10_000
+
+# Makes a context manager that is active while the program runs from one step to the next.
 Guard = Callable[[], AbstractContextManager[None]]
 
 
 class Access(Message):
-    """A process asks the memory for a step: `flag[0].write(True)`."""
+    """A process's request that the memory execute a step.
+
+    Attributes:
+        step: The step as text, such as "flag[0].write(True)".
+        op: The name of the operation.
+        name: The name of the object, or "" for a local step.
+        index: The object's index in its array, or None.
+        args: The arguments of the operation.
+    """
 
     step: str
     op: str
@@ -46,34 +70,33 @@ class Access(Message):
 
 
 class Read(Access):
-    """The step is a read."""
+    """A request to read an object."""
 
 
 class Write(Access):
-    """The step is a write."""
+    """A request to write an object."""
 
 
 class Response(Message):
-    """The step is done: what it returned."""
+    """The memory's reply to an `Access`, with the result of the step."""
 
     value: Any
 
 
 class Value(Response):
-    """What was read, or returned by another operation."""
+    """The reply to a step that returned a value."""
 
 
 class Done(Response):
-    """The step is done, and returned nothing."""
+    """The reply to a step that returned None."""
 
 
-ACCESSES: dict[str, type[Access]] = {"read": Read, "write": Write}
+# Other operations are sent as a plain `Access`.
+ACCESS_TYPES: dict[str, type[Access]] = {"read": Read, "write": Write}
 
 
 class Probe(Message):
-    """Asks a program what it does as process `me` of `n`, if its steps so far returned these
-    `results`, for each of some lists of results.
-    """
+    """A request to replay a program as process `me` of `n`, once for each list in `results`."""
 
     me: int
     n: int
@@ -83,92 +106,108 @@ class Probe(Message):
 
 
 class Probed(Message):
-    """The answer: for each list, what it comes to (see `LocalState`)."""
+    """The reply to a `Probe`: for each replay, the fields of the `LocalState` that it reached."""
 
     locals: Any
 
 
 class Describe(Message):
-    """Asks a program which objects it declares."""
+    """A request for the shared objects that a program declares."""
 
 
 class Described(Message):
-    """The answer: for each object its name, kind, initial value, domain, and the size of the array
-    that it stands for (None: it is no array; 0: one for each process).
+    """The reply to `Describe`: (name, class name, initial value, domain, size) of each declaration.
+
+    The size is None for a single object, and 0 for an array with one element for each process.
     """
 
     objects: Any
 
 
 class LocalState(NamedTuple):
-    """What there is to know of a process at a moment: its next step (None: it takes no more), its
-    phase, what it returned (`result`) if it is done, the error that ended it, and a key of all that
-    it is in the middle of.
+    """The state of one process between two steps.
 
-    `plain` is False if the key is its whole history, because its variables cannot be compared (then
-    `why` says which).
+    Attributes:
+        step: Its next step, or None if it has stopped.
+        phase: Its phase, such as `TRYING` or `DONE`.
+        result: Its return value, if it is done.
+        error: A description of the exception that it raised, if it has failed.
+        key: A hashable snapshot of its position in the code and its variables. Two states of a
+            process with equal keys behave alike.
+        plain: Whether its variables could be compared. If not, `key` consists of the results of
+            all its steps so far.
+        why: A description of the variable that could not be compared.
     """
 
     step: MemoryStep | None
     phase: str
-    result: Any
-    error: str
-    key: Any
+    result: Any = None
+    error: str = ""
+    key: Any = None
     plain: bool = True
     why: str = ""
 
 
-def number_of(id: str, peers: Sequence[str]) -> tuple[int, int]:
-    """Which process a node is, from 0, and how many there are."""
-    all_ = sorted(
-        (other for other in (id, *peers) if other != MEMORY), key=lambda other: (len(other), other)
-    )
-    return all_.index(id), len(all_)
+class Identity(NamedTuple):
+    """Which process an instance of a program is: number `me` of `n`, with this `input`."""
+
+    me: int
+    n: int
+    input: Any
 
 
 class Process(Node):
-    """A process. Subclass it, declare the objects as attributes of the class, and write `run`::
+    """The base class of shared-memory programs.
 
-        class Count(Process):
-            x = Register(0)
+    Subclass it, declare the shared objects as class attributes, and implement `run`.
 
-            async def run(self):
-                value = await self.x.read()
-                await self.x.write(value + 1)
+    Attributes:
+        rounds: How many times the process should repeat its work. None means forever.
+        inputs: The possible inputs of a process. A search tries every assignment of them.
+        properties: The properties that a search checks by default.
+        begins: The initial phase.
 
-    `self.me` is its number, from 0; `self.n` how many processes there are; `self.input` what it was
-    given to begin with; `self.rounds` how often it is to do its work (None: for ever). What `run`
-    returns is its result.
+    Example:
+        >>> from labkit.shared_memory import Process, Register, play
+        >>> class Increment(Process):
+        ...     x = Register(0)
+        ...     async def run(self):
+        ...         value = await self.x.read()
+        ...         await self.x.write(value + 1)
+        >>> play(Increment, 2, [0, 1, 0, 1]).memory  # both read before either writes
+        {'x': 1}
     """
 
     drawn: ClassVar[dict[str, str]] = {"label": "next", "role": "phase"}
-    begins: ClassVar[str] = RUNNING  # the phase that it is in at first
-    inputs: ClassVar[tuple[Any, ...]] = (None,)  # what processes may be given to begin with
-    properties: ClassVar[tuple[Any, ...]] = ()  # what must hold (`labkit.shared_memory.properties`)
+    begins: ClassVar[str] = RUNNING
+    inputs: ClassVar[tuple[Any, ...]] = (None,)
+    properties: ClassVar[tuple[Any, ...]] = ()
     rounds: int | None = 1
-    _labkit_who: tuple[int, int, Any]
+
+    # Attributes with the prefix `_labkit` are left out of the key of a local state.
+    _labkit_identity: Identity
 
     @property
     def me(self) -> int:
         """This process's number, from 0."""
-        return self._labkit_who[0]
+        return self._labkit_identity.me
 
     @property
     def n(self) -> int:
-        """How many processes there are."""
-        return self._labkit_who[1]
+        """The number of processes."""
+        return self._labkit_identity.n
 
     @property
     def input(self) -> Any:
         """This process's input."""
-        return self._labkit_who[2]
+        return self._labkit_identity.input
 
     async def run(self) -> Any:
-        """What the process does. Override it."""
+        """The code of the process, which subclasses implement. Its return value is the result."""
         raise NotImplementedError(f"{type(self).__name__} has no run()")
 
     def step(self) -> StepAwaitable:
-        """A local step that touches no shared object. Other processes may run meanwhile."""
+        """Take a local step, which touches no shared object but lets other processes run."""
         return StepAwaitable(MemoryStep("step"))
 
     def fence(self) -> StepAwaitable:
@@ -178,140 +217,168 @@ class Process(Node):
         """
         return StepAwaitable(MemoryStep("fence"))
 
-    # --- seen: as a node of a cluster, beside the memory
+    # --- Running in a cluster, together with the memory node
 
     def start(self) -> None:
+        """Run the program up to its first step, if the cluster has a memory node."""
         if MEMORY not in self.peers:
-            return  # nobody runs it: it is here to be asked
-        (me, n), inputs = number_of(self.id, self.peers), type(self).inputs
-        self._labkit_who = (me, n, inputs[me % len(inputs)])
-        self._labkit_run = Coroutine(self)
-        self._seen(self._labkit_run.begin())
+            return  # This node only answers the model checker's probes.
+
+        process_ids = [node_id for node_id in (self.id, *self.peers) if node_id != MEMORY]
+        process_ids.sort(key=lambda node_id: (len(node_id), node_id))  # p2 before p10
+        me = process_ids.index(self.id)
+        self._labkit_identity = Identity(me, len(process_ids), default_input(type(self), me))
+
+        self._labkit_driver = Driver(self)
+        self._labkit_enter(self._labkit_driver.start())
 
     @on(Response)
-    def resulted(self, msg: Response, sender: str) -> None:
-        """Internal: resume the program with the result of its step."""
-        self._seen(self._labkit_run.go_on(tupled(msg.value)))
+    def _on_response(self, msg: Response, sender: str) -> None:
+        self._labkit_enter(self._labkit_driver.resume(tupled(msg.value)))
 
-    def _seen(self, local: LocalState) -> None:
-        """Show where the process is, and ask the memory for its next step."""
-        self.phase = local.phase
-        self.next = str(local.step or "")
-        if local.phase == FAILED:
-            raise self._labkit_run.error or LabkitError(local.error)
-        if local.step is None:
-            self.result = local.result
-            self.note(f"returns {local.result!r}" if local.result is not None else "has finished")
+    def _labkit_enter(self, state: LocalState) -> None:
+        """Publish a new local state as attributes, and ask the memory to execute its next step."""
+        step = state.step
+        self.phase = state.phase
+        self.next = str(step or "")
+        if state.phase == FAILED:
+            raise self._labkit_driver.error or LabkitError(state.error)
+        if step is None:
+            self.result = state.result
+            self.note("has finished" if state.result is None else f"returns {state.result!r}")
             return
-        name, index = local.step.place or ("", None)
-        asks = ACCESSES.get(local.step.op, Access)
-        self.send(
-            MEMORY,
-            asks(str(local.step), local.step.op, name, listed(index), listed(local.step.args)),
-        )
 
-    # --- asked
+        name, index = step.place or ("", None)
+        access_type = ACCESS_TYPES.get(step.op, Access)
+        request = access_type(
+            step=str(step), op=step.op, name=name, index=listed(index), args=listed(step.args)
+        )
+        self.send(MEMORY, request)
+
+    # --- Answering a model checker that runs outside this interpreter
 
     @on(Probe)
-    def probed(self, msg: Probe, sender: str) -> Probed:
-        """What the program does after these results. Nothing of this node's own run is touched."""
-        found = []
+    def _on_probe(self, msg: Probe, sender: str) -> Probed:
+        """Replay the program in new instances, which leaves this node's own state unchanged."""
+        identity = Identity(msg.me, msg.n, tupled(msg.input))
+        states = []
         for results in tupled(msg.results):
-            local = state_after(type(self), msg.me, msg.n, tupled(msg.input), msg.rounds, results)
-            key = digest(local.key)
-            found.append(
-                (local.step, local.phase, local.result, local.error, key, local.plain, local.why)
-            )
-        return Probed(listed(found))
+            state = replay(type(self), identity, msg.rounds, results)
+            states.append(state._replace(key=_digest(state.key)))
+        return Probed(listed(states))
 
     @on(Describe)
-    def described(self, msg: Describe, sender: str) -> Described:
-        """The objects that the program declares."""
-        return Described(listed(describe(type(self))))
+    def _on_describe(self, msg: Describe, sender: str) -> Described:
+        return Described(listed(_describe_declarations(type(self))))
 
 
-def phase_after(phase: str, taken: MemoryStep | None, step: MemoryStep | None) -> str:
-    """The phase of a process that has taken one step and is about to take the next."""
-    if step is not None and step.place is None and step.op in (REMAINDER, CRITICAL):
-        return step.op
-    if taken is not None and taken.place is None:
-        return {REMAINDER: TRYING, CRITICAL: EXITING}.get(taken.op, phase)
+def default_input(program: type[Process], me: int) -> Any:
+    """Return a process's input in a single run: the processes take the inputs in rotation."""
+    return program.inputs[me % len(program.inputs)]
+
+
+def phase_after(phase: str, previous_step: MemoryStep | None, next_step: MemoryStep | None) -> str:
+    """Return the phase of a process between two steps, given its `phase` before them.
+
+    A lock's process represents its remainder and its critical section by one local step each. It is
+    in such a section while that step is its next one, and leaves the section by taking the step.
+    """
+    if next_step is not None and next_step.place is None and next_step.op in (REMAINDER, CRITICAL):
+        return next_step.op
+    if previous_step is not None and previous_step.place is None:
+        if previous_step.op == REMAINDER:
+            return TRYING
+        if previous_step.op == CRITICAL:
+            return EXITING
     return phase
 
 
-class Coroutine:
-    """One run of a program, driven by hand: it stops at each step, and goes on with what the step
-    returned.
+class Driver:
+    """Runs the coroutine of one process without an event loop, pausing it at each step.
+
+    Computing the key of a local state and running under the guard are both slow. A replay needs
+    them only for its last step, so it passes `fast_forward=True` for the earlier ones.
+
+    Attributes:
+        error: The exception that ended the program, if any.
     """
 
     def __init__(self, process: Process, guard: Guard = nullcontext):
         self._process = process
         self._guard = guard
         self._phase = RUNNING
-        self._step: MemoryStep | None = None
-        self._results: list[Any] = []
+        self._next_step: MemoryStep | None = None
+        self._result_keys: list[Any] = []
         self.error: BaseException | None = None
 
-    def begin(self, look: bool = True) -> LocalState:
-        """Let the program go up to its first step."""
+    def start(self, *, fast_forward: bool = False) -> LocalState:
+        """Run the program up to its first step."""
         self._phase = type(self._process).begins
         self._coroutine = self._process.run()
         if not inspect.iscoroutine(self._coroutine):
             name = type(self._process).__name__
             raise LabkitError(f"run() of {name} is not a coroutine: write `async def run(self)`")
-        return self._resume(None, look)
+        return self._advance(None, fast_forward)
 
-    def go_on(self, result: Any, look: bool = True) -> LocalState:
-        """Its step returned this: go up to the next one.
+    def resume(self, result: Any, *, fast_forward: bool = False) -> LocalState:
+        """Give the program the result of its step, and run it up to the next step."""
+        self._result_keys.append(typed_key(result))
+        return self._advance(result, fast_forward)
 
-        Without a look, its state is not made a key.
-        """
-        self._results.append(typed(result))
-        return self._resume(result, look)
-
-    def _resume(self, result: Any, look: bool = True) -> LocalState:
-        process = self._process
+    def _advance(self, result: Any, fast_forward: bool) -> LocalState:
+        previous_step = self._next_step
+        self._next_step = None
         try:
-            with self._guard() if look else nullcontext():
+            with nullcontext() if fast_forward else self._guard():
                 awaited = self._coroutine.send(result)
-        except StopIteration as end:
-            self._step = None
-            returned = check_plain(end.value, f"what {type(process).__name__} returned")
-            return LocalState(
-                None, DONE, returned, "", ("done", typed(process.input), typed(returned))
-            )
+        except StopIteration as stop:
+            return self._done_state(stop.value)
         except Exception as error:
-            self._step = None
             self.error = error
-            return LocalState(None, FAILED, None, _told(error), ("failed", _told(error)))
+            description = _describe_error(error)
+            return LocalState(None, FAILED, error=description, key=(FAILED, description))
         if not isinstance(awaited, StepAwaitable):
-            self._coroutine.close()
-            self._step = None
-            what = f"{type(process).__name__} awaits something other than a shared-memory operation"
-            self.error = LabkitError(
-                f"{what}: await operations such as self.turn.read(), not sleeps or calls"
-            )
-            return LocalState(None, FAILED, None, str(self.error), ("failed", what))
-        before = self._step
-        self._step = awaited.step
-        step = self._step
-        self._phase = phase_after(self._phase, before, step)
-        if not look:
-            return LocalState(step, self._phase, None, "", None)
+            return self._reject_await()
+
+        self._next_step = awaited.step
+        self._phase = phase_after(self._phase, previous_step, self._next_step)
+        if fast_forward:
+            return LocalState(self._next_step, self._phase)
+        return self._snapshot()
+
+    def _done_state(self, return_value: Any) -> LocalState:
+        result = check_plain(return_value, f"what {type(self._process).__name__} returned")
+        key = (DONE, typed_key(self._process.input), typed_key(result))
+        return LocalState(None, DONE, result=result, key=key)
+
+    def _reject_await(self) -> LocalState:
+        """Fail a program that has awaited something other than a step."""
+        self._coroutine.close()
+        name = type(self._process).__name__
+        problem = f"{name} awaits something other than a shared-memory operation"
+        self.error = LabkitError(
+            f"{problem}: await operations such as self.turn.read(), not sleeps or calls"
+        )
+        return LocalState(None, FAILED, error=str(self.error), key=(FAILED, problem))
+
+    def _snapshot(self) -> LocalState:
+        """Return the paused program's state, keyed by its attributes and its coroutine's frames."""
+        attributes = {
+            name: value
+            for name, value in vars(self._process).items()
+            if not name.startswith("_labkit")
+        }
         try:
-            own = {
-                name: value
-                for name, value in vars(process).items()
-                if not name.startswith("_labkit")
-            }
-            key = (self._phase, freeze([own, self._coroutine], {id(process): "self"}))
-            return LocalState(step, self._phase, None, "", key)
-        except NotComparable as why:
-            return LocalState(step, self._phase, None, "", tuple(self._results), False, str(why))
+            frozen = freeze([attributes, self._coroutine], {id(self._process): "self"})
+        except NotComparable as error:
+            # The results so far determine the state too, but such keys never merge two histories.
+            key = tuple(self._result_keys)
+            return LocalState(self._next_step, self._phase, key=key, plain=False, why=str(error))
+        return LocalState(self._next_step, self._phase, key=(self._phase, frozen))
 
 
 class _NoCluster:
-    """What a process in a search has instead of a cluster."""
+    """Replaces a node's link to the engine during a replay, so that using it raises an error."""
 
     def __getattr__(self, name: str) -> Any:
         raise LabkitError(
@@ -320,71 +387,75 @@ class _NoCluster:
         )
 
 
-def coroutine_of(
-    program: type[Process], me: int, n: int, input: Any, rounds: int | None, guard: Guard
-) -> Coroutine:
-    """A program that begins, outside of any cluster."""
-    process = program.__new__(program)
-    process._process = _NoCluster()  # type: ignore[assignment]
-    process._labkit_who = (me, n, input)
-    process.rounds = rounds
-    process.__init__()  # type: ignore[misc]
-    return Coroutine(process, guard)
-
-
-def state_after(
+def replay(
     program: type[Process],
-    me: int,
-    n: int,
-    input: Any,
+    identity: Identity,
     rounds: int | None,
     results: Sequence[Any],
     guard: Guard = nullcontext,
 ) -> LocalState:
-    """What a program does if its steps return these results, one after the other."""
-    coroutine = coroutine_of(program, me, n, input, rounds, guard)
-    local = coroutine.begin(look=not results)
-    for number, result in enumerate(results[:REPLAYED], 1):
-        if local.step is None:
+    """Run a new process outside any cluster, feed it `results`, and return the state it reaches."""
+    # The program's own `__init__` may already use `self.me`, `self.n` and `self.rounds`.
+    process = program.__new__(program)
+    process._process = _NoCluster()  # type: ignore[assignment]
+    process._labkit_identity = identity
+    process.rounds = rounds
+    process.__init__()  # type: ignore[misc]
+
+    driver = Driver(process, guard)
+    state = driver.start(fast_forward=len(results) > 0)
+    for count, result in enumerate(results[:MAX_REPLAYED_STEPS], 1):
+        if state.step is None:
             break
-        local = coroutine.go_on(result, look=number == len(results))
-    return local
+        state = driver.resume(result, fast_forward=count < len(results))
+    return state
 
 
-def _told(error: BaseException) -> str:
-    """An error in words, with the line of the program that raised it."""
+def _describe_error(error: BaseException) -> str:
+    """Describe an exception, with the line of the learner's program that raised it."""
     frames = student_frames(error)
     text = f"{type(error).__name__}: {error}".removesuffix(": ")
-    return f"{text} (line {frames[-1].lineno}, in {frames[-1].name})" if frames else text
+    if not frames:
+        return text
+    return f"{text} (line {frames[-1].lineno}, in {frames[-1].name})"
 
 
 def tupled(value: Any) -> Any:
-    """A value as it was before it was sent: tuples come out of a message as lists."""
-    return tuple(tupled(item) for item in value) if isinstance(value, list | tuple) else value
+    """Convert lists to tuples, recursively. This restores a value that arrived in a message."""
+    if isinstance(value, list | tuple):
+        return tuple(tupled(item) for item in value)
+    return value
 
 
 def listed(value: Any) -> Any:
-    """A value as it can be sent: tuples become lists."""
-    return [listed(item) for item in value] if isinstance(value, list | tuple) else value
+    """Convert tuples to lists, recursively, so that a value can be sent in a message."""
+    if isinstance(value, list | tuple):
+        return [listed(item) for item in value]
+    return value
 
 
-def digest(key: Any) -> str:
-    """A key that can be sent."""
-    from hashlib import sha256
-
-    return sha256(repr(key).encode()).hexdigest()[:24]
+def _digest(key: Any) -> str:
+    """Hash the key of a local state, which contains code objects, so that it can be sent."""
+    return hashlib.sha256(repr(key).encode()).hexdigest()[:24]
 
 
-def describe(program: type) -> list[tuple[Any, ...]]:
-    """The objects that a program declares, as data; see `Described`."""
-    found = []
-    for name in dict.fromkeys(name for base in reversed(program.__mro__) for name in vars(base)):
-        thing = getattr(program, name)
-        of = thing.of if isinstance(thing, Array) else thing
-        if isinstance(of, Shared):
-            kind = next(
-                base.__name__ for base in type(of).__mro__ if base.__module__ == Shared.__module__
-            )
-            size = (thing.size or 0) if isinstance(thing, Array) else None
-            found.append((name, kind, of.initial, of.domain, size))
-    return found
+def _describe_declarations(program: type) -> list[tuple[Any, ...]]:
+    """Return a program's declarations in the format of `Described`."""
+    descriptions = []
+    names = dict.fromkeys(name for base in reversed(program.__mro__) for name in vars(base))
+    for name in names:
+        declaration = getattr(program, name)
+        size = None
+        if isinstance(declaration, Array):
+            size = declaration.size or 0
+            declaration = declaration.of
+        if isinstance(declaration, SharedObject):
+            class_name = _builtin_class_name(declaration)
+            descriptions.append((name, class_name, declaration.initial, declaration.domain, size))
+    return descriptions
+
+
+def _builtin_class_name(declaration: SharedObject) -> str:
+    """Return the name of an object's class, skipping any subclasses that the learner defined."""
+    bases = type(declaration).__mro__
+    return next(base.__name__ for base in bases if base.__module__ == SharedObject.__module__)

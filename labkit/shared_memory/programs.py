@@ -17,12 +17,23 @@ from labkit.shared_memory.properties import (
 
 
 class Lock(Process):
-    """A lock: implement `acquire` and `release`.
+    """The base class of locks, which implement `acquire` and `release`.
 
-    Each process cycles through remainder, acquire, critical section and release, `self.rounds`
-    times (None: forever).
+    Each process repeats remainder, acquire, critical section and release, `rounds` times (by
+    default forever). It may stay in its remainder forever, but not in its critical section
+    (Dijkstra 1965). A search checks mutual exclusion, deadlock freedom and starvation freedom.
 
-    A process may stay in its remainder for ever, but not in its critical section (Dijkstra 1965).
+    Example:
+        >>> from labkit.shared_memory import Lock, TestAndSet, search
+        >>> class SpinLock(Lock):
+        ...     locked = TestAndSet()
+        ...     async def acquire(self):
+        ...         while await self.locked.test_and_set():
+        ...             pass
+        ...     async def release(self):
+        ...         await self.locked.reset()
+        >>> search(SpinLock, 2).holds
+        {'Mutual exclusion': True, 'Deadlock freedom': True, 'Starvation freedom': False}
     """
 
     begins: ClassVar[str] = REMAINDER
@@ -38,19 +49,32 @@ class Lock(Process):
         raise NotImplementedError(f"{type(self).__name__} has no release()")
 
     async def run(self) -> None:
-        done = 0
-        while self.rounds is None or done < self.rounds:
+        """Acquire and release the lock, `rounds` times."""
+        completed_rounds = 0
+        while self.rounds is None or completed_rounds < self.rounds:
             await StepAwaitable(MemoryStep(REMAINDER))
             await self.acquire()
             await StepAwaitable(MemoryStep(CRITICAL))
             await self.release()
-            done += self.rounds is not None
+            # Counting without a bound would make every round a new state, and the search endless.
+            if self.rounds is not None:
+                completed_rounds += 1
 
 
 class Consensus(Process):
-    """A consensus protocol: implement `propose(value)` to return the decision.
+    """The base class of consensus protocols, which implement `propose`.
 
-    It must satisfy agreement, validity and wait-freedom.
+    Each process proposes 0 or 1. A search checks agreement, validity and wait-freedom.
+
+    Example:
+        >>> from labkit.shared_memory import CompareAndSwap, Consensus, search
+        >>> class FirstWins(Consensus):
+        ...     decision = CompareAndSwap(None)
+        ...     async def propose(self, value):
+        ...         await self.decision.compare_and_swap(None, value)
+        ...         return await self.decision.read()
+        >>> search(FirstWins, 2).holds
+        {'Agreement': True, 'Validity': True, 'Wait-freedom': True}
     """
 
     begins: ClassVar[str] = RUNNING
@@ -62,4 +86,5 @@ class Consensus(Process):
         raise NotImplementedError(f"{type(self).__name__} has no propose()")
 
     async def run(self) -> Any:
+        """Propose this process's input, and return the decision."""
         return await self.propose(self.input)

@@ -10,29 +10,35 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from labkit.shared_memory.memory import typed
+from labkit.shared_memory.memory import typed_key
 from labkit.shared_memory.process import CRITICAL, DONE, LocalState
 
 
 class GlobalState:
-    """One state of a search: the values in the memory, by name, and where each process is."""
+    """One state of a search, as a property sees it.
 
-    __slots__ = ("_shown", "inputs", "locals")
+    Attributes:
+        locals: The local state of each process.
+        inputs: The input of each process.
+    """
+
+    __slots__ = ("_get_memory", "inputs", "locals")
 
     def __init__(
         self,
-        shown: Callable[[], dict[str, Any]],
+        get_memory: Callable[[], dict[str, Any]],
         locals: tuple[LocalState, ...],
         inputs: tuple[Any, ...],
     ):
-        self._shown = shown
+        # The dictionary is built on demand, because most properties never look at the memory.
+        self._get_memory = get_memory
         self.locals = locals
         self.inputs = inputs
 
     @property
     def memory(self) -> dict[str, Any]:
         """The value of each object, by its name, such as "flag[0]"."""
-        return self._shown()
+        return self._get_memory()
 
     @property
     def phases(self) -> list[str]:
@@ -41,7 +47,7 @@ class GlobalState:
 
     @property
     def results(self) -> dict[int, Any]:
-        """What each process that is done has returned, by its number."""
+        """The return value of each process that is done, by process number."""
         return {me: local.result for me, local in enumerate(self.locals) if local.phase == DONE}
 
     @property
@@ -52,10 +58,12 @@ class GlobalState:
 
 @dataclass(frozen=True)
 class Property:
-    """Something that must hold.
+    """A safety property, which has a `check`, or a liveness property, which has a `progress`.
 
-    It has either `check`, which gets a `GlobalState` and says what is wrong in it (or None), or
-    `progress`, the name of a kind of progress.
+    Attributes:
+        name: The name shown in results.
+        check: Returns a description of what is wrong in a state, or None.
+        progress: The condition to check: "deadlock", "starvation" or "wait-free".
     """
 
     name: str
@@ -64,44 +72,47 @@ class Property:
 
 
 def always(name: str, check: Callable[[GlobalState], str | None]) -> Property:
-    """Return the invariant `name`.
+    """Create an invariant: a property that must hold in every reachable state.
 
-    `check(state)` gets each `GlobalState`, and returns None or what is wrong, as text.
+    Args:
+        name: The name shown in results.
+        check: Returns a description of what is wrong in a state, or None. The state has the
+            attributes `memory`, `phases`, `inputs`, `results` and `done`.
     """
     return Property(name, check=check)
 
 
-def _one_at_a_time(moment: GlobalState) -> str | None:
-    inside = [f"p{me}" for me, phase in enumerate(moment.phases) if phase == CRITICAL]
-    return (
-        f"{' and '.join(inside)} are in the critical section at the same time"
-        if len(inside) > 1
-        else None
-    )
-
-
-def _agree(moment: GlobalState) -> str | None:
-    results = moment.results
-    if len({typed(value) for value in results.values()}) < 2:
+def _check_mutual_exclusion(state: GlobalState) -> str | None:
+    inside = [f"p{me}" for me, phase in enumerate(state.phases) if phase == CRITICAL]
+    if len(inside) < 2:
         return None
-    return "they disagree: " + ", ".join(
-        f"p{me} decides {value!r}" for me, value in results.items()
-    )
+    return f"{' and '.join(inside)} are in the critical section at the same time"
 
 
-def _valid(moment: GlobalState) -> str | None:
-    proposed = {typed(value) for value in moment.inputs}
-    for me, value in moment.results.items():
-        if typed(value) not in proposed:
-            given = " and ".join(sorted({repr(value) for value in moment.inputs}))
-            return f"p{me} decides {value!r}, which no process proposed (only {given})"
+def _check_agreement(state: GlobalState) -> str | None:
+    decisions = state.results
+    if len({typed_key(value) for value in decisions.values()}) < 2:
+        return None
+    details = ", ".join(f"p{me} decides {value!r}" for me, value in decisions.items())
+    return f"they disagree: {details}"
+
+
+def _check_validity(state: GlobalState) -> str | None:
+    proposed = {typed_key(value) for value in state.inputs}
+    for me, decision in state.results.items():
+        if typed_key(decision) not in proposed:
+            proposals = " and ".join(sorted({repr(value) for value in state.inputs}))
+            return f"p{me} decides {decision!r}, which no process proposed (only {proposals})"
     return None
 
 
-MUTUAL_EXCLUSION = always("Mutual exclusion", _one_at_a_time)  # Dijkstra 1965
+# The properties of a lock (Dijkstra 1965).
+MUTUAL_EXCLUSION = always("Mutual exclusion", _check_mutual_exclusion)
 NO_DEADLOCK = Property("Deadlock freedom", progress="deadlock")
 NO_STARVATION = Property("Starvation freedom", progress="starvation")
-AGREEMENT = always("Agreement", _agree)
-VALIDITY = always("Validity", _valid)
-# Herlihy 1991: bounded by the own steps, not the others'
+
+# The properties of consensus. Wait-freedom means that each process finishes in a finite number of
+# its own steps, whatever the others do (Herlihy 1991).
+AGREEMENT = always("Agreement", _check_agreement)
+VALIDITY = always("Validity", _check_validity)
 WAIT_FREEDOM = Property("Wait-freedom", progress="wait-free")

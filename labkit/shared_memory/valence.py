@@ -1,10 +1,9 @@
-"""Valence: which decisions are still possible.
+"""Valence: which decisions of a consensus protocol are still possible.
 
-A state of a consensus protocol from which both decisions can still be reached is bivalent; one from
-which only one can be is univalent. A bivalent state each of whose steps leads to a univalent one is
-critical: there the next step decides (Fischer, Lynch and Paterson, "Impossibility of Distributed
-Consensus with One Faulty Process", Journal of the ACM 32(2), 1985; for shared memory Loui and
-Abu-Amara 1987, and Herlihy 1991).
+A state is bivalent if both decisions can still be reached from it, and univalent if only one can. A
+bivalent state is critical if all its successors are univalent, so that the next step decides
+(Fischer, Lynch and Paterson, "Impossibility of Distributed Consensus with One Faulty Process",
+Journal of the ACM 32(2), 1985; for shared memory, Loui and Abu-Amara 1987, and Herlihy 1991).
 """
 
 from __future__ import annotations
@@ -12,162 +11,192 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from labkit.errors import LabkitError
-from labkit.shared_memory.display import brief
+from labkit.shared_memory.display import abbreviate
 from labkit.shared_memory.model_checker import SearchResult
 
 if TYPE_CHECKING:
     import networkx as nx
     from matplotlib.axes import Axes
 
-MOST = 200  # states in one drawing
+MAX_DRAWN_STATES = 200
+
+# The size of the figure, in inches.
+_FIGURE_WIDTH = 7.5
+_LEVEL_HEIGHT = 0.95
+# Horizontal distances, in units of the sideways shift of one step.
+_MIN_STATE_GAP = 0.9
+_EDGE_LABEL_OFFSET = 0.06
+# The marker and the colour of the univalent states, for each decision value.
+_UNIVALENT_STYLES = (("s", "#0072b2"), ("D", "#d55e00"), ("^", "#009e73"))
+
+Positions = dict[int, tuple[float, float]]
 
 
-def valences(found: SearchResult) -> list[frozenset[Any]]:
-    """For each state of a search, the values that some process decides in some run that goes on
-    from it.
+def valences(result: SearchResult) -> list[frozenset[Any]]:
+    """Return, for each state, the values that are decided in it or in a state reachable from it.
+
+    Raises:
+        LabkitError: The search is incomplete.
     """
-    graph = found.graph
+    graph = result.graph
     if not graph.complete:
         raise LabkitError("valence needs the whole state space, but the search stopped early")
-    decided: list[set[Any]] = [
-        set(graph.moment(number).results.values()) for number in range(len(graph.states))
-    ]
-    before: list[list[int]] = [[] for _ in graph.states]
-    for number, edges in enumerate(graph.edges):
-        for target in edges[1::2]:
-            before[target].append(number)
-    waiting = [number for number, values in enumerate(decided) if values]
-    while waiting:
-        number = waiting.pop()
-        for earlier in before[number]:
-            if not decided[number] <= decided[earlier]:
-                decided[earlier] |= decided[number]
-                waiting.append(earlier)
-    return [frozenset(values) for values in decided]
+
+    state_ids = range(len(graph.states))
+    predecessors: list[list[int]] = [[] for _ in state_ids]
+    for state_id in state_ids:
+        for target_id in graph.targets(state_id):
+            predecessors[target_id].append(state_id)
+
+    # Propagate each decision backwards along the edges, until nothing changes.
+    decisions = [set(graph.global_state(state_id).results.values()) for state_id in state_ids]
+    worklist = [state_id for state_id in state_ids if decisions[state_id]]
+    while worklist:
+        state_id = worklist.pop()
+        for predecessor in predecessors[state_id]:
+            if not decisions[state_id] <= decisions[predecessor]:
+                decisions[predecessor] |= decisions[state_id]
+                worklist.append(predecessor)
+    return [frozenset(values) for values in decisions]
 
 
-def critical_states(found: SearchResult) -> list[int]:
-    """The states in which the next step decides, whoever takes it."""
-    valence = valences(found)
-    return [
-        number
-        for number, values in enumerate(valence)
-        if len(values) > 1
-        and found.graph.edges[number]
-        and all(len(valence[target]) == 1 for _, target in found.graph.after(number))
-    ]
+def critical_states(result: SearchResult) -> list[int]:
+    """Return the bivalent states whose successors are all univalent."""
+    valence = valences(result)
+    critical = []
+    for state_id, values in enumerate(valence):
+        targets = result.graph.targets(state_id)
+        if len(values) > 1 and targets and all(len(valence[target]) == 1 for target in targets):
+            critical.append(state_id)
+    return critical
 
 
-def valence_graph(found: SearchResult) -> nx.DiGraph[int]:
-    """The states as a networkx graph: of each its `valence`, whether it is `critical`, and its
-    `depth`; of each edge the `process` and the `step`, in words.
+def valence_graph(result: SearchResult) -> nx.DiGraph[int]:
+    """Return the state graph as a networkx graph.
+
+    Its nodes have the attributes `valence`, `critical` and `depth`. Its edges have `process` and
+    `step`, which is the step as text.
     """
     import networkx as nx
 
-    drawn: nx.DiGraph[int] = nx.DiGraph()
-    graph = found.graph
-    valence = valences(found)
-    critical = set(critical_states(found))
-    for number, values in enumerate(valence):
-        drawn.add_node(
-            number, valence=values, critical=number in critical, depth=graph.depths[number]
-        )
-    for number in range(len(graph.states)):
-        for action, target in graph.after(number):
-            drawn.add_edge(
-                number,
-                target,
-                process=action.process,
-                step=str(graph.step_of(number, action.process)),
-            )
-    return drawn
+    graph = result.graph
+    critical = set(critical_states(result))
+    digraph: nx.DiGraph[int] = nx.DiGraph()
+    for state_id, values in enumerate(valences(result)):
+        depth = graph.depths[state_id]
+        digraph.add_node(state_id, valence=values, critical=state_id in critical, depth=depth)
+    for state_id in range(len(graph.states)):
+        for action, target_id in graph.successors(state_id):
+            step = graph.local_state(state_id, action.process).step
+            digraph.add_edge(state_id, target_id, process=action.process, step=str(step))
+    return digraph
 
 
-def draw_valences(found: SearchResult, *, ax: Axes | None = None) -> Axes:
-    """Draw the states of a consensus protocol from top to bottom: bivalent ones as rings, univalent
-    ones as squares and diamonds with the value that is left, critical ones as stars.
+def draw_valences(result: SearchResult, *, ax: Axes | None = None) -> Axes:
+    """Draw the states of a consensus protocol from top to bottom.
 
-    A step of p0 goes down to the left, one of p1 to the right, where they can. Raises LabkitError
-    for more than 200 states.
+    Bivalent states are rings, and critical states are stars. Univalent states are squares or
+    diamonds, labelled with the remaining value. Where there is room, a step of p0 leads down to
+    the left, and a step of p1 down to the right.
+
+    Args:
+        result: A complete search.
+        ax: The axes to draw on. By default, a new figure is created.
+
+    Raises:
+        LabkitError: The search is incomplete, or has more than 200 states.
     """
     import matplotlib.pyplot as plt
 
-    drawn = valence_graph(found)
-    if len(drawn) > MOST:
+    digraph = valence_graph(result)
+    if len(digraph) > MAX_DRAWN_STATES:
         raise LabkitError(
-            f"{len(drawn)} states are too many for one drawing (at most {MOST}): pass inputs=(0, 1)"
+            f"{len(digraph)} states are too many for one drawing (at most {MAX_DRAWN_STATES}): "
+            "pass inputs=(0, 1)"
         )
-    place = _places(drawn)
     if ax is None:
-        height = 0.95 * (max(depth for _, depth in drawn.nodes(data="depth")) + 1)
-        _, ax = plt.subplots(figsize=(7.5, height))
-    for one, other, edge in drawn.edges(data=True):
-        (x1, y1), (x2, y2) = place[one], place[other]
-        ax.plot(
-            [x1, x2],
-            [y1, y2],
-            "-" if edge["process"] == 0 else "--",
-            color="#767676",
-            linewidth=1.1,
-            zorder=1,
-        )
-        beside = 0.06 if x2 >= x1 else -0.06
-        if drawn.nodes[one]["critical"]:
-            said = f"p{edge['process']}: {edge['step']}"
-            where = (x1 + x2) / 2 + beside, (y1 + y2) / 2
-            ax.text(*where, said, fontsize=8.5, ha="left" if beside > 0 else "right", va="center")
-    values = sorted({value for node in drawn for value in drawn.nodes[node]["valence"]}, key=repr)
-    looks = dict(zip(values, (("s", "#0072b2"), ("D", "#d55e00"), ("^", "#009e73")), strict=False))
-    for node, data in drawn.nodes(data=True):
-        x, y = place[node]
-        if data["critical"]:
-            ax.plot(x, y, "*", markersize=24, color="#e69f00", markeredgecolor="black", zorder=2)
-        elif len(data["valence"]) > 1:
-            ax.plot(x, y, "o", markersize=15, color="white", markeredgecolor="black", zorder=2)
-            ax.text(
-                x,
-                y,
-                ",".join(brief(value) for value in values),
-                fontsize=7.5,
-                ha="center",
-                va="center",
-                zorder=3,
-            )
-        else:
-            (value,) = data["valence"]
-            marker, colour = looks[value]
-            ax.plot(x, y, marker, markersize=13, color=colour, zorder=2)
-            ax.text(
-                x, y, brief(value), fontsize=8, color="white", ha="center", va="center", zorder=3
-            )
+        level_count = max(result.graph.depths) + 1
+        _, ax = plt.subplots(figsize=(_FIGURE_WIDTH, _LEVEL_HEIGHT * level_count))
+
+    positions = _layout(digraph)
+    _draw_edges(ax, digraph, positions)
+    _draw_states(ax, digraph, positions)
     ax.set_axis_off()
     ax.margins(0.08)
     return ax
 
 
-def _places(drawn: nx.DiGraph[int]) -> dict[int, tuple[float, float]]:
-    """A place for each state: its depth, and to the side the mean of where it is reached from, p0
-    to the left.
-    """
-    place: dict[int, tuple[float, float]] = {}
+def _draw_edges(ax: Axes, digraph: nx.DiGraph[int], positions: Positions) -> None:
+    """Draw every edge, and label those that leave a critical state."""
+    for source, target, edge in digraph.edges(data=True):
+        x1, y1 = positions[source]
+        x2, y2 = positions[target]
+        line_style = "-" if edge["process"] == 0 else "--"
+        ax.plot([x1, x2], [y1, y2], line_style, color="#767676", linewidth=1.1, zorder=1)
+
+        if digraph.nodes[source]["critical"]:
+            leads_right = x2 >= x1
+            offset = _EDGE_LABEL_OFFSET if leads_right else -_EDGE_LABEL_OFFSET
+            ax.text(
+                x=(x1 + x2) / 2 + offset,
+                y=(y1 + y2) / 2,
+                s=f"p{edge['process']}: {edge['step']}",
+                fontsize=8.5,
+                ha="left" if leads_right else "right",
+                va="center",
+            )
+
+
+def _draw_states(ax: Axes, digraph: nx.DiGraph[int], positions: Positions) -> None:
+    decisions = {value for _, valence in digraph.nodes(data="valence") for value in valence}
+    sorted_decisions = sorted(decisions, key=repr)
+    styles = dict(zip(sorted_decisions, _UNIVALENT_STYLES, strict=False))
+    bivalent_label = ",".join(abbreviate(value) for value in sorted_decisions)
+
+    for state_id, state in digraph.nodes(data=True):
+        x, y = positions[state_id]
+        if state["critical"]:
+            ax.plot(x, y, "*", markersize=24, color="#e69f00", markeredgecolor="black", zorder=2)
+        elif len(state["valence"]) > 1:
+            ax.plot(x, y, "o", markersize=15, color="white", markeredgecolor="black", zorder=2)
+            ax.text(x, y, bivalent_label, fontsize=7.5, ha="center", va="center", zorder=3)
+        else:
+            (value,) = state["valence"]
+            marker, colour = styles[value]
+            label = abbreviate(value)
+            ax.plot(x, y, marker, markersize=13, color=colour, zorder=2)
+            ax.text(x, y, label, fontsize=8, color="white", ha="center", va="center", zorder=3)
+
+
+def _layout(digraph: nx.DiGraph[int]) -> Positions:
+    """Position the states in centred rows, one for each depth."""
     levels: dict[int, list[int]] = {}
-    for node, depth in drawn.nodes(data="depth"):
-        levels.setdefault(depth, []).append(node)
-    for depth in sorted(levels):
-        wish: dict[int, float] = {}
-        for node in levels[depth]:
-            sides = [
-                place[one][0] + (-1.0 if drawn.edges[one, node]["process"] == 0 else 1.0)
-                for one in drawn.predecessors(node)
-                if one in place
-            ]
-            wish[node] = sum(sides) / len(sides) if sides else 0.0
-        last = None
-        for node in sorted(levels[depth], key=lambda node: (wish[node], node)):
-            x = wish[node] if last is None else max(wish[node], last + 0.9)
-            place[node] = (x, -float(depth))
-            last = x
-        middle = sum(place[node][0] for node in levels[depth]) / len(levels[depth])
-        for node in levels[depth]:
-            place[node] = (place[node][0] - middle, -float(depth))
-    return place
+    for state_id, depth in digraph.nodes(data="depth"):
+        levels.setdefault(depth, []).append(state_id)
+
+    positions: Positions = {}
+    for depth, level in sorted(levels.items()):
+        preferred = {state_id: _preferred_x(digraph, state_id, positions) for state_id in level}
+
+        # From left to right, push each state aside until it is clear of its neighbour.
+        xs: dict[int, float] = {}
+        min_x = float("-inf")
+        for state_id in sorted(level, key=lambda state_id: (preferred[state_id], state_id)):
+            xs[state_id] = max(preferred[state_id], min_x)
+            min_x = xs[state_id] + _MIN_STATE_GAP
+
+        centre = sum(xs[state_id] for state_id in level) / len(level)
+        for state_id in level:
+            positions[state_id] = (xs[state_id] - centre, -float(depth))
+    return positions
+
+
+def _preferred_x(digraph: nx.DiGraph[int], state_id: int, positions: Positions) -> float:
+    """Return the mean x of a state's predecessors, each shifted left for p0 and otherwise right."""
+    xs = []
+    for predecessor in digraph.predecessors(state_id):
+        if predecessor in positions:
+            x, _ = positions[predecessor]
+            shift = -1.0 if digraph.edges[predecessor, state_id]["process"] == 0 else 1.0
+            xs.append(x + shift)
+    return sum(xs) / len(xs) if xs else 0.0

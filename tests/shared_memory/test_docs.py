@@ -1,4 +1,4 @@
-"""What docs/shared-memory.md says is so."""
+"""The examples in docs/shared-memory.md run, and the page mentions every object and base class."""
 
 import re
 from pathlib import Path
@@ -9,18 +9,18 @@ TEXT = (Path(__file__).parents[2] / "docs" / "shared-memory.md").read_text(encod
 
 
 def test_the_examples_run():
-    space: dict = {"__name__": "examples"}
+    namespace: dict = {"__name__": "examples"}
     for block in re.findall(r"```python\n(.*?)```", TEXT, re.DOTALL):
-        exec(compile(block, "docs/shared-memory.md", "exec"), space)
-    assert space["run"].phases == ["trying", "trying"]
+        exec(compile(block, "docs/shared-memory.md", "exec"), namespace)
+    assert namespace["run"].phases == ["trying", "trying"]
 
 
 def test_every_object_and_program_is_on_the_page():
     names = [
         name for name in shared_memory.__all__ if isinstance(getattr(shared_memory, name), type)
     ]
-    told = set(re.findall(r"\b[A-Z]\w+", TEXT))
-    assert set(names) - told <= {
+    mentioned = set(re.findall(r"\b[A-Z]\w+", TEXT))
+    assert set(names) - mentioned <= {
         "Counterexample",
         "Execution",
         "Memory",

@@ -1,6 +1,4 @@
-"""The search of shared-memory programs, held against a plain enumeration of schedules, and against
-what is known.
-"""
+"""Compares the model checker with brute-force enumeration and with known results."""
 
 import itertools
 from math import comb
@@ -76,13 +74,11 @@ class SelfishPeterson(Peterson):
             pass
 
 
-# --- against a plain enumeration
+# --- Comparison with brute-force enumeration
 
 
 def first_violation(program, n, depth):
-    """The length of the shortest schedule that breaks mutual exclusion, by trying all of them; None
-    up to `depth`.
-    """
+    """Try all schedules of up to `depth` steps, and return the shortest violating length or None."""
     for length in range(depth + 1):
         for schedule in itertools.product(range(n), repeat=length):
             if play(program, n, schedule).violation is not None:
@@ -92,7 +88,7 @@ def first_violation(program, n, depth):
 
 @pytest.mark.parametrize("program", [Careless, SelfishPeterson, Peterson, Polite])
 @pytest.mark.slow
-def test_the_shortest_schedule_is_the_shortest_there_is(program):
+def test_counterexample_is_as_short_as_brute_force_finds(program):
     found = search(program, 2).findings.get("Mutual exclusion")
     length = len(found.run.schedule) if found else None
     assert first_violation(program, 2, length or 7) == length
@@ -106,55 +102,53 @@ OPERATIONS = st.lists(
 
 
 def scripted(scripts):
-    """A program whose processes do what the scripts say, and return all that they were told."""
+    """Return a program whose processes follow the scripts and return all their steps' results."""
 
     class Scripted(Process):
         a = Register(0)
         b = FetchAndAdd(0)
 
         async def run(self):
-            told = ()
+            results = ()
             for place, op in scripts[self.me]:
                 if place == "a":
-                    told = (
-                        (*told, await self.a.read())
+                    results = (
+                        (*results, await self.a.read())
                         if op == "read"
-                        else (*told, await self.a.write((self.me, told)))
+                        else (*results, await self.a.write((self.me, results)))
                     )
                 else:
-                    told = (
-                        *told,
+                    results = (
+                        *results,
                         await (
                             self.b.read() if op == "read" else self.b.fetch_and_add(1 + self.me)
                         ),
                     )
-            return told
+            return results
 
     return Scripted
 
 
-def outcomes_by_hand(scripts):
-    """What the processes of `scripted` can return, without the simulator: all orders, one after the
-    other.
-    """
+def brute_force_outcomes(scripts):
+    """Compute the possible results of `scripted` by trying every interleaving, without labkit."""
     found = set()
     turns = [me for me, script in enumerate(scripts) for _ in script]
     for order in set(itertools.permutations(turns)):
         a = 0
         b = 0
-        told = [() for _ in scripts]
+        results = [() for _ in scripts]
         place = [0] * len(scripts)
         for me in order:
             where, op = scripts[me][place[me]]
             place[me] += 1
             if where == "a":
                 result = a if op == "read" else None
-                a = a if op == "read" else (me, told[me])
+                a = a if op == "read" else (me, results[me])
             else:
                 result = b
                 b += 0 if op == "read" else 1 + me
-            told[me] = (*told[me], result)
-        found.add(tuple(told))
+            results[me] = (*results[me], result)
+        found.add(tuple(results))
     return found
 
 
@@ -162,9 +156,9 @@ def outcomes_by_hand(scripts):
 @given(
     st.lists(OPERATIONS, min_size=2, max_size=3).filter(lambda scripts: sum(map(len, scripts)) <= 7)
 )
-def test_all_outcomes_are_found_and_no_others(scripts):
+def test_outcomes_match_brute_force(scripts):
     result = search(scripted(scripts), len(scripts))
-    assert set(result.outcomes()) == outcomes_by_hand(scripts)
+    assert set(result.outcomes()) == brute_force_outcomes(scripts)
     lengths = [len(script) for script in scripts]
     expected = 1
     done = 0
@@ -181,7 +175,7 @@ def test_the_number_of_schedules_is_the_binomial_coefficient(n):
     assert result.outcomes("x") == list(range(min(n, 2), 2 * n + 1))
 
 
-# --- what is known of the algorithms
+# --- Known results about classic algorithms
 
 
 @pytest.mark.parametrize(
@@ -195,13 +189,13 @@ def test_the_number_of_schedules_is_the_binomial_coefficient(n):
         (FromCompareAndSwap, 3, {}),
     ],
 )
-def test_what_is_proven_holds(program, n, options):
+def test_correct_algorithms_satisfy_their_properties(program, n, options):
     result = search(program, n, **options)
     assert result.complete
     assert result, result.text()
 
 
-def test_a_spinning_lock_that_may_starve_one_is_shown_with_a_fair_circle():
+def test_spin_lock_starvation_is_shown_as_a_fair_cycle():
     result = search(SpinLock, 2)
     assert result.holds == {
         "Mutual exclusion": True,
@@ -216,7 +210,7 @@ def test_a_spinning_lock_that_may_starve_one_is_shown_with_a_fair_circle():
     assert run.rows[run.loop - 1].phases == run.rows[-1].phases
 
 
-def test_two_polite_processes_wait_for_ever():
+def test_raising_both_flags_before_waiting_deadlocks():
     result = search(Polite, 2)
     assert result.holds == {
         "Mutual exclusion": True,
@@ -226,20 +220,20 @@ def test_two_polite_processes_wait_for_ever():
     assert list(result.findings) == ["Deadlock freedom"]
 
 
-def test_taking_turns_fails_when_the_other_does_not_come():
+def test_strict_alternation_deadlocks_if_one_process_stays_in_its_remainder():
     finding = search(Alternating, 2).findings["Deadlock freedom"]
     assert finding.run.phases[0] == "remainder"
     assert finding.run.phases[1] == "trying"
 
 
-def test_nobody_gets_in_after_one_has_crashed_inside():
+def test_a_crash_deadlocks_petersons_lock():
     assert search(Peterson, 2, crashes=0)
     result = search(Peterson, 2, crashes=1)
     assert result.holds["Mutual exclusion"] and not result.holds["Deadlock freedom"]
     assert any(row.kind == "crash" for row in result.findings["Deadlock freedom"].run.rows)
 
 
-def test_a_store_buffer_breaks_peterson_and_fences_mend_it():
+def test_store_buffers_break_petersons_lock_unless_it_has_a_fence():
     class Fenced(Peterson):
         async def acquire(self):
             me = self.me
@@ -267,7 +261,7 @@ def test_petersons_turn_has_two_writers_so_a_safe_one_is_not_enough():
 
 
 class WriteThenRead(Consensus):
-    """An attempt with registers: each writes, then takes the smaller of what it sees."""
+    """A faulty protocol: each process writes its value, then decides the smallest that it sees."""
 
     proposed = Array(Register())
 
@@ -278,7 +272,7 @@ class WriteThenRead(Consensus):
 
 
 class Waiting(Consensus):
-    """An attempt with registers: process 0's value counts, so the other waits for it."""
+    """A blocking protocol: process 0 decides its own value, and the other waits to read it."""
 
     decided = Register()
 
@@ -299,16 +293,16 @@ def test_consensus_from_registers_disagrees_or_waits():
     assert len(result.finding.run.rows) - result.finding.run.loop == 1
 
 
-def test_a_third_process_is_one_too_many_for_test_and_set():
+def test_test_and_set_consensus_fails_for_three_processes():
     result = search(FromTestAndSet, 3, inputs=(0, 1, 1))
     assert not result
 
 
-# --- registers
+# --- Kinds of register
 
 
 class TwoReads(Process):
-    """Process 0 writes 1 where 0 was; process 1 reads twice."""
+    """Process 0 overwrites 0 with 1, while process 1 reads twice."""
 
     r = Register(0)
 
@@ -319,24 +313,24 @@ class TwoReads(Process):
         return (await self.r.read(), await self.r.read())
 
 
-def seen(kind):
+def possible_reads(kind):
     program = type("Reads", (TwoReads,), {"r": kind})
     return {results[1] for results in search(program, 2).outcomes()}
 
 
 def test_atomic_regular_and_safe_registers_return_what_their_definitions_say():
-    assert seen(Register(0)) == {(0, 0), (0, 1), (1, 1)}
-    assert seen(Regular(0)) == {(0, 0), (0, 1), (1, 0), (1, 1)}
-    safe = seen(Safe(0, domain=(0, 1, 7)))
+    assert possible_reads(Register(0)) == {(0, 0), (0, 1), (1, 1)}
+    assert possible_reads(Regular(0)) == {(0, 0), (0, 1), (1, 0), (1, 1)}
+    safe = possible_reads(Safe(0, domain=(0, 1, 7)))
     assert safe >= {(7, 0), (0, 7), (7, 1), (1, 0)}
     assert (1, 7) in safe  # both reads within the write
 
 
-# --- findings
+# --- Counterexamples
 
 
 @pytest.mark.parametrize("program", [Careless, Polite, SpinLock])
-def test_a_finding_is_a_test_that_fails(program):
+def test_counterexample_exports_a_failing_test(program):
     finding = search(program, 2).finding
     space = {program.__name__: program}
     exec(finding.as_test(), space)
@@ -345,14 +339,14 @@ def test_a_finding_is_a_test_that_fails(program):
         test()
 
 
-def test_a_search_is_the_same_every_time():
+def test_search_is_deterministic():
     one = search(SpinLock, 3)
     other = search(SpinLock, 3)
     assert one.graph.states == other.graph.states
     assert one.text() == other.text()
 
 
-def test_a_finding_shows_itself_as_a_table():
+def test_counterexample_is_displayed_as_a_table():
     finding = search(Careless, 2).finding
     assert "flag[1] → False" in repr(finding)
     html = finding._repr_mimebundle_()["text/html"]

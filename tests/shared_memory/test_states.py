@@ -1,4 +1,4 @@
-"""What a search takes for the same state, what it cannot search, and how it says so."""
+"""Tests when the model checker merges states, and how it reports invalid programs."""
 
 import threading
 
@@ -11,7 +11,7 @@ from labkit.shared_memory import CompareAndSwap, Process, Register, Safe, always
 from tests.shared_memory.programs import Count
 
 
-def test_what_a_process_holds_on_its_stack_tells_states_apart():
+def test_values_on_the_evaluation_stack_distinguish_states():
     class Sum(Process):
         x = CompareAndSwap(0)
 
@@ -27,12 +27,12 @@ def test_what_a_process_holds_on_its_stack_tells_states_apart():
             return total
 
     result = search(Sum, 1)
-    assert result.outcomes() == [(result.schedule_to(lambda moment: moment.done).results[0],)]
-    assert result.graph.table.unplain == ""
-    assert search(Sum, 2).graph.table.unplain == ""
+    assert result.outcomes() == [(result.schedule_to(lambda state: state.done).results[0],)]
+    assert result.graph.table.incomparable == ""
+    assert search(Sum, 2).graph.table.incomparable == ""
 
 
-def test_two_names_for_one_list_are_not_two_lists():
+def test_aliased_and_separate_lists_are_different_states():
     class Aliased(Process):
         x = Register(0)
 
@@ -47,7 +47,7 @@ def test_two_names_for_one_list_are_not_two_lists():
     assert {result for pair in search(Aliased, 2).outcomes() for result in pair} == {0, 1}
 
 
-def test_one_is_not_true():
+def test_1_and_true_are_different_values():
     class Typed(Process):
         x = Register(0)
 
@@ -58,34 +58,34 @@ def test_one_is_not_true():
     assert set(search(Typed, 2).outcomes()) == {("int", "int"), ("int", "bool"), ("bool", "bool")}
 
 
-def test_a_variable_that_cannot_be_compared_is_told_of_and_the_search_is_right_all_the_same():
-    class Odd(Count):
+def test_incomparable_variable_adds_a_remark_and_keeps_the_outcomes():
+    class HoldsThreadLock(Count):
         async def run(self):
             self.thing = threading.Lock()
             await super().run()
 
-    result = search(Odd, 2, rounds=2)
+    result = search(HoldsThreadLock, 2, rounds=2)
     assert result.outcomes("x") == search(Count, 2, rounds=2).outcomes("x")
     assert "lock" in result.remarks[0]
 
 
-def test_a_search_that_is_too_large_says_so_and_judges_nothing():
+def test_search_that_hits_its_limit_leaves_properties_undecided():
     result = search(Bakery, 2, limit=500)
     assert not result.complete
     assert set(result.holds.values()) == {None}
     assert "it stopped at 500 states" in result.text()
 
 
-def test_an_error_of_the_program_is_a_finding():
-    class FaultInjection(Count):
+def test_exception_in_the_program_is_a_counterexample():
+    class CallsUnknownOperation(Count):
         async def run(self):
             if await self.x.fetch() == 1:
                 return
 
-    assert "has read, write, and no 'fetch'" in search(FaultInjection, 2).finding.message
+    assert "has read, write, and no 'fetch'" in search(CallsUnknownOperation, 2).finding.message
 
 
-def test_awaiting_anything_else_is_refused():
+def test_sleeping_is_reported_as_an_error():
     class Sleepy(Process):
         async def run(self):
             await self.sleep(1.0)
@@ -93,22 +93,22 @@ def test_awaiting_anything_else_is_refused():
     assert "there is no network, no clock" in search(Sleepy, 1).finding.message
 
 
-def test_a_program_with_a_secret_of_its_own_is_found_out():
-    class Sly(Count):
+def test_state_in_a_class_attribute_is_detected_as_nondeterminism():
+    class CountsItsRuns(Count):
         times = 0
 
         async def run(self):
-            Sly.times += 1
-            if Sly.times % 2:
+            CountsItsRuns.times += 1
+            if CountsItsRuns.times % 2:
                 await self.x.read()
             await self.x.write(1)
 
     with pytest.raises(LabkitError, match="is not deterministic"):
-        search(Sly, 2)
+        search(CountsItsRuns, 2)
 
 
 @pytest.mark.parametrize(
-    ("make", "told"),
+    ("make", "message"),
     [
         (lambda: Register([]), "a register holds numbers"),
         (lambda: Safe(0), "specify what a read may return"),
@@ -124,18 +124,18 @@ def test_a_program_with_a_secret_of_its_own_is_found_out():
         (lambda: search(Peterson, 2).schedules, "infinitely many schedules"),
     ],
 )
-def test_what_cannot_be_is_refused_with_a_reason(make, told):
-    with pytest.raises(LabkitError, match=told):
+def test_invalid_arguments_raise_explanatory_errors(make, message):
+    with pytest.raises(LabkitError, match=message):
         make()
 
 
-def test_an_operation_that_is_not_awaited_is_told_of():
-    class Hasty(Peterson):
+def test_missing_await_is_reported():
+    class ForgetsAwait(Peterson):
         async def acquire(self):
             while self.flag[1 - self.me].read():
                 pass
 
-    assert "was not awaited" in search(Hasty, 2).finding.message
+    assert "was not awaited" in search(ForgetsAwait, 2).finding.message
 
 
 def test_a_loop_that_takes_no_step_is_stopped():
@@ -149,8 +149,8 @@ def test_a_loop_that_takes_no_step_is_stopped():
     assert "lines ran without a step" in search(Stale, 2).finding.message
 
 
-def test_a_property_of_ones_own():
-    low = always("Never three", lambda moment: "x is 3" if moment.memory["x"] == 3 else None)
+def test_custom_invariant_is_checked():
+    low = always("Never three", lambda state: "x is 3" if state.memory["x"] == 3 else None)
     finding = search(Count, 2, rounds=2, properties=[low]).finding
     assert finding.message == "x is 3"
     assert finding.run.memory == {"x": 3}

@@ -1,6 +1,4 @@
-"""Shared memory, seen: processes and memory as nodes of a cluster do what the search says they can
-do.
-"""
+"""Shared-memory programs behave in a cluster as they do in the model checker."""
 
 import pytest
 
@@ -9,7 +7,7 @@ from labkit.shared_memory import play, run_together, search
 from tests.shared_memory.programs import FromCompareAndSwap, SafeBakery
 
 
-def test_peterson_lets_in_one_at_a_time_in_a_cluster():
+def test_peterson_keeps_mutual_exclusion_in_a_cluster():
     cluster = run_together(Peterson, 2, seed=3)
     cluster.run(5.0)
     phases = {}
@@ -21,7 +19,7 @@ def test_peterson_lets_in_one_at_a_time_in_a_cluster():
     assert entered > 10
 
 
-def test_the_memory_shows_what_it_holds():
+def test_memory_node_exposes_the_objects_as_attributes():
     cluster = run_together(Peterson, 2, seed=1)
     cluster.run(1.0)
     memory = cluster.nodes["memory"]
@@ -38,7 +36,7 @@ def test_a_run_is_the_same_for_the_same_seed():
     assert digests[0] == digests[1]
 
 
-def test_all_agree_in_a_cluster_though_one_crashes():
+def test_surviving_processes_agree_after_a_crash():
     cluster = run_together(FromCompareAndSwap, 3, seed=2)
     cluster.run(0.005)
     cluster.crash("p0")
@@ -53,21 +51,23 @@ def test_all_agree_in_a_cluster_though_one_crashes():
 def test_a_schedule_is_followed_by_the_cluster(program, n, seed):
     import random
 
-    draw = random.Random(seed)
+    rng = random.Random(seed)
     schedule = []
     for _ in range(25):
         run = play(program, n, schedule, rounds=1)
-        able = [me for me in range(n) if run.locals[me].step is not None]
-        if not able:
+        runnable = [me for me in range(n) if run.locals[me].step is not None]
+        if not runnable:
             break
-        schedule.append(draw.choice(able))
+        schedule.append(rng.choice(runnable))
     run = play(program, n, schedule, rounds=1)
     cluster = run.cluster()
-    assert cluster.nodes["memory"]._space.shown(cluster.nodes["memory"]._memory) == run.memory
+    assert (
+        cluster.nodes["memory"]._model.values_by_name(cluster.nodes["memory"]._memory) == run.memory
+    )
     assert [cluster.nodes[f"p{me}"].phase for me in range(n)] == run.phases
 
 
-def test_a_finding_with_buffers_and_choices_is_followed_too():
+def test_cluster_replays_counterexamples_with_flushes_and_chosen_outcomes():
     class SafeTurn(Peterson):
         turn = SafeBakery.number.of
 
