@@ -1,9 +1,8 @@
-"""The director turns a trace into a story: captions with their timing, grouped into chapters
-(docs/captions.md).
+"""The director turns a trace into a story: timed captions, grouped into chapters.
 
 It reads a run step by step and asks the narrators for captions. They are found in the `captions.py`
 of each reference protocol and of the current course's units and labs; `DefaultNarrator` covers all
-other programs.
+other programs. docs/captions.md explains how to write one.
 """
 
 from labkit.catalog.plugins import CaptionWarning

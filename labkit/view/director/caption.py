@@ -9,7 +9,7 @@ from typing import Any, ClassVar, NamedTuple
 from labkit.engine.values import plain
 from labkit.view.director.templates import Phrase
 
-# weights of captions, in order of importance
+# The weights of captions, from the least to the most important.
 LABELS_ONLY = 0
 DETAIL = 1
 STEP = 2
@@ -18,16 +18,30 @@ HEADLINE = 3
 
 @dataclass(slots=True)
 class Caption:
-    """One sentence of the animation (`words`), with an optional reason (`why`).
+    """One sentence of the animation.
 
-    Each is a `Phrase`; see `say`.
+    Its texts are phrases: tuples of a template and its values, which `say` renders.
 
-    nodes: the nodes that it is about, the main one first. labels: text for important messages, by
-    message id. since: when it begins, if before its step, such as when the causing message was
-    sent. chapter: the chapter that it belongs to, which it begins unless that is already open.
-    title: a new name for that chapter, now that the outcome is known. weight: its importance, such
-    as `HEADLINE`. kind: its category, such as "step". many: the template for several nodes that do
-    the same at once, which takes a list of ids. key: captions with the same key are repetitions.
+    Attributes:
+        words: The sentence.
+        why: A reason, which is shown below the sentence.
+        nodes: The nodes that it is about, the main one first.
+        weight: Its importance: `LABELS_ONLY`, `DETAIL`, `STEP` or `HEADLINE`.
+        kind: Its category: "step", "fault", "loss" or "violation".
+        labels: Texts to write on important messages, by message id.
+        since: The virtual time at which it begins, if that is before its step. Usually this is
+            when the message that caused the step was sent.
+        chapter: The chapter that it belongs to. It begins that chapter, unless it is already open.
+        title: A new name for that chapter, now that the outcome is known.
+        many: The template to use if several nodes do the same at the same instant. Its first value
+            is the list of their ids.
+        key: Captions with the same key count as repetitions. The default is the template.
+
+    Example:
+        >>> from labkit.view.director import Caption, say
+        >>> caption = Caption(("{} has the token.", "n2"), nodes=["n2"])
+        >>> say(caption.words)
+        'n2 has the token.'
     """
 
     words: Phrase
@@ -39,60 +53,80 @@ class Caption:
     since: float | None = None
     chapter: Phrase = ()
     title: Phrase = ()
-    # the template for several nodes that do the same at the same instant; it takes a list of ids
     many: str = ""
-    key: str = ""  # captions with the same key count as repetitions; by default the template
+    key: str = ""
 
 
 def labels_only(
     labels: dict[int, str], since: float | None = None, summary: Phrase = ()
 ) -> list[Caption]:
-    """Put `labels` on messages, by id, without a sentence.
+    """Return a result for `Narrator.tell` that labels messages and shows no sentence.
 
-    since: when the message that just arrived was sent, if its flight should be visible. summary:
-    the current situation, shown when many such steps are summarized.
+    Args:
+        labels: Texts to write on messages, by message id.
+        since: When the message that just arrived was sent, if its flight should be visible.
+        summary: The current situation, which is shown when many such steps are summarized.
     """
     return [Caption(summary or ("",), weight=LABELS_ONLY, labels=labels, since=since)]
 
 
 class SendRecord(NamedTuple):
-    """What the trace records about the sending of a message."""
+    """What the trace records about the sending of a message.
+
+    Attributes:
+        id: The message's id.
+        time: When it was sent, in virtual seconds.
+        sender: The sender's id.
+        receiver: The receiver's id.
+        due: When it will arrive, unless a fault intervenes.
+        data: The message, as an object or as JSON data.
+    """
 
     id: int
-    time: float  # when it was sent
+    time: float
     sender: str
     receiver: str
-    due: float | None  # when it will arrive, if nothing comes between
+    due: float | None
     data: Any
 
     @property
     def message(self) -> dict[str, Any]:
         """The message as JSON data, with its class name under "$"."""
         data = plain(self.data)
-        return (
-            {"$": "message"} | data if isinstance(data, dict) else {"$": "message", "value": data}
-        )
+        if isinstance(data, dict):
+            return {"$": "message"} | data
+        return {"$": "message", "value": data}
 
     @property
     def name(self) -> str:
-        """The class of the message."""
-        return str(
-            self.data.get("$", "message")
-            if isinstance(self.data, dict)
-            else type(self.data).__name__
-        )
+        """The name of the message's class."""
+        if isinstance(self.data, dict):
+            return str(self.data.get("$", "message"))
+        return type(self.data).__name__
 
 
 class Step(NamedTuple):
-    """One event at a node, and everything that the node did in response at that instant."""
+    """One event at a node, and everything that the node did in response at that instant.
+
+    Attributes:
+        time: When it happened, in virtual seconds.
+        kind: The kind of the event, such as "deliver", "timer", "start", "crash" or "invoke".
+        node: The node's id.
+        flight: The message that arrived, if any.
+        data: The event's data, such as the name of a timer.
+        before: The old values of the public attributes that changed.
+        changed: Their new values.
+        sent: The messages that the node sent.
+        notes: The texts that the node passed to `Node.note`.
+    """
 
     time: float
-    kind: str  # of the event that caused it: "deliver", "timer", "start", "crash", "invoke", ...
+    kind: str
     node: str
-    flight: SendRecord | None  # the message that arrived
-    data: Any  # of the event
-    before: Mapping[str, Any]  # the public attributes that changed, as they were
-    changed: Mapping[str, Any]  # and as they are now
+    flight: SendRecord | None
+    data: Any
+    before: Mapping[str, Any]
+    changed: Mapping[str, Any]
     sent: Sequence[SendRecord]
     notes: Sequence[str]
 
@@ -108,17 +142,21 @@ class Step(NamedTuple):
 
 
 class RunState:
-    """The state of a cluster's `nodes` after the latest step.
+    """The state of a cluster after the latest step.
 
-    drawn: the `drawn` attribute of each node's class.
+    Attributes:
+        nodes: The ids of the cluster's nodes.
+        drawn: For each node, the `drawn` attribute of its class.
+        time: The virtual time of the latest step.
+        state: The public attributes of each running node.
+        heard: When a node last received a message from another, by (receiver, sender).
     """
 
     def __init__(self, nodes: Iterable[str], drawn: Mapping[str, Mapping[str, Any]]):
         self.nodes = tuple(nodes)
-        self.drawn = drawn  # by node, what its class says of the names of its attributes
+        self.drawn = drawn
         self.time = 0.0
-        self.state: dict[str, dict[str, Any]] = {}  # of each running node, its public attributes
-        # when a node last heard from another: heard["n1", "n2"]
+        self.state: dict[str, dict[str, Any]] = {}
         self.heard: dict[tuple[str, str], float] = {}
 
 
@@ -127,25 +165,33 @@ class Narrator:
 
     Subclass it in the `captions.py` of a protocol, a unit or a lab.
 
-    It reads the state of the cluster from `run`, and recognizes a node by its public attributes.
-    `names` maps each item that it reads to the attribute names that programs use for it, and
-    `needs` lists the items that a node must have. A program can supply its own name with `drawn =
-    {"term": "era"}`. `types` and `fields` rule out programs that use the same names for something
-    else.
+    A narrator recognizes a node by its public attributes. Programs name these differently, so the
+    narrator reads *items*, such as "term", each of which has several usual attribute names.
+    A program can supply its own name for an item with `drawn = {"term": "era"}`.
+
+    Attributes:
+        names: For each item, the attribute names that programs use for it.
+        needs: The items that a node must have to be recognized.
+        types: The types of items, such as `list[str] | None`. A node is ignored once one of its
+            items has a value of another type.
+        fields: The fields of messages, by class name. The narrator is not used for a run in which
+            a message of that name lacks one of them.
+        minor: The attributes whose changes get no default caption.
+        run: The state of the cluster after the step that is being captioned.
+        known: The nodes that it recognizes. The director updates this.
+        ignored: The nodes that `types` has ruled out. The director updates this.
     """
 
     names: ClassVar[dict[str, tuple[str, ...]]] = {}
     needs: ClassVar[tuple[str, ...]] = ()
-    # by item, such as `list[str] | None`; a node with another value is ignored
     types: ClassVar[dict[str, Any]] = {}
-    # by message class; a run in which it lacks one is ignored
     fields: ClassVar[dict[str, tuple[str, ...]]] = {}
-    minor: ClassVar[tuple[str, ...]] = ()  # attributes whose changes get no default caption
+    minor: ClassVar[tuple[str, ...]] = ()
 
     def __init__(self, run: RunState):
         self.run = run
-        self.known: set[str] = set()  # the nodes that it recognizes; the director updates this
-        self.ignored: set[str] = set()  # the nodes that `types` has ruled out; likewise
+        self.known: set[str] = set()
+        self.ignored: set[str] = set()
 
     @property
     def members(self) -> list[str]:
@@ -158,8 +204,9 @@ class Narrator:
         return len(self.members) // 2 + 1
 
     def members_for(self, node: str) -> list[str]:
-        """The members according to a node: its own list (the last, if it has several), or else
-        `members`.
+        """Return the members according to a node's item "members", or else `members`.
+
+        If the item holds several lists, the last one counts.
         """
         listed = self.get(node, "members")
         if not listed or not isinstance(listed, list):
@@ -167,90 +214,108 @@ class Narrator:
         return listed[-1] if isinstance(listed[-1], list) else listed
 
     def majority_for(self, node: str) -> int:
-        """The size of a majority of `members_for(node)`."""
+        """Return the size of a majority of `members_for(node)`."""
         return len(self.members_for(node)) // 2 + 1
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        """Whether a node with these public attributes is of this kind."""
-        return all(self.name(node, what, attributes) is not None for what in self.needs)
+        """Return whether a node with these public attributes is of this kind."""
+        return all(self.name(node, item, attributes) is not None for item in self.needs)
 
-    def name(self, node: str, what: str, attributes: Mapping[str, Any]) -> str | None:
-        """The name under which `node` keeps the item `what` among its `attributes`, or None if
-        there is none.
+    def name(self, node: str, item: str, attributes: Mapping[str, Any]) -> str | None:
+        """Return the name of the attribute in which a node keeps an item.
+
+        Returns:
+            A key of `attributes`, or None if the item is not among them.
         """
-        own = self.run.drawn.get(node)
-        if own and what in own:
-            return str(own[what]) if own[what] in attributes else None
-        for name in self.names[what]:
+        drawn = self.run.drawn.get(node)
+        if drawn and item in drawn:
+            return str(drawn[item]) if drawn[item] in attributes else None
+        for name in self.names[item]:
             if name in attributes:
                 return name
         return None
 
-    def get(self, node: str, what: str, attributes: Mapping[str, Any] | None = None) -> Any:
-        """The item `what` of `node` or in these `attributes`, as in `self.get("n1", "term")`; None
-        if unavailable.
+    def get(self, node: str, item: str, attributes: Mapping[str, Any] | None = None) -> Any:
+        """Return the value of a node's item, as in `self.get("n1", "term")`.
+
+        Args:
+            node: The node's id.
+            item: A key of `names`.
+            attributes: Where to look. The default is the node's current state.
+
+        Returns:
+            The value, or None if the node is down, is ignored, or lacks the item.
         """
         if node in self.ignored:
             return None
         if attributes is None:
             attributes = self.run.state.get(node, {})
-        name = self.name(node, what, attributes)
+        name = self.name(node, item, attributes)
         return None if name is None else attributes[name]
 
-    def change(self, step: Step, what: str) -> tuple[Any, Any] | None:
-        """The values of the item `what` before and after `step`, or None if the step did not change
-        it.
-        """
-        name = self.name(step.node, what, step.changed)
+    def change(self, step: Step, item: str) -> tuple[Any, Any] | None:
+        """Return the values of an item before and after a step, or None if it did not change."""
+        name = self.name(step.node, item, step.changed)
         if name is None or step.node in self.ignored or step.before.get(name) == step.changed[name]:
             return None
-        if name != self.name(step.node, what, self.run.state.get(step.node, step.changed)):
-            # another attribute holds this item, and this one only has one of its usual names
+        if name != self.name(step.node, item, self.run.state.get(step.node, step.changed)):
+            # The changed attribute has one of the item's usual names, but another holds the item.
             return None
         return step.before.get(name), step.changed[name]
 
     def tell(self, step: Step) -> Iterable[Caption] | None:
-        """The captions for a step.
+        """Write the captions for a step.
 
-        None leaves the step to other narrators; an empty list suppresses the default.
+        Returns:
+            The captions. None leaves the step to other narrators, and an empty list suppresses
+            the default caption.
         """
         return None
 
     def wants(self, message: Mapping[str, Any]) -> bool:
-        """Whether `tell` should also see steps that only send or receive this class of message.
+        """Return whether `tell` should also see steps that only send or receive such a message.
 
-        Asked once a class.
+        The director asks once for each class of message.
         """
         return False
 
     def votes(self) -> dict[str, tuple[list[str], int]]:
-        """The open votes: for each node that collects votes, the voters so far and the number that
-        it needs.
+        """Report the votes that are being collected, which are drawn around the nodes.
+
+        Returns:
+            For each node that collects votes, the voters so far and the number that it needs.
         """
         return {}
 
     def carried(self, node: str) -> dict[str, Any] | None:
-        """How to draw the state of a node: `self.shows(node, "log", of="log", upto="commit")`.
+        """Say how to draw the state of a node.
 
-        The kinds are "log", "queue", "cells", "fill" and "text".
+        Returns:
+            A result of `shows`, or None for the default drawing.
         """
         return None
 
-    def shows(self, node: str, kind: str, **what: str) -> dict[str, Any] | None:
-        """A result for `carried`: a `kind` of drawing of the items `what`.
+    def shows(self, node: str, kind: str, **items: str) -> dict[str, Any] | None:
+        """Build a result for `carried`, as in `self.shows(node, "log", of="log", upto="commit")`.
 
-        None if `node` lacks the item `of`.
+        Args:
+            node: The node's id.
+            kind: The kind of drawing: "log", "queue", "cells", "fill" or "text".
+            **items: The item for each part of the drawing. The main part, `of`, is required.
+
+        Returns:
+            The description of the drawing, or None if the node lacks the item `of`.
         """
         state = self.run.state.get(node, {})
-        names = {key: self.name(node, thing, state) for key, thing in what.items()}
-        return (
-            {"kind": kind} | {key: name for key, name in names.items() if name}
-            if names["of"]
-            else None
-        )
+        names = {part: self.name(node, item, state) for part, item in items.items()}
+        if not names["of"]:
+            return None
+        return {"kind": kind} | {part: name for part, name in names.items() if name}
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
-        """The name for this class of message in summaries, such as "heartbeats"; "" to omit it,
-        None if unknown.
+        """Name this class of message for summaries.
+
+        Returns:
+            A name such as "heartbeats", "" to omit the class, or None if the class is unknown.
         """
         return None

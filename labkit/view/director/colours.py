@@ -1,4 +1,4 @@
-"""Decides which state labels and colours the nodes, and summarizes that state at the end of a run."""
+"""Decides which state labels and colours the nodes, and summarizes it at the end of a run."""
 
 from __future__ import annotations
 
@@ -11,86 +11,93 @@ from labkit.view.director.caption import RunState, Step
 from labkit.view.director.focus import Watch
 from labkit.view.director.templates import Phrase, short
 
-# red, for what is wrong, is never chosen automatically
-COLOURS = ("green", "amber", "pink", "blue", "violet", "red")
-# distinct values that are remembered of an attribute: the initial one, and one for each colour
-VALUES = len(COLOURS)
+# Red means that something is wrong, so it is never chosen automatically.
+AUTOMATIC_COLOURS = ("green", "amber", "pink", "blue", "violet")
+COLOURS = (*AUTOMATIC_COLOURS, "red")
+# A flag or a word is coloured by its value: we remember the initial one and one for each colour.
+MAX_COLOURED_VALUES = 1 + len(AUTOMATIC_COLOURS)
+# For any other attribute, two values are enough to know that it has changed.
+MAX_OTHER_VALUES = 2
+# The summary of a run lists at most this many values besides the most common one.
+MAX_MINORITY_VALUES = 3
 
 
-class Attributes:
+class AttributeRanking:
     """Ranks the public attributes of a program by how much they tell about a run.
 
     The one that the animation or the node's class names comes first. Then come those that change,
-    flags and words before numbers and collections.
+    flags and words before numbers and collections. The best one is a node's *main attribute*.
     """
 
     def __init__(self, run: RunState, watched: str | None):
         self._run = run
         self._watched = watched
-        # by attribute, in order of appearance
+        # The first distinct values of each attribute, in order of appearance.
         self._values: dict[str, list[Any]] = defaultdict(list)
 
     def read(self, step: Step) -> None:
         """Remember the values that a step assigns."""
         for name, value in step.changed.items():
             values = self._values[name]
-            if (
-                len(values) < (VALUES if isinstance(value, str | bool) else 2)
-                and value not in values
-            ):
+            limit = MAX_COLOURED_VALUES if isinstance(value, str | bool) else MAX_OTHER_VALUES
+            if len(values) < limit and value not in values:
                 values.append(plain(value))
 
     def carried(self, node: str) -> dict[str, Any] | None:
-        """How to draw a node's main attribute. "values" are its first ones, which determine the
-        colours.
-        """
-        names = [
-            name
-            for name in self._run.state.get(node, {})
-            if name != "role" or name == self._watched
-        ]
-        name = max(names, key=lambda name: self._rank(node, name), default=None)
-        return {"kind": "text", "of": name, "values": list(self._values[name])} if name else None
+        """Describe how to draw a node's main attribute. Its first values determine the colours."""
+        state = self._run.state.get(node, {})
+        # The role is drawn anyway.
+        names = [name for name in state if name != "role" or name == self._watched]
+        best = max(names, key=lambda name: self._rank(node, name), default=None)
+        if not best:
+            return None
+        return {"kind": "text", "of": best, "values": list(self._values[best])}
 
     def _rank(self, node: str, name: str) -> tuple[bool, ...]:
         drawn = self._run.drawn.get(node, {})
         values = self._values[name]
-        named = name == self._watched, name == drawn.get("label"), name == drawn.get("badge")
         return (
-            *named,
+            name == self._watched,
+            name == drawn.get("label"),
+            name == drawn.get("badge"),
             len(values) > 1,
             isinstance(values[-1], str | bool),
             isinstance(values[-1], int | float),
         )
 
-    def summary(self, carries: dict[str, Any]) -> list[Phrase]:
-        """The final values of the main attribute, the most common one first; nothing if it never
-        changed.
+    def summary(self, drawings: dict[str, Any]) -> list[Phrase]:
+        """State the final values of the main attribute, the most common one first.
+
+        The result is empty if the attribute never changed.
         """
-        shown = [
-            (node, one["of"]) for node, one in carries.items() if len(one.get("values", ())) > 1
+        candidates = [
+            (node, drawing["of"])
+            for node, drawing in drawings.items()
+            if len(drawing.get("values", ())) > 1
         ]
-        if not shown:
+        if not candidates:
             return []
-        _, name = max(shown, key=lambda pair: self._rank(*pair))
-        groups: dict[str, list[str]] = defaultdict(list)
+        _, name = max(candidates, key=lambda candidate: self._rank(*candidate))
+
+        nodes_by_value: dict[str, list[str]] = defaultdict(list)
         for node in self._run.nodes:
             if name in self._run.state.get(node, {}):
-                groups[short(self._run.state[node][name])].append(node)
-        if not groups:
+                nodes_by_value[short(self._run.state[node][name])].append(node)
+        if not nodes_by_value:
             return []
-        first, *others = sorted(groups.items(), key=lambda group: -len(group[1]))
-        rest: list[Phrase] = [("It is {} at {}.", *group) for group in others]
-        return [
-            ("In the end, “{}” is {} at {}.", name, *first),
-            *(rest if len(rest) <= 3 else [("The others differ.",)]),
-        ]
+
+        most_common, *others = sorted(nodes_by_value.items(), key=lambda group: -len(group[1]))
+        headline = ("In the end, “{}” is {} at {}.", name, *most_common)
+        if len(others) > MAX_MINORITY_VALUES:
+            return [headline, ("The others differ.",)]
+        return [headline, *(("It is {} at {}.", value, nodes) for value, nodes in others)]
 
 
-class Labels:
+class WatchLabels:
     """The results of a `watch` function over time.
 
-    changes: for each node and client, rows of time, text and colour.
+    Attributes:
+        changes: For each node and client, a row of time, text and colour for each new result.
     """
 
     def __init__(self, run: RunState, watch: Watch):
@@ -102,39 +109,55 @@ class Labels:
         )
 
     def read(self, step: Step) -> bool:
-        """Call the function if a step changed its node. Returns whether the result has changed."""
-        if step.kind in ("invoke", "ok"):
+        """Call the function if a step changed its node, and return whether the label is new."""
+        if step.kind == "invoke":
+            _, request = step.data
             state = self._clients[step.node]
-            name, message = (
-                ("requests", step.data[1]) if step.kind == "invoke" else ("replies", step.data)
-            )
-            state[name].append(plain(message))
+            state["requests"].append(plain(request))
+        elif step.kind == "ok":
+            state = self._clients[step.node]
+            state["replies"].append(plain(step.data))
         elif step.node in self._run.state and (step.changed or step.kind == "start"):
             state = self._run.state[step.node]
         else:
             return False
-        label = self._coloured(step.node, self._watch(step.node, state))
+
+        label = self._text_and_colour(step.node, self._watch(step.node, state))
         rows = self.changes.setdefault(step.node, [])
-        if label == (rows[-1][1:] if rows else ["", None]):
+        if label == self._current_label(step.node):
             return False
         rows.append([step.time, *label])
         return True
 
-    def _coloured(self, node: str, result: Any) -> list[Any]:
+    def _current_label(self, node: str) -> tuple[str, str | None]:
+        if not self.changes.get(node):
+            return "", None
+        _, text, colour = self.changes[node][-1]
+        return text, colour
+
+    def _text_and_colour(self, node: str, result: Any) -> tuple[str, str | None]:
         if result is None:
-            return ["", None]
+            return "", None
         if not isinstance(result, tuple):
-            others = {
-                rows[-1][1]: rows[-1][2]
-                for other, rows in self.changes.items()
-                if rows and other != node
-            }
-            own = [row[2] for row in self.changes.get(node, [])[-1:] if row[2]]
-            free = [colour for colour in (*own, *COLOURS[:-1]) if colour not in others.values()]
-            return [str(result), others.get(str(result), free[0] if free else None)]
+            return str(result), self._choose_colour(node, str(result))
         text, colour = result
         if colour not in (*COLOURS, None):
             raise LabkitError(
                 f"there is no colour {colour!r}; the colours are {', '.join(COLOURS)}"
             )
-        return [str(text), colour]
+        return str(text), colour
+
+    def _choose_colour(self, node: str, text: str) -> str | None:
+        """Choose a colour so that nodes have the same one exactly if they have the same text.
+
+        A node keeps its colour if it can. The result is None if all colours are taken.
+        """
+        others = [other for other, rows in self.changes.items() if rows and other != node]
+        colour_by_text = dict(self._current_label(other) for other in others)
+        if text in colour_by_text:
+            return colour_by_text[text]
+        _, current_colour = self._current_label(node)
+        for colour in (current_colour, *AUTOMATIC_COLOURS):
+            if colour and colour not in colour_by_text.values():
+                return colour
+        return None

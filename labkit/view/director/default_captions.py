@@ -1,4 +1,4 @@
-"""Captions for any program: which public attribute changed and why, faults, and client operations."""
+"""Captions for any program: changes of public attributes, faults, and client operations."""
 
 from __future__ import annotations
 
@@ -9,8 +9,12 @@ from labkit.engine.descriptions import sides
 from labkit.view.director.caption import DETAIL, HEADLINE, STEP, Caption, Narrator, RunState, Step
 from labkit.view.director.templates import Phrase, duration, short
 
-# fields that tell what a message is about
-_SAYING = ("text", "value", "amount", "key", "name", "number")
+# The fields that best tell what a message is about, in order of preference.
+_SUBJECT_FIELDS = ("text", "value", "amount", "key", "name", "number")
+# At time 0 these steps only set up the run, and get no caption.
+_SETUP_KINDS = ("link", "clock", "slow", "faulty")
+# A message that is dropped for another reason is explained by a fault with its own caption.
+UNPREDICTABLE_DROPS = ("loss", "corrupt", "queue")
 
 
 class DefaultNarrator(Narrator):
@@ -24,177 +28,212 @@ class DefaultNarrator(Narrator):
         self._others = others
 
     def tell(self, step: Step) -> Iterable[Caption]:
-        fault = _FAULTS.get(step.kind)
-        if step.time == 0.0 and step.kind in _SETTINGS:
+        if step.time == 0.0 and step.kind in _SETUP_KINDS:
             return ()
-        if fault is not None:
-            return fault(step)
+        if step.kind in _CAPTIONERS:
+            return _CAPTIONERS[step.kind](step)
         if step.notes:
-            because = cause(step) if step.flight or step.kind == "timer" else ()
+            why = _cause(step) if step.flight or step.kind == "timer" else ()
             return [
-                Caption(("{}: {}", step.node, _ended(note)), because, [step.node])
+                Caption(("{}: {}", step.node, _as_sentence(note)), why, [step.node])
                 for note in step.notes
             ]
-        if not step.changed or step.kind == "start":
+        if not step.changed:
             return ()
-        name = self.main_attribute(step)
+
+        name = self._attribute_to_caption(step)
         if name is None:
             return ()
-        effect = change(name, step.before.get(name), step.changed[name])
-        return [
-            with_cause(
-                step, Caption(cause(step), effect, [step.node], DETAIL, key=f"{name} {effect[0]}")
-            )
-        ]
+        effect = _describe_change(name, step.before.get(name), step.changed[name])
+        caption = Caption(
+            _cause(step), why=effect, nodes=[step.node], weight=DETAIL, key=f"{name} {effect[0]}"
+        )
+        return [with_cause(step, caption)]
 
     def has_own_caption(self, step: Step) -> bool:
-        """Whether the program has a template for this step: `drawn = {"says": {"rallies": "{} won
-        {} rallies."}}`.
+        """Return whether the program has a template for an attribute that this step changes.
+
+        A program declares one as in `drawn = {"says": {"rallies": "{} won {} rallies."}}`.
         """
-        own = self.run.drawn.get(step.node, {}).get("says", {})
-        return (
-            bool(own)
-            and step.kind not in ("start", "crash")
-            and any(name in own for name in step.changed)
-        )
+        templates = self.run.drawn.get(step.node, {}).get("says")
+        if not templates or step.kind in ("start", "crash"):
+            return False
+        return any(name in templates for name in step.changed)
 
     def own_captions(self, step: Step) -> list[Caption]:
-        """The captions from the program's own templates."""
-        own = self.run.drawn[step.node]["says"]
+        """Return the captions from the program's own templates."""
+        templates = self.run.drawn[step.node]["says"]
         captions = []
-        for name in [name for name in step.changed if name in own]:
-            words = (own[name], *(step.node, short(step.changed[name]))[: own[name].count("{}")])
-            captions.append(with_cause(step, Caption(words, (), [step.node])))
+        for name, value in step.changed.items():
+            if name in templates:
+                template = templates[name]
+                values = [step.node, short(value)]
+                words = (template, *values[: template.count("{}")])
+                captions.append(with_cause(step, Caption(words, nodes=[step.node])))
         return captions
 
     def carried(self, node: str) -> dict[str, Any] | None:
-        """For a protocol's node, which is coloured by its role: its label or badge, or else its
-        first attribute.
+        """Show the node's label or badge, or else its first attribute.
+
+        This is for a protocol's node, which is already coloured by its role.
         """
         state = self.run.state.get(node, {})
-        shown = [
-            name
-            for what, name in self.run.drawn.get(node, {}).items()
-            if what in ("label", "badge")
-        ]
-        name = next((name for name in [*shown, *state] if name in state and name != "role"), None)
-        return {"kind": "text", "of": name} if name else None
+        drawn = self.run.drawn.get(node, {})
+        preferred = [name for purpose, name in drawn.items() if purpose in ("label", "badge")]
+        for name in [*preferred, *state]:
+            if name in state and name != "role":
+                return {"kind": "text", "of": name}
+        return None
 
-    def main_attribute(self, step: Step) -> str | None:
-        """The changed attribute to caption: one that the class names in `drawn`, else the first
-        that is not a number, else the first.
+    def _attribute_to_caption(self, step: Step) -> str | None:
+        """Choose one of the attributes that a step changed, or None if all are minor.
 
-        None if all are minor.
+        One that the class names in `drawn` is preferred, then one that is not a number.
         """
-        shown = self.run.drawn.get(step.node, {})
+        drawn = self.run.drawn.get(step.node, {})
         minor = {name for narrator in self._others if narrator.known for name in narrator.minor}
-        for what in ("label", "badge", "role"):
-            if shown.get(what) in step.changed and shown[what] not in minor:
-                return shown[what]
         names = [name for name in step.changed if name not in minor]
-        return next(
-            (name for name in names if not is_number(step.changed[name])),
-            names[0] if names else None,
-        )
+        for purpose in ("label", "badge", "role"):
+            if drawn.get(purpose) in names:
+                return drawn[purpose]
+        for name in names:
+            if not _is_number(step.changed[name]):
+                return name
+        return names[0] if names else None
 
 
-def cause(step: Step) -> Phrase:
-    """What made a node take a step."""
+def with_cause(step: Step, caption: Caption) -> Caption:
+    """Label the message that caused a step, and begin the caption when that was sent.
+
+    For a "drop" step, the lost messages are the cause. The caption is changed and returned.
+    """
+    if step.kind == "drop":
+        flights = step.sent
+    else:
+        flights = [step.flight] if step.flight else []
+    if flights:
+        caption.since = flights[0].time
+        caption.labels |= {flight.id: message_label(flight.message) for flight in flights}
+    return caption
+
+
+def message_label(message: Mapping[str, Any]) -> str:
+    """Describe a message in a few words, such as "Pong 2" or "x = 1"."""
+    if "key" in message and "value" in message:
+        return f"{short(message['key'], 12)} = {short(message['value'], 12)}"
+
+    name = str(message.get("$", "message"))
+    fields = [field for field in message if field != "$"]
+    if len(fields) == 1:
+        subject = message[fields[0]]
+        if subject is True:
+            return name
+    else:
+        subjects = [message[field] for field in _SUBJECT_FIELDS if field in message]
+        subject = subjects[0] if subjects else None
+
+    if isinstance(subject, list | dict) or subject in ("", None):
+        return name
+    text = short(subject, 14)
+    return f"{name} ({text})" if isinstance(subject, str) else f"{name} {text}"
+
+
+def _cause(step: Step) -> Phrase:
+    """Say what made a node take a step."""
     if step.flight is not None:
-        return "{} receives {} from {}.", step.node, says(step.flight.message), step.flight.sender
+        return "{} receives {} from {}.", step.node, message_label(step.message), step.sender
     if step.kind == "timer" and isinstance(step.data, str):
         return "{}'s timer “{}” expires.", step.node, step.data
     return "{} updates its state.", step.node
 
 
-def with_cause(step: Step, caption: Caption) -> Caption:
-    """Make the caption begin when the message that caused the step was sent, or those that are
-    lost, and label them.
-    """
-    flights = step.sent if step.kind == "drop" else [step.flight] if step.flight else []
-    if flights:
-        caption.since = flights[0].time
-        caption.labels |= {flight.id: says(flight.message) for flight in flights}
-    return caption
-
-
-def is_number(value: Any) -> bool:
-    """Whether a value counts or measures something."""
+def _is_number(value: Any) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool)
 
 
-def change(name: str, old: Any, new: Any) -> Phrase:
-    """A change of a public attribute in words."""
+def _describe_change(name: str, old: Any, new: Any) -> Phrase:
+    """Say how a public attribute changed. Of a collection, name the item if only one changed."""
     if isinstance(old, list) and isinstance(new, list):
-        longer, shorter = (new, old) if len(new) > len(old) else (old, new)
-        first = next((i for i, item in enumerate(shorter) if item != longer[i]), len(shorter))
-        if len(longer) == len(shorter) + 1 and longer[first + 1 :] == shorter[first:]:
-            words = "It adds {} to “{}”." if longer is new else "It removes {} from “{}”."
-            return words, short(longer[first]), name
-        if first < len(longer) == len(shorter) and longer[first + 1 :] == shorter[first + 1 :]:
-            return "It stores {} in {}[{}].", short(new[first]), name, first
+        index = _common_prefix_length(old, new)
+        if len(new) == len(old) + 1 and new[index + 1 :] == old[index:]:
+            return "It adds {} to “{}”.", short(new[index]), name
+        if len(new) == len(old) - 1 and new[index:] == old[index + 1 :]:
+            return "It removes {} from “{}”.", short(old[index]), name
+        if index < len(new) == len(old) and new[index + 1 :] == old[index + 1 :]:
+            return "It stores {} in {}[{}].", short(new[index]), name, index
+    # A mapping with the key "$" is the JSON form of an object, not a dictionary.
     if isinstance(old, Mapping) and isinstance(new, Mapping) and "$" not in new:
-        other = [key for key in new if key not in old or old[key] != new[key]]
-        if len(other) == 1:
-            return "It stores {} in {}[{}].", short(new[other[0]]), name, other[0]
+        changed_keys = [key for key in new if key not in old or old[key] != new[key]]
+        if len(changed_keys) == 1:
+            [key] = changed_keys
+            return "It stores {} in {}[{}].", short(new[key]), name, key
     return "Its variable “{}” is now {}.", name, short(new)
 
 
-def says(message: Mapping[str, Any]) -> str:
-    """A message in a few words: its name, and what it is about."""
-    name = str(message.get("$", "message"))
-    fields = [field for field in message if field != "$"]
-    if "key" in message and "value" in message:
-        return f"{short(message['key'], 12)} = {short(message['value'], 12)}"
-    if len(fields) == 1 and message[fields[0]] is True:
-        return name
-    field = (
-        fields[0]
-        if len(fields) == 1
-        else next((field for field in _SAYING if field in message), None)
-    )
-    if field is None or isinstance(message[field], list | dict) or message[field] in ("", None):
-        return name
-    value = short(message[field], 14)
-    return f"{name} ({value})" if isinstance(message[field], str) else f"{name} {value}"
+def _common_prefix_length(old: list[Any], new: list[Any]) -> int:
+    length = min(len(old), len(new))
+    for index in range(length):
+        if old[index] != new[index]:
+            return index
+    return length
 
 
-def _ended(text: str) -> str:
+def _as_sentence(text: str) -> str:
+    """Put a text on one line, and end it with a full stop if it has no final punctuation."""
     text = " ".join(str(text).split())
     return text if text.endswith((".", "!", "?")) else f"{text}."
 
 
-# --- what is done to the cluster, and by clients
+# The rest of this module captions faults and client operations, with a function for each kind.
+
+
+def _fault_chapter(step: Step, template: str, why: str = "", weight: int = STEP) -> list[Caption]:
+    """Return a caption that begins a chapter. The template takes the step's node, if it has one."""
+    nodes = [] if step.node is None else [step.node]
+    words = (template, *nodes)
+    reason = (why,) if why else ()
+    return [Caption(words, reason, nodes, weight=weight, kind="fault", chapter=words)]
 
 
 def _start(step: Step) -> Sequence[Caption]:
-    if step.data is None or step.data <= 1:
+    boot_count = step.data
+    if boot_count is None or boot_count <= 1:
         return ()
-    words = ("{} restarts.", step.node)
-    return [
-        Caption(
-            words,
-            ("Only the data on its disk has survived.",),
-            [step.node],
-            HEADLINE,
-            "fault",
-            chapter=words,
-        )
-    ]
+    return _fault_chapter(step, "{} restarts.", "Only the data on its disk has survived.", HEADLINE)
 
 
 def _crash(step: Step) -> Sequence[Caption]:
     if step.data == "removed":
-        return ()  # the next event says so
-    if step.data == "error":
-        words: Phrase = ("{} crashes with an error.", step.node)
-    else:
-        words = ("{} crashes.", step.node)
-    why = ("Whatever was in memory is lost.",)
-    return [Caption(words, why, [step.node], HEADLINE, "fault", chapter=words, many="{} crash.")]
+        return ()  # the "remove" step that follows has a caption
+    template = "{} crashes with an error." if step.data == "error" else "{} crashes."
+    [caption] = _fault_chapter(step, template, "Whatever was in memory is lost.", HEADLINE)
+    caption.many = "{} crash."
+    return [caption]
 
 
-_DROPPED = {
+def _add(step: Step) -> Sequence[Caption]:
+    twin = step.data
+    if twin is None:
+        why = "The other nodes do not know about it yet."
+        return _fault_chapter(step, "{} joins the cluster.", why, HEADLINE)
+    words = ("{} is a twin of {}.", step.node, twin)
+    caption = Caption(
+        words,
+        why=("The other nodes cannot tell the two apart.",),
+        nodes=[step.node, twin],
+        weight=HEADLINE,
+        kind="fault",
+        chapter=words,
+    )
+    return [caption]
+
+
+def _remove(step: Step) -> Sequence[Caption]:
+    why = "Its disk is removed with it."
+    return _fault_chapter(step, "{} is removed from the cluster.", why, HEADLINE)
+
+
+_DROP_REASONS = {
     "loss": "The sender is not notified.",
     "corrupt": "It was corrupted in transit.",
     "queue": "The link's queue is full.",
@@ -202,36 +241,58 @@ _DROPPED = {
     "partition": "No message crosses the partition.",
     "cut": "The link is cut.",
 }
-# the other reasons follow from a fault that has its own caption
-UNPREDICTABLE = ("loss", "corrupt", "queue")
 
 
 def _drop(step: Step) -> Sequence[Caption]:
+    reason = step.data
     receivers = list(dict.fromkeys(flight.receiver for flight in step.sent))
-    words: Phrase = "{} from {} to {} is lost.", says(step.sent[0].message), step.node, receivers[0]
     if len(step.sent) > 1:
-        words = "The messages from {} to {} are lost.", step.node, receivers
-    why = (_DROPPED[step.data],) if step.data in _DROPPED else ()
-    weight = STEP if step.data in UNPREDICTABLE else DETAIL
-    return [
-        with_cause(
-            step,
-            Caption(words, why, [step.node, *receivers], weight, "loss", key=f"drop {step.data}"),
-        )
-    ]
+        words: Phrase = ("The messages from {} to {} are lost.", step.node, receivers)
+    else:
+        label = message_label(step.sent[0].message)
+        words = ("{} from {} to {} is lost.", label, step.node, receivers[0])
+    caption = Caption(
+        words,
+        why=(_DROP_REASONS[reason],) if reason in _DROP_REASONS else (),
+        nodes=[step.node, *receivers],
+        weight=STEP if reason in UNPREDICTABLE_DROPS else DETAIL,
+        kind="loss",
+        key=f"drop {reason}",
+    )
+    return [with_cause(step, caption)]
 
 
 def _partition(step: Step) -> Sequence[Caption]:
-    groups = step.data[3]
-    words: Phrase = ("The network is partitioned: {}.", sides(groups))
+    *_, groups = step.data
     if len(groups) == 2:
-        words = "A partition separates {} from {}.", list(groups[0]), list(groups[1])
-    why = ("No message crosses the partition.",)
-    nodes = [node for group in groups for node in group]
-    return [Caption(words, why, nodes, HEADLINE, "fault", chapter=("Network partition",))]
+        words: Phrase = ("A partition separates {} from {}.", list(groups[0]), list(groups[1]))
+    else:
+        words = ("The network is partitioned: {}.", sides(groups))
+    caption = Caption(
+        words,
+        why=("No message crosses the partition.",),
+        nodes=[node for group in groups for node in group],
+        weight=HEADLINE,
+        kind="fault",
+        chapter=("Network partition",),
+    )
+    return [caption]
 
 
-_LINKS = {
+def _heal(step: Step) -> Sequence[Caption]:
+    why = "All nodes can reach each other again."
+    return _fault_chapter(step, "The network heals.", why, HEADLINE)
+
+
+def _pause(step: Step) -> Sequence[Caption]:
+    return _fault_chapter(step, "{} pauses.", "Messages to it are queued until it resumes.")
+
+
+def _resume(step: Step) -> Sequence[Caption]:
+    return _fault_chapter(step, "{} resumes.", "It now handles the messages that were waiting.")
+
+
+_LINK_EFFECTS = {
     "loss": "{} of the messages are lost",
     "duplicate": "{} of the messages are duplicated",
     "corrupt": "{} of the messages are corrupted",
@@ -244,110 +305,97 @@ _LINKS = {
 
 
 def _link(step: Step) -> Sequence[Caption]:
-    one, other, _, settings = step.data
-    name = next((name for name in _LINKS if settings.get(name)), None)
+    source, target, _, settings = step.data
     if "schedule" in settings:
         return ()
-    value = settings.get(name) if name else None
-    if name == "latency":
-        ends = value if isinstance(value, list | tuple) else [value]
-        said: list[Any] = [
-            " to ".join(duration(float(end or 0)) if is_number(end) else short(end) for end in ends)
-        ]
+    effect, *values = _link_effect(settings)
+    if source and target:
+        words: Phrase = (f"From {{}} to {{}}, {effect}.", source, target, *values)
+    elif source or target:
+        words = (f"To and from {{}}, {effect}.", source or target, *values)
     else:
-        said = [f"{value:.0%}"] if is_number(value) else []
-    what = _LINKS[name] if name else "messages are delivered normally"
-    if one and other:
-        words: Phrase = (f"From {{}} to {{}}, {what}.", one, other, *said)
-    elif one or other:
-        words = (f"To and from {{}}, {what}.", one or other, *said)
-    else:
-        words = (f"{what[0].upper()}{what[1:]}.", *said)
+        words = (f"{effect.capitalize()}.", *values)
     why = () if settings.get("clients", True) else ("The clients' links are not affected.",)
-    return [Caption(words, why, [node for node in (one, other) if node], STEP, "fault")]
+    nodes = [node for node in (source, target) if node]
+    return [Caption(words, why, nodes, kind="fault")]
 
 
-def _add(step: Step) -> Sequence[Caption]:
-    if step.data is None:
-        return _plain(
-            "{} joins the cluster.", "The other nodes do not know about it yet.", HEADLINE
-        )(step)
-    words = ("{} is a twin of {}.", step.node, step.data)
-    why = ("The other nodes cannot tell the two apart.",)
-    return [Caption(words, why, [step.node, step.data], HEADLINE, "fault", chapter=words)]
+def _link_effect(settings: Mapping[str, Any]) -> Phrase:
+    """Describe the first of a link's settings that is in effect, as part of a sentence."""
+    for name, template in _LINK_EFFECTS.items():
+        value = settings.get(name)
+        if not value:
+            continue
+        if name == "latency":
+            return template, _format_latency(value)
+        if _is_number(value):
+            return template, f"{value:.0%}"
+        return (template,)
+    return ("messages are delivered normally",)
 
 
-def _damage(step: Step) -> Sequence[Caption]:
-    return _plain(
-        "{} loses its disk." if step.data["how"] == "wiped" else "{}'s disk is corrupted."
-    )(step)
-
-
-def _plain(template: str, why: str = "", weight: int = STEP) -> Callable[[Step], Sequence[Caption]]:
-    def tell(step: Step) -> Sequence[Caption]:
-        nodes = [] if step.node is None else [step.node]
-        words = (template, *nodes)
-        return [Caption(words, (why,) if why else (), nodes, weight, "fault", chapter=words)]
-
-    return tell
+def _format_latency(latency: Any) -> str:
+    bounds = latency if isinstance(latency, list | tuple) else [latency]
+    return " to ".join(duration(bound) if _is_number(bound) else short(bound) for bound in bounds)
 
 
 def _slow(step: Step) -> Sequence[Caption]:
     seconds = step.data["seconds"]
     if seconds is None:
-        return [Caption(("{} is back to normal speed.", step.node), (), [step.node], STEP, "fault")]
-    return [
-        Caption(
-            ("{} slows down.", step.node),
-            ("It takes {} to handle each message.", duration(seconds)),
-            [step.node],
-            STEP,
-            "fault",
-        )
-    ]
+        words = ("{} is back to normal speed.", step.node)
+        why: Phrase = ()
+    else:
+        words = ("{} slows down.", step.node)
+        why = ("It takes {} to handle each message.", duration(seconds))
+    return [Caption(words, why, [step.node], kind="fault")]
 
 
 def _clock(step: Step) -> Sequence[Caption]:
-    node = step.node
-    jump = float(step.data.get("jump") or 0.0)
     rate = step.data.get("rate", 1)
-    words: Phrase = ("{}'s clock is correct again.", node)
+    offset = float(step.data.get("offset") or 0.0)
+    jump = float(step.data.get("jump") or 0.0)
     if rate != 1:
-        words = "{}'s clock runs {} times as fast.", node, short(rate)
-    elif offset := float(step.data.get("offset") or 0.0):
-        words = (
-            "{}'s clock is {} ahead." if offset > 0 else "{}'s clock is {} behind.",
-            node,
-            duration(abs(offset)),
-        )
+        words: Phrase = ("{}'s clock runs {} times as fast.", step.node, short(rate))
+    elif offset > 0:
+        words = ("{}'s clock is {} ahead.", step.node, duration(offset))
+    elif offset < 0:
+        words = ("{}'s clock is {} behind.", step.node, duration(-offset))
+    else:
+        words = ("{}'s clock is correct again.", step.node)
     why = ("It jumped by {}.", duration(abs(jump))) if jump else ()
-    return [Caption(words, why, [node], STEP, "fault")]
+    return [Caption(words, why, [step.node], kind="fault")]
+
+
+def _faulty(step: Step) -> Sequence[Caption]:
+    return _fault_chapter(step, "{}'s disk fault settings change.")
+
+
+def _damage(step: Step) -> Sequence[Caption]:
+    if step.data["how"] == "wiped":
+        return _fault_chapter(step, "{} loses its disk.")
+    return _fault_chapter(step, "{}'s disk is corrupted.")
+
+
+def _error(step: Step) -> Sequence[Caption]:
+    return ()  # the "crash" step that follows has a caption
 
 
 def _invoke(step: Step) -> Sequence[Caption]:
-    to, _ = step.data
-    labels = {flight.id: says(flight.message) for flight in step.sent[:1]}
-    message = step.sent[0].message if step.sent else {"$": "something"}
-    return [
-        Caption(
-            ("{} sends {} to {}.", step.node, says(message), to),
-            (),
-            [step.node, to],
-            STEP,
-            labels=labels,
-        )
-    ]
+    server, _ = step.data
+    request = "something"
+    labels = {}
+    if step.sent:
+        request = message_label(step.sent[0].message)
+        labels[step.sent[0].id] = request
+    words = ("{} sends {} to {}.", step.node, request, server)
+    return [Caption(words, nodes=[step.node, server], labels=labels)]
 
 
 def _ok(step: Step) -> Sequence[Caption]:
     if step.flight is None:
         return ()
-    answer = says(step.flight.message)
-    words = ("{} receives the reply {}.", step.node, answer)
-    nodes = [step.node, step.flight.sender]
-    return [
-        Caption(words, (), nodes, DETAIL, labels={step.flight.id: answer}, since=step.flight.time)
-    ]
+    words = ("{} receives the reply {}.", step.node, message_label(step.message))
+    return [with_cause(step, Caption(words, nodes=[step.node, step.sender], weight=DETAIL))]
 
 
 def _info(step: Step) -> Sequence[Caption]:
@@ -355,28 +403,22 @@ def _info(step: Step) -> Sequence[Caption]:
     return [Caption(("{} receives no reply.", step.node), why, [step.node])]
 
 
-def _nothing(step: Step) -> Sequence[Caption]:
-    return ()
-
-
-# at the very beginning they set the scene: nothing happens yet
-_SETTINGS = ("link", "clock", "slow", "faulty")
-_FAULTS: dict[str, Callable[[Step], Sequence[Caption]]] = {
+_CAPTIONERS: dict[str, Callable[[Step], Sequence[Caption]]] = {
     "start": _start,
     "crash": _crash,
     "add": _add,
-    "remove": _plain("{} is removed from the cluster.", "Its disk is removed with it.", HEADLINE),
+    "remove": _remove,
     "drop": _drop,
     "partition": _partition,
-    "heal": _plain("The network heals.", "All nodes can reach each other again.", HEADLINE),
-    "pause": _plain("{} pauses.", "Messages to it are queued until it resumes."),
-    "resume": _plain("{} resumes.", "It now handles the messages that were waiting."),
+    "heal": _heal,
+    "pause": _pause,
+    "resume": _resume,
     "link": _link,
     "slow": _slow,
     "clock": _clock,
-    "faulty": _plain("{}'s disk fault settings change."),
+    "faulty": _faulty,
     "damage": _damage,
-    "error": _nothing,
+    "error": _error,
     "invoke": _invoke,
     "ok": _ok,
     "info": _info,

@@ -1,6 +1,4 @@
-"""What an animation is about: the state to watch, the steps to caption, the period to show, and the
-outcome.
-"""
+"""What an animation is about: the state to watch, the steps to caption, and the outcome."""
 
 from __future__ import annotations
 
@@ -22,21 +20,24 @@ Outcome = str | tuple[str, str]  # a headline, or a headline and a line of detai
 
 @dataclass(frozen=True)
 class Focus:
-    """The options of `Cluster.view` and `Replay` that make an animation answer one question
-    (docs/captions.md).
+    """The options of `Cluster.view` and `Replay` that make an animation answer one question.
 
-    title: the heading, usually the question.
-    watch: what labels and colours the nodes: the name of a public attribute, or a function of a node's id and its
-        public attributes. The function returns a text (equal texts get the same colour), a text and one of
-        `colours.COLOURS` or None, or None for the usual drawing. A client's attributes are "requests" and "replies".
-    says: the captions, which replace all others except those of faults and lost messages. A key is an attribute that
-        changes, the class of a message that arrives, or a kind of step ("invoke", "ok", "crash", "drop", ...). A value
-        is a format string, which may use `node`, `sender`, `receiver`, the message's fields and the node's
-        attributes; or a function of the `Step` that returns a sentence or None. The first sentence is used, unless it
-        was shown before.
-    start: the virtual time at which the animation begins.
-    end: the virtual time after which it skips ahead to the end of the run.
-    outcome: the last caption, or a function that computes it from the cluster.
+    Attributes:
+        title: The heading, usually the question.
+        watch: What labels and colours the nodes: the name of a public attribute, or a function of
+            a node's id and its public attributes. The function returns a text (equal texts get
+            the same colour), a pair of a text and a colour, or None for the usual drawing.
+            The colours are "green", "amber", "pink", "blue", "violet", "red" and None.
+            A client's attributes are "requests" and "replies".
+        says: The captions, which replace all others except those of faults and lost messages.
+            A key is an attribute that changes, the class of a message that arrives, or a kind of
+            step ("invoke", "ok", "crash", "drop", ...). A value is a format string, which may use
+            `node`, `sender`, `receiver`, the message's fields and the node's attributes; or a
+            function of the `Step` that returns a sentence or None. A step gets the first sentence
+            that applies, unless that was shown before.
+        start: The virtual time at which the animation begins.
+        end: The virtual time after which it skips ahead to the end of the run.
+        outcome: The last caption, or a function that computes it from the cluster.
     """
 
     title: str | None = None
@@ -47,8 +48,10 @@ class Focus:
     outcome: Outcome | Callable[[Any], Outcome] | None = None
 
     def check(self, trace: Trace) -> None:
-        """Raises LabkitError if the period is not within `trace`, or if no node has the watched
-        attribute.
+        """Check that these options fit a trace.
+
+        Raises:
+            LabkitError: The period is not within the trace, or no node has the watched attribute.
         """
         if not 0 <= self.start <= trace.now:
             raise LabkitError(
@@ -57,12 +60,7 @@ class Focus:
         if self.end < self.start:
             raise LabkitError(f"end={self.end:g} is before start={self.start:g}")
         if isinstance(self.watch, str):
-            parts = {node: drawn.get("part") for node, drawn in trace.drawn.items()}
-            names = {
-                inner(name, parts.get(one.node or ""))
-                for one in trace.select("state")
-                for name in one.data
-            }
+            names = _attribute_names(trace)
             if names and self.watch not in names:
                 raise LabkitError(
                     f"no node has a public attribute {self.watch!r}; they have "
@@ -70,36 +68,56 @@ class Focus:
                 )
 
     def sentence(self, step: Step, state: Mapping[str, Any]) -> str | None:
-        """The caption from `says` for `step`, at a node in this `state`. "" suppresses that of a
-        fault or loss.
+        """Return the sentence that `says` has for a step.
+
+        Args:
+            step: The step.
+            state: The public attributes of its node after the step.
+
+        Returns:
+            The sentence. If there is none, the result is "" if `says` has a key for this kind of
+            step, which suppresses the default caption of a fault or a loss, and otherwise None.
         """
-        arrived = step.flight.name if step.flight else None
-        for key, text in self.says.items():
-            if key in (step.kind, arrived) or (key in step.changed and step.kind != "start"):
-                sentence = (
-                    text.format_map({**state, **_fields(step)})
-                    if isinstance(text, str)
-                    else text(step)
-                )
-                if sentence:
-                    return sentence
+        message_name = step.flight.name if step.flight else None
+        for key, template in self.says.items():
+            is_changed = key in step.changed and step.kind != "start"
+            if key not in (step.kind, message_name) and not is_changed:
+                continue
+            if isinstance(template, str):
+                sentence: str | None = template.format_map({**state, **_format_fields(step)})
+            else:
+                sentence = template(step)
+            if sentence:
+                return sentence
         return "" if step.kind in self.says else None
 
     def outcome_of(self, run: Any) -> list[list[str]] | None:
-        """The outcome of `run` as phrases, the headline first; None if there is none."""
+        """Return the outcome of a run as phrases, the headline first, or None if there is none."""
         outcome = self.outcome(run) if callable(self.outcome) else self.outcome
         lines = (outcome,) if isinstance(outcome, str) else outcome
         return [["{}", line] for line in lines] if lines else None
 
 
-def _fields(step: Step) -> dict[str, Any]:
-    """The node of a step, and the message that it received, or else those that it sent."""
+def _attribute_names(trace: Trace) -> set[str]:
+    """Return the names of all public attributes that occur in a trace."""
+    parts = {node: drawn.get("part") for node, drawn in trace.drawn.items()}
+    return {
+        inner(name, parts.get(event.node or ""))
+        for event in trace.select("state")
+        for name in event.data
+    }
+
+
+def _format_fields(step: Step) -> dict[str, Any]:
+    """Return the fields that a format string may use besides the node's attributes.
+
+    They describe the message that the node received, or else those that it sent.
+    """
     flights = [step.flight] if step.flight else step.sent
     if not flights:
         return {"node": step.node}
-    receivers = join_names([flight.receiver for flight in flights])
     return flights[0].message | {
         "node": step.node,
         "sender": flights[0].sender,
-        "receiver": receivers,
+        "receiver": join_names([flight.receiver for flight in flights]),
     }

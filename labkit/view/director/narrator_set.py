@@ -1,4 +1,4 @@
-"""Finds the narrators, matches them with the nodes of a run, and reports the errors in their code."""
+"""Finds the narrators, matches them with the nodes of a run, and reports errors in their code."""
 
 from __future__ import annotations
 
@@ -21,141 +21,154 @@ Result = TypeVar("Result")
 
 
 def narrators() -> list[type[Narrator]]:
-    """The subclasses of `Narrator` in each `captions.py` of the current course and of the reference
-    protocols.
+    """Find the narrators of the current course and of the reference protocols.
 
-    They are in order of precedence: those with more `needs` first, and among equals the course's
-    first.
+    Returns:
+        The subclasses of `Narrator` in each `captions.py`, in order of precedence: those with more
+        `needs` come first, and among equals the course's come first.
     """
-    return _defined_in(caption_modules()[0])
+    modules, _ = caption_modules()
+    return _narrator_classes(modules)
 
 
-def _defined_in(modules: Iterable[ModuleType]) -> list[type[Narrator]]:
-    kinds = [
-        kind
-        for module in modules
-        for kind in vars(module).values()
-        if isinstance(kind, type)
-        and issubclass(kind, Narrator)
-        and kind.__module__ == module.__name__
-    ]
-    return sorted(kinds, key=lambda kind: -len(kind.needs))
+def _narrator_classes(modules: Iterable[ModuleType]) -> list[type[Narrator]]:
+    classes = []
+    for module in modules:
+        for value in vars(module).values():
+            is_narrator = isinstance(value, type) and issubclass(value, Narrator)
+            if is_narrator and value.__module__ == module.__name__:
+                classes.append(value)
+    return sorted(classes, key=lambda narrator_class: -len(narrator_class.needs))
 
 
 class NarratorSet:
     """The narrators of one run. One that raises an exception is reported, and is not used again.
 
-    active: the narrators in use. problems: a sentence for each error so far; each was also a
-    `CaptionWarning`.
+    Attributes:
+        active: The narrators in use.
+        problems: A sentence for each error so far. Each was also issued as a `CaptionWarning`.
     """
 
     def __init__(self, run: RunState):
         self._run = run
         self.active: list[Narrator] = []
-        # by node: its number of attributes, its narrators
-        self._matching: dict[str, tuple[int, list[Narrator]]] = {}
-        # by node and attribute: its readers
-        self._typed: dict[tuple[str, str], list[tuple[Narrator, str]]] = {}
+        # For each node, the narrators that recognize it, and how many attributes it had then.
+        self._matches: dict[str, list[Narrator]] = {}
+        self._attribute_counts: dict[str, int] = {}
+        # The results of `_typed_items`, by node and attribute.
+        self._typed_items_cache: dict[tuple[str, str], list[tuple[Narrator, str]]] = {}
+
         modules, self.problems = caption_modules()
         for problem in self.problems:
             warnings.warn(problem, CaptionWarning, stacklevel=1)
-        for kind in _defined_in(modules):
+        for narrator_class in _narrator_classes(modules):
             try:
-                self.active.append(kind(run))
+                self.active.append(narrator_class(run))
             except Exception as error:
-                self._report(kind, error)
+                self._report(narrator_class, error)
 
-    def of(self, node: str | None) -> list[Narrator]:
-        """The narrators that recognize a node.
+    def matching(self, node: str | None) -> list[Narrator]:
+        """Return the narrators that recognize a node.
 
         They are asked again when its number of attributes changes.
         """
         if node is None:
             return []
         state = self._run.state.get(node)
-        size, matching = self._matching.get(node, (-1, []))
-        if state is not None and len(state) != size:
-            candidates = [one for one in self.active if node not in one.ignored]
-            matching = [one for one in candidates if self.call(one, one.knows, node, state)]
-            for narrator in matching:
-                narrator.known.add(node)
-            self._matching[node] = len(state), matching
-        return matching
+        if state is not None and len(state) != self._attribute_counts.get(node):
+            matches = []
+            for narrator in list(self.active):
+                if node in narrator.ignored:
+                    continue
+                if self.call(narrator, narrator.knows, node, state):
+                    narrator.known.add(node)
+                    matches.append(narrator)
+            self._matches[node] = matches
+            self._attribute_counts[node] = len(state)
+        return self._matches.get(node, [])
 
-    def _prune(self) -> None:
+    def _prune_matches(self) -> None:
         """Update the matches after a narrator was dropped, or has begun to ignore a node."""
-        for node, (size, matching) in self._matching.items():
-            self._matching[node] = (
-                size,
-                [one for one in matching if one in self.active and node not in one.ignored],
-            )
+        for node, matches in self._matches.items():
+            self._matches[node] = [
+                narrator
+                for narrator in matches
+                if narrator in self.active and node not in narrator.ignored
+            ]
 
     def check_types(self, step: Step) -> None:
-        """Make each narrator ignore the node if the step gives an attribute a value outside its
-        `types`.
-        """
+        """Make a narrator ignore the node if the step assigns a value outside its `types`."""
         node = step.node
         for name, value in step.changed.items():
-            # `drawn` may rename a node's attributes
-            key = node if self._run.drawn.get(node) else "", name
-            if key not in self._typed:
-                typed = [(one, item) for one in self.active for item in one.types]
-                self._typed[key] = [
-                    (one, item)
-                    for one, item in typed
-                    if self.call(one, one.name, node, item, {name: value})
-                ]
-            for narrator, item in self._typed[key]:
-                if (
-                    node in narrator.ignored
-                    or narrator.name(node, item, self._run.state.get(node, {})) != name
-                ):
+            for narrator, item in self._typed_items(node, name, value):
+                if node in narrator.ignored:
                     continue
+                if narrator.name(node, item, self._run.state.get(node, {})) != name:
+                    continue  # another attribute holds the item
                 if not self.call(narrator, _has_type, value, narrator.types[item]):
                     narrator.ignored.add(node)
                     narrator.known.discard(node)
-                    self._prune()
+                    self._prune_matches()
+
+    def _typed_items(self, node: str, name: str, value: Any) -> list[tuple[Narrator, str]]:
+        """Return the items in any narrator's `types` that the attribute `name` might hold."""
+        # Only `drawn` can make the answer depend on the node, so all other nodes share an entry.
+        key = (node if self._run.drawn.get(node) else "", name)
+        if key not in self._typed_items_cache:
+            self._typed_items_cache[key] = [
+                (narrator, item)
+                for narrator in list(self.active)
+                for item in narrator.types
+                if self.call(narrator, narrator.name, node, item, {name: value})
+            ]
+        return self._typed_items_cache[key]
 
     def check_fields(self, message: Mapping[str, Any]) -> None:
         """Drop the narrators whose `fields` show that they mean another message by this name."""
-        self.active[:] = [
-            one for one in self.active if message.keys() >= {*one.fields.get(message["$"], ())}
-        ]
-        self._prune()
+        for narrator in list(self.active):
+            expected_fields = narrator.fields.get(message["$"], ())
+            if any(field not in message for field in expected_fields):
+                self.active.remove(narrator)
+        self._prune_matches()
 
     def captions(self, narrator: Narrator, step: Step) -> list[Caption] | None:
-        """The result of `narrator.tell(step)`, or None if that fails or is malformed."""
+        """Return the result of `narrator.tell(step)`, or None if that fails or is malformed."""
         return self.call(narrator, _checked_captions, narrator, step)
 
     def call(
         self, narrator: Narrator, function: Callable[..., Result], *arguments: Any
     ) -> Result | None:
-        """Call a narrator's code. Returns None if it raises an exception."""
+        """Call a narrator's code. If that raises, drop the narrator and return None."""
         try:
             return function(*arguments)
         except Exception as error:
             if narrator in self.active:
                 self.active.remove(narrator)
-                self._prune()
+                self._prune_matches()
                 self._report(type(narrator), error)
             return None
 
-    def _report(self, kind: type[Narrator], error: Exception) -> None:
+    def _report(self, narrator_class: type[Narrator], error: Exception) -> None:
         """Report an exception at the last line of the narrator's own module that was running."""
-        frames = traceback.walk_tb(error.__traceback__)
-        lines = [
-            line for frame, line in frames if frame.f_globals.get("__name__") == kind.__module__
-        ]
-        file = Path(getattr(sys.modules.get(kind.__module__), "__file__", None) or kind.__module__)
-        place = f"{file.parent.name}/{file.name}" + (f", line {lines[-1]}" if lines else "")
-        self.problems.append(
-            f"{place}: the narrator {kind.__name__} failed at {self._run.time:.3f} s with "
-            f"{type(error).__name__}: {error}. The run is not affected, and the animation "
-            "continues without this narrator."
+        module_name = narrator_class.__module__
+        last_line = 0
+        for frame, line in traceback.walk_tb(error.__traceback__):
+            if frame.f_globals.get("__name__") == module_name:
+                last_line = line
+
+        module = sys.modules.get(module_name)
+        file = Path(getattr(module, "__file__", None) or module_name)
+        location = f"{file.parent.name}/{file.name}"
+        if last_line:
+            location += f", line {last_line}"
+
+        problem = (
+            f"{location}: the narrator {narrator_class.__name__} failed at "
+            f"{self._run.time:.3f} s with {type(error).__name__}: {error}. "
+            "The run is not affected, and the animation continues without this narrator."
         )
-        warnings.warn_explicit(
-            self.problems[-1], CaptionWarning, str(file), lines[-1] if lines else 0
-        )
+        self.problems.append(problem)
+        warnings.warn_explicit(problem, CaptionWarning, str(file), last_line)
 
 
 def _has_type(value: Any, expected: Any) -> bool:
@@ -169,25 +182,30 @@ def _has_type(value: Any, expected: Any) -> bool:
 
 
 def _checked_captions(narrator: Narrator, step: Step) -> list[Caption] | None:
-    """A malformed caption raises here, where its narrator is known, instead of later in the pacing
-    or the browser.
+    """Call `narrator.tell`, and raise an exception if a caption is malformed.
+
+    Here the narrator to blame is known. Later, in the pacing or the browser, it is not.
     """
     result = narrator.tell(step)
-    captions = None if result is None else list(result)
-    for caption in captions or ():
-        if not LABELS_ONLY <= caption.weight <= HEADLINE or not caption.words:
-            raise ValueError("a caption needs text, and a weight from LABELS_ONLY to HEADLINE")
-        phrases = [
-            phrase
-            for phrase in (caption.words, caption.why, caption.chapter, caption.title)
-            if phrase
-        ]
-        for phrase in phrases:
-            if isinstance(phrase, str):
-                raise TypeError(
-                    f"a phrase is a tuple of a template and its values: write ({phrase!r},)"
-                )
-            say(phrase)
-        if caption.weight != LABELS_ONLY:
-            json.dumps([phrases, list(caption.nodes), caption.labels])
+    if result is None:
+        return None
+    captions = list(result)
+    for caption in captions:
+        _check_caption(caption)
     return captions
+
+
+def _check_caption(caption: Caption) -> None:
+    if not LABELS_ONLY <= caption.weight <= HEADLINE or not caption.words:
+        raise ValueError("a caption needs text, and a weight from LABELS_ONLY to HEADLINE")
+    texts = (caption.words, caption.why, caption.chapter, caption.title)
+    phrases = [phrase for phrase in texts if phrase]
+    for phrase in phrases:
+        if isinstance(phrase, str):
+            raise TypeError(
+                f"a phrase is a tuple of a template and its values: write ({phrase!r},)"
+            )
+        say(phrase)  # raises if a value is missing
+    if caption.weight != LABELS_ONLY:
+        # This raises if the caption could not be sent to the browser.
+        json.dumps([phrases, list(caption.nodes), caption.labels])

@@ -1,6 +1,4 @@
-"""Groups the events of a trace into steps: a cause, and what the node did in response at that
-instant.
-"""
+"""Groups the events of a trace into steps: a cause, and a node's response at that instant."""
 
 from __future__ import annotations
 
@@ -15,7 +13,15 @@ from labkit.engine.trace import WIDTH, Trace
 from labkit.view.director.caption import RunState, SendRecord, Step
 from labkit.view.parts import inner, inner_message, inner_state
 
-_SILENT = frozenset({"set", "cancel", "disk", "wait", "retime"})  # nobody sees these happen
+# These events are bookkeeping: they neither begin a step nor add anything to one.
+_IGNORED_KINDS = frozenset({"set", "cancel", "disk", "wait", "retime"})
+# These events are something that a node does during a step.
+_RESPONSE_KINDS = frozenset({"send", "state", "note"})
+# These events happen to a message in flight, outside of any step.
+_NETWORK_KINDS = frozenset({"duplicate", "corrupt", "drop"})
+
+# The fields of a `SendRecord` as a plain tuple, which is much faster to create.
+_RawFlight = tuple[Any, ...]
 
 
 class Arrivals:
@@ -24,234 +30,260 @@ class Arrivals:
     def __init__(self) -> None:
         self.times: list[float] = []
         self.types: list[Any] = []
-        # since when, up to which, and how many
-        self._counted: tuple[float, int, Counter[Any]] = (-1.0, 0, Counter())
+        # The previous result of `between`, its start time, and the index at which it stopped.
+        self._counts: Counter[Any] = Counter()
+        self._counted_from: float | None = None
+        self._next_index = 0
 
     def between(self, start: float, end: float) -> Counter[Any]:
-        """The number of arrivals of each class.
+        """Count the arrivals of each class in a period.
 
-        If only `end` has grown, it continues the previous count.
+        If only `end` has grown since the last call, this continues the previous count.
         """
-        since, first, counts = self._counted
-        if since != start:
-            first = bisect_left(self.times, start)
-            counts = Counter()
-        last = bisect_left(self.times, end, first)
-        counts.update(self.types[first:last])
-        self._counted = start, last, counts
-        return counts
+        if start != self._counted_from:
+            self._counts = Counter()
+            self._counted_from = start
+            self._next_index = bisect_left(self.times, start)
+        stop = bisect_left(self.times, end, self._next_index)
+        self._counts.update(self.types[self._next_index : stop])
+        self._next_index = stop
+        return self._counts
 
     def forget(self, end: float) -> None:
         """Discard the arrivals before `end`."""
-        last = bisect_left(self.times, end)
-        del self.times[:last], self.types[:last]
-        self._counted = (-1.0, 0, Counter())
+        stop = bisect_left(self.times, end)
+        del self.times[:stop]
+        del self.types[:stop]
+        self._counted_from = None
 
 
 class Losses:
-    """The dropped messages, as steps of the kind "drop" at their sender: `sent` is what was lost,
-    and `data` is why.
+    """Turns dropped messages into steps of the kind "drop" at their sender.
 
-    A message that is dropped when it is sent is drawn half of its way, so that is the time of its
-    step. Those that a node sends at one instant form one step.
+    In such a step, `sent` holds the lost messages and `data` is the reason. Messages of one class
+    that a node loses at the same instant, for the same reason, form one step.
+
+    Attributes:
+        count: The number of dropped messages so far.
     """
 
     def __init__(self) -> None:
         self.count = 0
-        # a heap: time, message id, key of the group
-        self._due: list[tuple[float, int, tuple[Any, ...]]] = []
+        # A heap of the time at which a loss is seen, the message's id, and the key of its group.
+        self._pending: list[tuple[float, int, tuple[Any, ...]]] = []
         self._groups: dict[tuple[Any, ...], list[tuple[float, SendRecord]]] = {}
 
     def add(self, flight: SendRecord, time: float, reason: str) -> None:
+        """Record that a message was dropped at a virtual time."""
         self.count += 1
-        key = flight.sender, reason, time, flight.name
-        seen = (time + flight.due) / 2 if time == flight.time and flight.due else time
-        self._groups.setdefault(key, []).append((seen, flight))
-        heappush(self._due, (seen, flight.id, key))
+        seen_at = time
+        if time == flight.time and flight.due:
+            # The player draws a message that is dropped when it is sent for half of its way.
+            seen_at = (time + flight.due) / 2
+        key = (flight.sender, reason, time, flight.name)
+        self._groups.setdefault(key, []).append((seen_at, flight))
+        heappush(self._pending, (seen_at, flight.id, key))
 
     def until(self, time: float) -> Iterator[Step]:
-        """The steps up to a time that were not given yet."""
-        while self._due and self._due[0][0] <= time:
-            seen, id, key = heappop(self._due)
-            if (seen, id) == max((seen, flight.id) for seen, flight in self._groups[key]):
-                flights = [flight for _, flight in self._groups.pop(key)]
-                yield Step(seen, "drop", key[0], None, key[1], {}, {}, flights, ())
+        """Yield the remaining steps up to a time. Each happens when its last loss is seen."""
+        while self._pending and self._pending[0][0] <= time:
+            seen_at, message_id, key = heappop(self._pending)
+            last_of_group = max((when, flight.id) for when, flight in self._groups[key])
+            if (seen_at, message_id) != last_of_group:
+                continue
+            sender, reason, *_ = key
+            yield Step(
+                time=seen_at,
+                kind="drop",
+                node=sender,
+                flight=None,
+                data=reason,
+                before={},
+                changed={},
+                sent=[flight for _, flight in self._groups.pop(key)],
+                notes=(),
+            )
 
 
 class StepReader:
-    """Yields each relevant step of a growing trace once.
+    """Yields each relevant step of a growing trace once, and keeps a `RunState` up to date.
 
     A step is relevant if it changes a public attribute, makes a note, is a fault or a client
-    operation, or involves a message for which `wanted` is true. `wanted` is called once for each
-    class of message.
+    operation, or involves a message for which `is_wanted` is true. `is_wanted` is called once for
+    each class of message, with the class and its first message.
     """
 
-    def __init__(self, trace: Trace, run: RunState, wanted: Callable[[Any, SendRecord], bool]):
-        self._trace = trace
-        self._run = run
-        self._wanted = wanted
-        self._read = 0  # events
-        self._parts = {id: drawn["part"] for id, drawn in run.drawn.items() if "part" in drawn}
-        self._flights: dict[Any, tuple[Any, ...]] = {}
-        self._wants: dict[Any, bool] = {}  # by class of message
+    def __init__(self, trace: Trace, run: RunState, is_wanted: Callable[[Any, SendRecord], bool]):
         self.arrivals = Arrivals()
         self.losses = Losses()
+        self._trace = trace
+        self._run = run
+        self._is_wanted = is_wanted
+        self._wanted_by_type: dict[Any, bool] = {}
+        self._events_read = 0
+        self._parts = {node: drawn["part"] for node, drawn in run.drawn.items() if "part" in drawn}
+        self._in_flight: dict[Any, _RawFlight] = {}
 
     def steps(self) -> Iterator[Step]:
-        """The steps since the last call.
+        """Yield the steps since the last call.
 
-        The run's state is that after the step that was given last.
+        Whenever a step is yielded, the `RunState` is the state right after that step.
         """
-        parts = []
-        for first, values in self._trace.raw(self._read):
-            part = values[(self._read - first) * WIDTH :]
-            self._read += len(part) // WIDTH
-            parts.append(part)
-        return self._steps(chain.from_iterable(parts))
+        chunks = []
+        for first_seq, values in self._trace.raw(self._events_read):
+            unread = values[(self._events_read - first_seq) * WIDTH :]
+            self._events_read += len(unread) // WIDTH
+            chunks.append(unread)
+        # The trace stores a flat sequence, with WIDTH values for each event.
+        flat_values = chain.from_iterable(chunks)
+        return self._group_into_steps(zip(*[flat_values] * WIDTH, strict=True))
 
-    def _steps(self, values: Iterator[Any]) -> Iterator[Step]:
-        """It sees every event of a run, which may have millions: hence one plain loop, and tuples."""
-        flights = self._flights
-        wants = self._wants
+    def _group_into_steps(self, events: Iterator[tuple[Any, ...]]) -> Iterator[Step]:  # noqa: C901
+        # This is a hot path: a run may have millions of events, and few of its steps are relevant.
+        # So the step in progress lives in local variables, and sends and deliveries are handled
+        # without a function call.
+        in_flight = self._in_flight
+        wanted_by_type = self._wanted_by_type
         arrivals = self.arrivals
         heard = self._run.heard
-        states = self._run.state
-        parts = self._parts
-        cause = ""
-        at = -1.0
-        who = None
-        arrived = None
-        about = None
-        matters = False
+
+        step_time = -1.0
+        step_kind = ""
+        step_node: Any = None
+        step_data = None
+        arrived: _RawFlight | None = None
+        sent: list[_RawFlight] = []
         before: dict[str, Any] = {}
         changed: dict[str, Any] = {}
-        sent: list[Any] = []
         notes: list[str] = []
+        is_relevant = False
 
-        for time, kind, node, peer, id, due, data in zip(*[values] * WIDTH, strict=True):
-            if kind in _SILENT:
+        def finish_step() -> Step:
+            nonlocal before, changed, notes, is_relevant
+            data = step_data
+            if step_kind == "timer" and isinstance(data, str):
+                data = inner(data, self._parts.get(step_node))
+            step = Step(
+                time=step_time,
+                kind=step_kind,
+                node=step_node,
+                flight=None if arrived is None else self._send_record(arrived),
+                data=data,
+                before=before,
+                changed=changed,
+                sent=[self._send_record(flight) for flight in sent],
+                notes=notes,
+            )
+            before = {}
+            changed = {}
+            notes = []
+            is_relevant = False
+            return step
+
+        for time, kind, node, peer, id, due, data in events:
+            if kind in _IGNORED_KINDS:
                 continue
-            if kind == "send" or kind == "state" or kind == "note":
-                if time != at or node != who:  # a coroutine woke up by itself
-                    if matters:
-                        yield self._step(
-                            at, cause, who, arrived, about, before, changed, sent, notes
-                        )
-                        matters = False
-                        before = {}
-                        changed = {}
-                        notes = []
-                    cause = "own"
-                    at = time
-                    who = node
-                    arrived = None
-                    about = None
-                    sent = []
-                if kind == "send":
-                    flights[id] = flight = (id, time, node, peer, due, data)
-                    sent.append(flight)
-                    message_type = data.__class__
-                    if message_type is dict:
-                        message_type = data.get("$")
-                    if message_type not in wants:
-                        wants[message_type] = self._wanted(message_type, self._flight(flight))
-                    matters = matters or wants[message_type]
-                    continue
-                matters = True
-                if kind == "note":
-                    notes.append(data)
-                    continue
-                state = states.setdefault(node, {})
-                for name, value in (inner_state(data, parts.get(node)) if parts else data).items():
-                    if name not in before:
-                        before[name] = state.get(name)
-                    changed[name] = state[name] = value
+            if kind in _NETWORK_KINDS:
+                self._apply_network_event(kind, (id, time, node, peer, due, data))
                 continue
-            if kind == "duplicate":
-                flights[id] = (id, time, node, peer, due, data)
-                continue
-            if kind == "corrupt":
-                if id in flights:
-                    flights[id] = (*flights[id][:5], data)  # as it will arrive
-                continue
-            if kind == "drop":
-                if id in flights:
-                    self.losses.add(self._flight(flights.pop(id)), time, data)
-                continue
-            if kind == "ok" and node == who and time == at:  # a client has its answer
-                cause = kind
-                about = data
-                matters = True
-                continue
-            if matters:
-                yield self._step(at, cause, who, arrived, about, before, changed, sent, notes)
-                matters = False
-                before = {}
-                changed = {}
-                notes = []
-            cause = kind
-            at = time
-            who = node
-            arrived = None
-            about = data
-            sent = []
-            if kind == "deliver":
-                arrived = flights.pop(id, None)
+
+            is_response = kind in _RESPONSE_KINDS
+            # An "ok" belongs to the step in which the client received the reply.
+            continues_step = (
+                (is_response or kind == "ok") and time == step_time and node == step_node
+            )
+            if not continues_step:
+                if is_relevant:
+                    yield finish_step()
+                step_time = time
+                step_node = node
+                # A response without a cause means that a coroutine woke up by itself.
+                step_kind = "own" if is_response else kind
+                step_data = None if is_response else data
+                arrived = None
+                sent = []
+
+            if kind == "send":
+                flight = (id, time, node, peer, due, data)
+                in_flight[id] = flight
+                sent.append(flight)
+                message_type = data.get("$") if type(data) is dict else type(data)
+                if message_type not in wanted_by_type:
+                    record = self._send_record(flight)
+                    wanted_by_type[message_type] = self._is_wanted(message_type, record)
+                is_relevant = is_relevant or wanted_by_type[message_type]
+            elif kind == "deliver":
+                arrived = in_flight.pop(id, None)
                 if arrived is None:
                     continue
+                message = arrived[-1]
+                message_type = message.get("$") if type(message) is dict else type(message)
                 heard[node, peer] = time
-                message_type = arrived[5].__class__
-                if message_type is dict:
-                    message_type = arrived[5].get("$")
                 arrivals.times.append(time)
                 arrivals.types.append(message_type)
-                matters = wants.get(message_type, False)
+                is_relevant = wanted_by_type.get(message_type, False)
             elif kind != "timer":
-                matters = True
-                if kind == "start":
-                    states[node] = {}
-                    about = id
+                is_relevant = True
+                if kind == "state":
+                    self._apply_state(node, data, before, changed)
+                elif kind == "note":
+                    notes.append(data)
                 elif kind == "crash":
-                    before = states.pop(node, {})
-                elif kind == "add":
-                    self._run.nodes = (*self._run.nodes, node)
-                    about = peer if id else None  # whose twin it is
-                elif kind == "remove":
-                    self._run.nodes = tuple(id for id in self._run.nodes if id != node)
-                elif kind == "invoke":
-                    about = peer, data
-                elif kind == "link" or kind == "partition":
-                    about = node, peer, id, data
-        if matters:
-            yield self._step(at, cause, who, arrived, about, before, changed, sent, notes)
+                    before = self._run.state.pop(node, {})
+                else:
+                    self._apply_membership_event(kind, node)
+                    step_kind = kind
+                    step_data = _step_data(kind, node, peer, id, data)
 
-    def _step(
-        self,
-        time: float,
-        kind: str,
-        node: Any,
-        arrived: Any,
-        data: Any,
-        before: Any,
-        changed: Any,
-        sent: Any,
-        notes: Any,
-    ) -> Step:
-        flight = None if arrived is None else self._flight(arrived)
-        if kind == "timer" and isinstance(data, str):
-            data = inner(data, self._parts.get(node))
-        return Step(
-            time,
-            kind,
-            node,
-            flight,
-            data,
-            before,
-            changed,
-            [self._flight(one) for one in sent],
-            notes,
-        )
+        if is_relevant:
+            yield finish_step()
 
-    def _flight(self, flight: tuple[Any, ...]) -> SendRecord:
-        id, time, node, peer, due, data = flight
-        return SendRecord(id, time, node, peer, due, inner_message(data, self._parts.get(node)))
+    def _apply_network_event(self, kind: str, event: _RawFlight) -> None:
+        """Update the messages in flight when one is duplicated, corrupted or dropped."""
+        id, time, *_, data = event
+        if kind == "duplicate":
+            self._in_flight[id] = event
+        elif id not in self._in_flight:
+            return
+        elif kind == "corrupt":
+            self._in_flight[id] = (*self._in_flight[id][:-1], data)
+        else:
+            self.losses.add(self._send_record(self._in_flight.pop(id)), time, reason=data)
+
+    def _apply_state(
+        self, node: str, values: dict[str, Any], before: dict[str, Any], changed: dict[str, Any]
+    ) -> None:
+        """Assign values to a node's attributes, and record that in `before` and `changed`."""
+        state = self._run.state.setdefault(node, {})
+        for name, value in inner_state(values, self._parts.get(node)).items():
+            if name not in before:
+                before[name] = state.get(name)
+            changed[name] = value
+            state[name] = value
+
+    def _apply_membership_event(self, kind: str, node: str) -> None:
+        """Update the run's state if a node starts, joins or leaves. Other kinds have no effect."""
+        if kind == "start":
+            self._run.state[node] = {}
+        elif kind == "add":
+            self._run.nodes = (*self._run.nodes, node)
+        elif kind == "remove":
+            self._run.nodes = tuple(other for other in self._run.nodes if other != node)
+
+    def _send_record(self, flight: _RawFlight) -> SendRecord:
+        id, time, sender, receiver, due, data = flight
+        message = inner_message(data, self._parts.get(sender))
+        return SendRecord(id, time, sender, receiver, due=due, data=message)
+
+
+def _step_data(kind: str, node: str, peer: str, id: Any, data: Any) -> Any:
+    """Return `Step.data` for an event, which for some kinds needs more than the event's data."""
+    if kind == "start":
+        return id  # how often the node has started
+    if kind == "add":
+        return peer if id else None  # the node whose twin it is
+    if kind == "invoke":
+        return peer, data
+    if kind in ("link", "partition"):
+        return node, peer, id, data
+    return data

@@ -11,20 +11,33 @@ from labkit.catalog.plugins import CaptionWarning
 from labkit.engine.state import ClusterState
 from labkit.engine.trace import Trace
 from labkit.view.director.caption import HEADLINE, STEP, Caption, RunState, SendRecord, Step
-from labkit.view.director.colours import Attributes, Labels
-from labkit.view.director.default_captions import UNPREDICTABLE, DefaultNarrator, says, with_cause
+from labkit.view.director.colours import AttributeRanking, WatchLabels
+from labkit.view.director.default_captions import (
+    UNPREDICTABLE_DROPS,
+    DefaultNarrator,
+    message_label,
+    with_cause,
+)
 from labkit.view.director.focus import Focus
 from labkit.view.director.narrator_set import NarratorSet, Result
 from labkit.view.director.pacing import Pacing, Votes
 from labkit.view.director.step_reader import StepReader
 from labkit.view.director.templates import say
 
-# the messages that a step of `Focus.says` sends are labelled if there are at most so many
-LABELLED = 4
+# A step of `Focus.says` labels the messages that it sends, unless they would clutter the picture.
+MAX_LABELLED_SENDS = 4
+# A player's last captions may have changed since it got them: the open caption and the gap after
+# it were not final. An update repeats those two, and one more.
+RESENT_CAPTIONS = 3
 
 
 class Director:
-    """Produces the story of a run incrementally, as its `trace` grows, with an optional `focus`."""
+    """Produces the story of a run incrementally, as its trace grows.
+
+    Args:
+        trace: The run's trace.
+        focus: What the animation is about. By default it captions everything.
+    """
 
     def __init__(self, trace: Trace, focus: Focus | None = None):
         self._trace = trace
@@ -32,22 +45,33 @@ class Director:
         self._run = RunState(trace.members(ClusterState()), trace.drawn)
         self._narrators = NarratorSet(self._run)
         self._default = DefaultNarrator(self._run, self._narrators.active)
+
         watch = self._focus.watch
-        self._attributes = Attributes(self._run, watch if isinstance(watch, str) else None)
-        self._labels = Labels(self._run, watch) if callable(watch) else None
-        self._carries: dict[str, dict[str, Any]] = {}
-        self._said: set[str] = set()  # the sentences of the focus so far
-        self._marks = 0  # how many of the trace's marks have been handled
-        self._names: dict[Any, str] = {}  # of messages, by class
-        self._reader = StepReader(trace, self._run, self._wanted)
-        self._pacing = Pacing(self._reader.arrivals, self._names, self._votes, self._focus.start)
+        self._ranking = AttributeRanking(self._run, watch if isinstance(watch, str) else None)
+        self._watch_labels = WatchLabels(self._run, watch) if callable(watch) else None
+        self._drawings: dict[str, dict[str, Any]] = {}
+
+        self._shown_sentences: set[str] = set()  # those from `Focus.says`
+        self._marks_read = 0
+        self._message_names: dict[Any, str] = {}  # by class, for summaries
+        self._reader = StepReader(trace, self._run, self._register_message_type)
+        self._pacing = Pacing(
+            self._reader.arrivals, self._message_names, self._votes, self._focus.start
+        )
 
     def since(self, have: int = 0) -> dict[str, Any]:
-        """The update for a player that has the first `have` captions.
+        """Read the trace's new events, and return the update for a player.
 
-        "captions" replace those from index "start" on. "carries" is `carries()`, "watched" is
-        `Labels.changes` if the focus has a `watch` function, and "problems" lists the errors in
-        narrators and in the focus so far.
+        Args:
+            have: The number of captions that the player already has.
+
+        Returns:
+            JSON data with these keys:
+
+            - "captions" replace the player's captions from the index "start" on.
+            - "carries" is the result of `carries`.
+            - "watched" holds each node's labels over time, if the focus has a `watch` function.
+            - "problems" lists the errors in narrators and in the focus so far.
         """
         for step in self._reader.steps():
             for loss in self._reader.losses.until(step.time):
@@ -55,48 +79,58 @@ class Director:
             self._read(step)
         for loss in self._reader.losses.until(self._trace.now):
             self._read(loss)
-        self._tell_marks(math.inf)
+        self._caption_marks(before=math.inf)
+
         tail = self._pacing.tail(max(self._trace.now, self._run.time))
-        start = min(max(0, have - 3), len(self._pacing.captions))
+        start = min(max(0, have - RESENT_CAPTIONS), len(self._pacing.captions))
         update = {
             "start": start,
             "captions": self._pacing.captions[start:] + tail,
             "carries": self.carries(),
         }
-        watched = {"watched": self._labels.changes} if self._labels else {}
-        return update | watched | {"problems": list(self._narrators.problems)}
+        if self._watch_labels:
+            update["watched"] = self._watch_labels.changes
+        update["problems"] = list(self._narrators.problems)
+        return update
 
     def summary(self) -> list[list[Any]]:
-        """The default outcome, as phrases: the values of the main attribute, and the number of lost
-        messages.
-        """
-        phrases = self._attributes.summary(self.carries())
+        """Return the default outcome as phrases: the main attribute's values, and the losses."""
+        phrases = self._ranking.summary(self.carries())
         lost = self._reader.losses.count
         if phrases and lost:
             phrases.append(("The network dropped {} message(s).", lost))
         return [list(phrase) for phrase in phrases]
 
+    def carries(self) -> dict[str, Any]:
+        """Return how to draw the state of each node (see `Narrator.carried`)."""
+        for node in self._run.state:
+            self._drawings[node] = self._choose_drawing(node) or {}
+        return {node: drawing for node, drawing in self._drawings.items() if drawing}
+
     def _read(self, step: Step) -> None:
-        self._tell_marks(step.time)
+        self._caption_marks(before=step.time)
         self._run.time = step.time
         self._narrators.check_types(step)
-        self._attributes.read(step)
-        relabelled = self._guarded(self._labels.read, step) if self._labels else bool(step.changed)
-        captions = self._focused(step) if self._focus.says else self._captions(step)
+        self._ranking.read(step)
+        if self._watch_labels:
+            is_visible_change = self._call_focus(self._watch_labels.read, step)
+        else:
+            is_visible_change = bool(step.changed)
+
+        captions = self._focus_captions(step) if self._focus.says else self._narrate(step)
         if captions and self._focus.start <= step.time <= self._focus.end:
-            self._add(step, captions)
-        elif relabelled and (self._focus.says or step.time > self._focus.end):
-            self._pacing.untold.append(step.time)
+            self._add_captions(step, captions)
+        elif is_visible_change and (self._focus.says or step.time > self._focus.end):
+            self._pacing.uncaptioned_changes.append(step.time)
+
         if step.changed:
             self._pacing.last_change = step.time
-            if step.node not in self._carries:
-                self._carry(step.node)  # it may crash before the next call of `carries`
+            if step.node not in self._drawings:
+                # Choose now, because the node may crash before the next call of `carries`.
+                self._drawings[step.node] = self._choose_drawing(step.node) or {}
 
-    def _guarded(self, function: Callable[..., Result], *arguments: Any) -> Result | None:
-        """Call a function of the focus.
-
-        An exception is reported once, below the caption, and gives None.
-        """
+    def _call_focus(self, function: Callable[..., Result], *arguments: Any) -> Result | None:
+        """Call a function of the focus. If that raises, report the error once and return None."""
         try:
             return function(*arguments)
         except Exception as error:
@@ -108,109 +142,122 @@ class Director:
                 warnings.warn(problem, CaptionWarning, stacklevel=1)
             return None
 
-    def _tell_marks(self, before: float) -> None:
-        """Add a caption for each violation or other mark, unless it lies before a step that is
-        already captioned.
-        """
-        while (
-            self._marks < len(self._trace.marks) and self._trace.marks[self._marks]["time"] < before
-        ):
-            mark = self._trace.marks[self._marks]
-            self._marks += 1
-            if mark["time"] >= max(self._run.time, self._focus.start):
-                words = ("{}", mark["label"])
-                nodes = mark.get("nodes", ())
-                kind = "violation" if mark["kind"] == "violation" else "step"
-                self._pacing.add(
-                    Caption(words, (), nodes, HEADLINE, kind, chapter=words),
-                    mark["time"],
-                    None,
-                    0.0,
-                )
+    def _caption_marks(self, before: float) -> None:
+        """Add a caption for each new violation or other mark before a virtual time."""
+        marks = self._trace.marks
+        while self._marks_read < len(marks) and marks[self._marks_read]["time"] < before:
+            mark = marks[self._marks_read]
+            self._marks_read += 1
+            if mark["time"] < max(self._run.time, self._focus.start):
+                continue  # the story has already passed that time
+            words = ("{}", mark["label"])
+            caption = Caption(
+                words,
+                nodes=mark.get("nodes", ()),
+                weight=HEADLINE,
+                kind="violation" if mark["kind"] == "violation" else "step",
+                chapter=words,
+            )
+            self._pacing.add(caption, mark["time"], cause_sent=None, last_due=0.0)
 
-    def carries(self) -> dict[str, Any]:
-        """How to draw the state of each node (see `Narrator.carried`)."""
-        for node in self._run.state:
-            self._carry(node)
-        return {node: one for node, one in self._carries.items() if one}
-
-    def _carry(self, node: str) -> None:
-        watched = self._focus.watch in self._run.state.get(node, {})
-        offered = (
-            self._narrators.call(one, one.carried, node)
-            for one in self._narrators.of(node)
-            if not watched
-        )
-        usual = self._default if self._follows_protocol(node) and not watched else self._attributes
-        self._carries[node] = next((one for one in offered if one), {}) or usual.carried(node) or {}
+    def _choose_drawing(self, node: str) -> dict[str, Any] | None:
+        """Draw the watched attribute, or else what a narrator asks for, or else a default."""
+        narrators = self._narrators.matching(node)
+        if self._focus.watch in self._run.state.get(node, {}):
+            return self._ranking.carried(node)
+        for narrator in narrators:
+            drawing = self._narrators.call(narrator, narrator.carried, node)
+            if drawing:
+                return drawing
+        if self._follows_protocol(node):
+            return self._default.carried(node)
+        return self._ranking.carried(node)
 
     def _follows_protocol(self, node: str) -> bool:
-        """Whether a narrator recognizes a node by its attributes.
+        """Return whether a narrator recognizes a node by its attributes.
 
-        Some accept every node, and look at messages.
+        A narrator without `needs` does not count: it accepts every node, and looks at messages.
         """
-        return any(narrator.needs for narrator in self._narrators.of(node))
+        return any(narrator.needs for narrator in self._narrators.matching(node))
 
-    def _wanted(self, message_type: Any, flight: SendRecord) -> bool:
-        """Called once for each class of message, with its first instance."""
-        message = flight.message
-        narrators = self._narrators
-        narrators.check_fields(message)
-        names = (narrators.call(one, one.name_of, message) for one in list(narrators.active))
-        self._names[message_type] = next((name for name in names if name is not None), message["$"])
-        wanted = (narrators.call(one, one.wants, message) for one in list(narrators.active))
-        return message["$"] in self._focus.says or any(wanted)
+    def _register_message_type(self, message_type: Any, first_flight: SendRecord) -> bool:
+        """Show a new class of message to the narrators, and return whether its steps are wanted."""
+        message = first_flight.message
+        self._narrators.check_fields(message)
+        self._message_names[message_type] = self._summary_name(message)
+        if message["$"] in self._focus.says:
+            return True
+        return any(
+            self._narrators.call(narrator, narrator.wants, message)
+            for narrator in list(self._narrators.active)
+        )
 
-    def _focused(self, step: Step) -> list[Caption]:
-        """The caption that the focus has for a step, or else the default one of a fault or a loss."""
-        sentence = self._guarded(self._focus.sentence, step, self._run.state.get(step.node, {}))
+    def _summary_name(self, message: dict[str, Any]) -> str:
+        for narrator in list(self._narrators.active):
+            name = self._narrators.call(narrator, narrator.name_of, message)
+            if name is not None:
+                return name
+        return message["$"]
+
+    def _focus_captions(self, step: Step) -> list[Caption]:
+        """Return the focus's caption for a step, or else the default one of a fault or a loss."""
+        sentence = self._call_focus(self._focus.sentence, step, self._run.state.get(step.node, {}))
         if sentence is None:
-            obvious = step.kind == "drop" and step.data not in UNPREDICTABLE
-            return (
-                [] if obvious else [one for one in self._default.tell(step) if one.kind != "step"]
-            )
-        if not sentence or sentence in self._said or step.time < self._focus.start:
+            if step.kind == "drop" and step.data not in UNPREDICTABLE_DROPS:
+                return []
+            return [caption for caption in self._default.tell(step) if caption.kind != "step"]
+        if not sentence or sentence in self._shown_sentences or step.time < self._focus.start:
             return []
-        self._said.add(sentence)
-        words = ("{}", sentence)
-        nodes = [step.node] if step.node else []
-        kind = next((one.kind for one in self._default.tell(step)), "step")
-        plain = len(step.sent) <= LABELLED and "part" not in self._run.drawn.get(step.node, {})
-        labels = {flight.id: says(flight.message) for flight in step.sent if plain}
-        return [
-            with_cause(
-                step, Caption(words, (), nodes, STEP, kind, labels, chapter=words, key=sentence)
-            )
-        ]
+        self._shown_sentences.add(sentence)
 
-    def _captions(self, step: Step) -> list[Caption]:
-        # a protocol's own captions say what a crash or a partition leads to
+        labels = {}
+        has_part = "part" in self._run.drawn.get(step.node, {})
+        if len(step.sent) <= MAX_LABELLED_SENDS and not has_part:
+            labels = {flight.id: message_label(flight.message) for flight in step.sent}
+        default_captions = list(self._default.tell(step))
+        words = ("{}", sentence)
+        caption = Caption(
+            words,
+            nodes=[step.node] if step.node else [],
+            weight=STEP,
+            kind=default_captions[0].kind if default_captions else "step",
+            labels=labels,
+            chapter=words,
+            key=sentence,
+        )
+        return [with_cause(step, caption)]
+
+    def _narrate(self, step: Step) -> list[Caption]:
+        """Return the program's own captions for a step, a narrator's, or the default ones."""
         if step.kind == "drop":
-            obvious = step.data not in UNPREDICTABLE and self._follows_protocol(step.node)
-            return [] if obvious else list(self._default.tell(step))
+            # A protocol's captions already say what a crash or a partition leads to.
+            if step.data not in UNPREDICTABLE_DROPS and self._follows_protocol(step.node):
+                return []
+            return list(self._default.tell(step))
         if self._default.has_own_caption(step):
             return self._default.own_captions(step)
-        best: list[Caption] | None = None
+
+        # A client's step goes to the narrators of the node that it talks to.
         node = step.node
-        # a client's step goes to the narrators of the node that it talks to
         if step.kind == "invoke":
-            node = step.data[0]
+            node, _ = step.data
         elif step.kind == "ok" and step.flight is not None:
             node = step.flight.sender
-        for narrator in self._narrators.of(node):
+
+        best: list[Caption] | None = None
+        for narrator in self._narrators.matching(node):
             captions = self._narrators.captions(narrator, step)
-            if _weight(captions) > _weight(best):
+            if captions is not None and (best is None or _top_weight(captions) > _top_weight(best)):
                 best = captions
         return list(self._default.tell(step)) if best is None else best
 
-    def _add(self, step: Step, captions: list[Caption]) -> None:
-        rest = max(
-            (flight.due or step.time for flight in step.sent if step.kind != "drop"),
-            default=step.time,
-        )
-        sent = None if step.flight is None else step.flight.time
+    def _add_captions(self, step: Step, captions: list[Caption]) -> None:
+        last_due = step.time
+        if step.sent and step.kind != "drop":
+            last_due = max(flight.due or step.time for flight in step.sent)
+        cause_sent = None if step.flight is None else step.flight.time
         for caption in captions:
-            self._pacing.add(caption, step.time, sent, rest)
+            self._pacing.add(caption, step.time, cause_sent, last_due)
 
     def _votes(self) -> Votes:
         votes: Votes = {}
@@ -219,44 +266,48 @@ class Director:
         return votes
 
 
-def _weight(captions: list[Caption] | None) -> int:
-    """The rank of a narrator's result: None is lowest, then an empty list, then the highest weight
-    among captions.
-    """
-    return -2 if captions is None else max((caption.weight for caption in captions), default=-1)
+def _top_weight(captions: list[Caption]) -> int:
+    """Return the highest weight among captions. An empty list ranks below every caption."""
+    return max((caption.weight for caption in captions), default=-1)
 
 
 def story(trace: Trace | dict[str, Any], focus: Focus | None = None) -> dict[str, Any]:
-    """The whole story of a `trace` or its document, with an optional `focus`, as in
-    `Director.since`.
+    """Return the whole story of a run.
 
-    Unless the run ends in a violation or has nothing to summarize, "outcome" holds the phrases of
-    its last frame, and the time from which they are shown.
+    Args:
+        trace: The run's trace, or the trace's document.
+        focus: What the animation is about.
+
+    Returns:
+        JSON data as from `Director.since`, without "start". If the run has an outcome, "outcome"
+        holds its phrases and the time from which they are shown. The default outcome is omitted
+        if the run has a violation.
     """
-    run = trace if isinstance(trace, Trace) else Trace.from_document(trace)
-    director = Director(run, focus)
-    whole = director.since()
-    del whole["start"]
-    phrases = focus.outcome_of(run) if focus else None
-    if phrases is None and not any(mark["kind"] == "violation" for mark in run.marks):
+    if not isinstance(trace, Trace):
+        trace = Trace.from_document(trace)
+    director = Director(trace, focus)
+    result = director.since()
+    del result["start"]
+
+    phrases = focus.outcome_of(trace) if focus else None
+    if phrases is None and not any(mark["kind"] == "violation" for mark in trace.marks):
         phrases = director.summary()
     if phrases:
-        end = whole["captions"][-1]["to"] if whole["captions"] else run.now
-        whole["outcome"] = {"from": end, "phrases": phrases}
-    return whole
+        end = result["captions"][-1]["to"] if result["captions"] else trace.now
+        result["outcome"] = {"from": end, "phrases": phrases}
+    return result
 
 
 def transcript(trace: Trace | dict[str, Any]) -> str:
-    """The story of `trace` as text: a line for each caption, under the names of the chapters."""
+    """Return the story of a run as text: a line for each caption, under chapter headings."""
     lines: list[str] = []
-    heading = 0
+    heading_index = 0
     for caption in story(trace)["captions"]:
         if "chapter" in caption:
             lines += ["", say(caption["chapter"])]
-            heading = len(lines) - 1
+            heading_index = len(lines) - 1
         if "title" in caption:
-            lines[heading] = say(caption["title"])
-        lines.append(
-            f"{caption['from']:10.3f} s  {say(caption['words'])} {say(caption.get('why', ()))}".rstrip()
-        )
+            lines[heading_index] = say(caption["title"])
+        text = f"{say(caption['words'])} {say(caption.get('why', ()))}"
+        lines.append(f"{caption['from']:10.3f} s  {text}".rstrip())
     return "\n".join(lines).strip("\n")

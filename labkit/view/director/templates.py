@@ -9,51 +9,66 @@ from typing import Any
 from labkit.engine.descriptions import brief
 
 Phrase = tuple[Any, ...]  # the template, then its values: strings, numbers, or lists of strings
-_HOLE = re.compile(r"\{\}|\(s\)")
-NAMED = 5  # of a longer list, the first ones are named and the others counted
+_PLACEHOLDER = re.compile(r"\{\}|\(s\)")
+# A long list gives this many names and counts the others, so that a caption stays short.
+MAX_NAMES = 5
 
 
 def say(words: Sequence[Any]) -> str:
-    """Render the phrase `words`: `say(("{} needs {} more vote(s).", "n1", 2))` is "n1 needs 2 more
-    votes."
+    """Render a phrase as text.
 
-    "{}" takes the next value, and "(s)" is an s unless the number before it is 1. Raises ValueError
-    if there are too few values.
+    Args:
+        words: A template and its values. In the template, "{}" takes the next value, and "(s)"
+            becomes an "s" unless the value before it is 1.
+
+    Raises:
+        ValueError: There are too few values.
+
+    Example:
+        >>> from labkit.view.director import say
+        >>> say(("{} needs {} more vote(s).", "n1", 2))
+        'n1 needs 2 more votes.'
     """
     if not words:
         return ""
-    values = list(words[1:])
-    last: Any = None
+    template, *values = words
+    last_value: Any = None
 
-    def next_value(hole: re.Match[str]) -> str:
-        nonlocal last
-        if hole[0] == "(s)":
-            return "" if last == 1 else "s"
+    def fill(placeholder: re.Match[str]) -> str:
+        nonlocal last_value
+        if placeholder[0] == "(s)":
+            return "" if last_value == 1 else "s"
         if not values:
-            raise ValueError(f"the template {words[0]!r} has more placeholders than values")
-        last = values.pop(0)
-        return join_names(last) if isinstance(last, list | tuple) else str(last)
+            raise ValueError(f"the template {template!r} has more placeholders than values")
+        last_value = values.pop(0)
+        if isinstance(last_value, list | tuple):
+            return join_names(last_value)
+        return str(last_value)
 
-    return _HOLE.sub(next_value, words[0])
+    return _PLACEHOLDER.sub(fill, template)
 
 
 def join_names(names: Sequence[str]) -> str:
-    """Several names: "n1, n2 and n3"."""
-    names = list(map(str, names))
-    if len(names) > NAMED + 1:
-        names = [*names[:NAMED], f"{len(names) - NAMED} others"]
-    return " and ".join(part for part in (", ".join(names[:-1]), *names[-1:]) if part)
+    """Join names as in "n1, n2 and n3". A long list ends with "and 4 others"."""
+    names = [str(name) for name in names]
+    if len(names) > MAX_NAMES + 1:  # "and 1 others" would be no shorter than the name
+        names = [*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} others"]
+    parts = [", ".join(names[:-1]), *names[-1:]]
+    return " and ".join(part for part in parts if part)
 
 
 def duration(seconds: float) -> str:
-    """Format a duration given in `seconds`: "163 ms", "1.2 s", "58 min"."""
-    if seconds >= 999.5:
-        return f"{seconds / 60:.0f} min"
-    return f"{seconds * 1000:.0f} ms" if seconds < 0.9995 else f"{seconds:.3g} s"
+    """Format a duration in a suitable unit: "163 ms", "1.2 s" or "58 min"."""
+    # Each limit is the point at which the number would be rounded up to 1000.
+    if seconds < 0.9995:
+        return f"{seconds * 1000:.0f} ms"
+    if seconds < 999.5:
+        return f"{seconds:.3g} s"
+    return f"{seconds / 60:.0f} min"
 
 
 def short(value: Any, length: int = 24) -> str:
-    """A value as text for a caption or a label, shortened to about `length` characters."""
+    """Format a value for a caption or a label, shortened to about `length` characters."""
     if value is None:
         return "None"
     if isinstance(value, float):
