@@ -1,5 +1,4 @@
-"""A static version of a widget, for a notebook without its kernel or a server without the widget
-extension.
+"""A static version of a widget, for a notebook that has no kernel or no widget extension.
 
 It is a second output below the widget, because a notebook's file stores no widget state, and
 because JupyterLab shows an error instead of a widget's own HTML when it cannot load the widget.
@@ -13,17 +12,18 @@ from typing import Any
 from labkit.display import Card
 
 NOTICE = (
-    '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">Static version. For the interactive one, '
-    "run the notebook up to here. If this line remains, run <code>pip install anywidget</code> in the Jupyter server's "
-    "environment and reload the page.</p>"
+    '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">'
+    "Static version. For the interactive one, run the notebook up to here. If this line remains, "
+    "run <code>pip install anywidget</code> in the Jupyter server's environment and reload the "
+    "page.</p>"
 )
-# a widget that fails to load has its classes, too
+# A widget that fails to load still has its CSS classes, so the selectors look at its content.
 _RENDERED = "> :not(.jupyter-widgets-error-widget)"
-_STYLE = (
-    f".jp-OutputArea-child:not(:has(.labkit-widget {_RENDERED})):has(+ .jp-OutputArea-child "
-    f".labkit-fallback),.jp-OutputArea-child:has(.labkit-widget {_RENDERED}) + "
-    ".jp-OutputArea-child:has(.labkit-fallback){display:none}"
-)
+_OUTPUT = ".jp-OutputArea-child"
+_HAS_WIDGET = f":has(.labkit-widget {_RENDERED})"
+_FAILED_WIDGET_OUTPUT = f"{_OUTPUT}:not({_HAS_WIDGET}):has(+ {_OUTPUT} .labkit-fallback)"
+_UNNEEDED_FALLBACK_OUTPUT = f"{_OUTPUT}{_HAS_WIDGET} + {_OUTPUT}:has(.labkit-fallback)"
+_JUPYTERLAB_STYLE = f"{_FAILED_WIDGET_OUTPUT},{_UNNEEDED_FALLBACK_OUTPUT}{{display:none}}"
 
 
 class Fallback:
@@ -40,20 +40,25 @@ class Fallback:
         self._handle = display(self._bundle(card), raw=True, display_id=True)  # type: ignore[no-untyped-call]
 
     def update(self, card: Card) -> dict[str, Any]:
-        """Replace the static version, and return it with the `marker` by which a frontend can find
-        its output.
+        """Replace the static version.
 
         After a page reload JupyterLab ignores this update, so a widget that depends on it must
-        repeat it there.
+        repeat it in the browser.
+
+        Returns:
+            The new MIME bundle as "data", and the "marker" by which a frontend finds its output.
         """
         data = self._bundle(card)
         self._handle.update(data, raw=True)
         return {"marker": self._name, "data": data}
 
     def _bundle(self, card: Card) -> dict[str, str]:
-        other_hosts = (
+        # Other hosts lay out their outputs differently, so there the widget is found by its name.
+        other_hosts_style = (
             f'body:has(.{self._name} {_RENDERED}) [data-widget="{self._name}"]{{display:none}}'
         )
-        style = _STYLE + other_hosts
-        html = f'<div class="labkit-fallback" data-widget="{self._name}"><style>{style}</style>{card.html}</div>'
+        html = (
+            f'<div class="labkit-fallback" data-widget="{self._name}">'
+            f"<style>{_JUPYTERLAB_STYLE}{other_hosts_style}</style>{card.html}</div>"
+        )
         return {"text/html": html, "text/plain": card.text}

@@ -8,17 +8,17 @@ from typing import Any
 
 
 def shell() -> Any:
-    """The kernel's shell; None outside a notebook."""
+    """Return the kernel's IPython shell, or None outside a notebook."""
     if "IPython" not in sys.modules:
         return None
     from IPython import get_ipython
 
-    found = get_ipython()  # type: ignore[no-untyped-call]
-    return found if getattr(found, "kernel", None) is not None else None
+    ipython = get_ipython()  # type: ignore[no-untyped-call]
+    return ipython if getattr(ipython, "kernel", None) is not None else None
 
 
 def main_loop() -> asyncio.AbstractEventLoop | None:
-    """The loop of the notebook's kernel; None in a plain script or terminal."""
+    """Return the event loop of the notebook's kernel, or None in a script or a terminal."""
     if shell() is None:
         return None
     try:

@@ -1,278 +1,336 @@
-"""Places the nodes in the picture: by their topology, in tiers by who talks to whom, or else on
-rings.
-"""
+"""Places the nodes in the picture: by their links, their names, who talks to whom, or on rings."""
 
 import math
 from bisect import bisect_left
-from collections import defaultdict
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations, pairwise
-from typing import Any
+from typing import Any, TypeVar
 
 Place = tuple[float, float]
-READ = 2_000  # events that tell who talks to whom
-COLUMN = 7  # nodes in a column, at most
-WIDE = 1.2  # columns that a circle takes
+# The names of a node's first public attributes. Nodes that run the same program share them.
+Program = tuple[str, ...]
+Vertex = TypeVar("Vertex")
+
+# Who talks to whom is read from the first events only, so that the layout of a live run settles.
+LAYOUT_EVENTS = 2_000
+# Coordinates are rounded to keep the document small.
+DECIMALS = 4
+
+MIN_GROUP_SIZE = 3  # fewer nodes with the same prefix do not get a row
+MAX_COLUMN_SIZE = 7
+CIRCLE_WIDTH = 1.2  # of a tier that is drawn as a circle, in columns
+
+# The sizes up to which a cluster fits on one ring or on two, and the distance between rings.
+MAX_NODES_ON_ONE_RING = 16
+MAX_NODES_ON_TWO_RINGS = 36
+RING_SPACING = 0.36
+# More nodes than this are spaced for the ellipse that a wide picture makes of the circle.
+MAX_POLYGON_SIZE = 8
+ELLIPSE_ASPECT_RATIO = 1.8
+ELLIPSE_SAMPLES = 720
+
+# An iteration of stress majorization takes quadratic time, so large graphs are drawn as rings.
+MAX_STRESS_NODES = 60
+STRESS_ITERATIONS = 150
+GOLDEN_ANGLE = 2.4  # radians
 
 
 def positions(
     nodes: Sequence[str], edges: list[list[str]] | None, events: dict[str, list[Any]] | None = None
 ) -> list[Place]:
-    """A place for each node, in order, in the square from -1 to 1.
+    """Return a place for each node, in order, with coordinates from -1 to 1.
 
-    `events`: the first of a run, as columns.
+    Args:
+        nodes: The nodes' ids.
+        edges: The links, or None if the cluster is fully connected.
+        events: The run's events as columns. Only the first `LAYOUT_EVENTS` are read.
     """
-    places = (
-        _by_links(list(nodes), edges)
-        if edges
-        else _groups(nodes) or (_tiers(nodes, events) if events else None)
-    )
-    return places or _rings(len(nodes))
+    if edges:
+        places = _by_links(nodes, edges)
+    else:
+        places = _by_names(nodes)
+        if not places and events:
+            places = _by_traffic(nodes, events)
+    return places or _on_rings(len(nodes))
 
 
-def _groups(nodes: Sequence[str]) -> list[Place] | None:
-    """A row for each group of servers, where names tell them apart: a1, a2, a3, b1, b2, b3.
+def _rounded(x: float, y: float) -> Place:
+    return round(x, DECIMALS), round(y, DECIMALS)
 
-    None if they don't.
 
-    Next to three groups or more, a few single nodes, such as their controller, stand in a column at
-    the left.
+def _by_names(nodes: Sequence[str]) -> list[Place] | None:
+    """Give each group of servers a row, if names such as a1, a2, a3, b1, b2, b3 show the groups.
+
+    Next to three groups or more, a few other nodes, such as their controller, stand in a column
+    on the left. The result is None if the names do not fit this pattern.
     """
-    groups: dict[str, list[str]] = defaultdict(list)
-    for id in nodes:
-        groups[id.rstrip("0123456789")].append(id)
-    rows = [group for group in groups.values() if len(group) >= 3]
-    rest = [id for group in groups.values() if len(group) < 3 for id in group]
-    if len(rows) < (3 if rest else 2) or len(rest) > COLUMN:
+    nodes_by_prefix: dict[str, list[str]] = defaultdict(list)
+    for node in nodes:
+        nodes_by_prefix[node.rstrip("0123456789")].append(node)
+    groups = []
+    ungrouped = []
+    for members in nodes_by_prefix.values():
+        if len(members) >= MIN_GROUP_SIZE:
+            groups.append(members)
+        else:
+            ungrouped += members
+    min_groups = 3 if ungrouped else 2
+    if len(groups) < min_groups or len(ungrouped) > MAX_COLUMN_SIZE:
         return None
-    places: dict[str, Place] = {
-        id: (-1.0, round((2 * row + 1) / len(rest) - 1, 4)) for row, id in enumerate(rest)
-    }
-    left = -0.3 if rest else -1
-    lower = 0.3 / len(rows)  # every second node, so that one sees what the first says to the third
-    for row, group in enumerate(rows):
-        for place, id in enumerate(group):
-            down = (2 - lower) * row / (len(rows) - 1) - 1 + lower * (place % 2)
-            places[id] = (left + (1 - left) * place / (len(group) - 1), round(down, 4))
-    return [places[id] for id in nodes]
+
+    places: dict[str, Place] = {}
+    for row, node in enumerate(ungrouped):
+        places[node] = _rounded(-1.0, (2 * row + 1) / len(ungrouped) - 1)
+
+    left = -0.3 if ungrouped else -1
+    # Every second node stands lower, so that it does not hide the messages between its neighbours.
+    stagger = 0.3 / len(groups)
+    for row, members in enumerate(groups):
+        top = (2 - stagger) * row / (len(groups) - 1) - 1
+        for column, node in enumerate(members):
+            x = left + (1 - left) * column / (len(members) - 1)
+            y = top + stagger if column % 2 else top
+            places[node] = (x, round(y, DECIMALS))
+    return [places[node] for node in nodes]
 
 
-def _tiers(nodes: Sequence[str], events: dict[str, list[Any]]) -> list[Place] | None:
-    """Customers, balancer, servers: columns from left to right, by who talks to whom.
+def _by_traffic(nodes: Sequence[str], events: dict[str, list[Any]]) -> list[Place] | None:
+    """Arrange the nodes in tiers from left to right, such as customers, balancer and servers.
 
-    None if all nodes are alike.
+    A program's tier is its distance from the first tier, in the graph of which programs talk to
+    each other. The result is None if there is only one tier.
     """
-    kinds = _kinds(nodes, events)
-    talks: dict[Any, set[Any]] = defaultdict(set)
-    asked = set()  # the kinds that clients talk to
-    for kind, sender, receiver in zip(
-        events["kind"][:READ], events["node"], events["peer"], strict=False
-    ):
-        if (
-            kind == "send"
-            and sender in kinds
-            and receiver in kinds
-            and kinds[sender] != kinds[receiver]
-        ):
-            talks[kinds[sender]].add(kinds[receiver])
-            talks[kinds[receiver]].add(kinds[sender])
-        elif kind == "invoke" and receiver in kinds:
-            asked.add(kinds[receiver])
-    if len(talks) < 2:
+    programs = _programs(nodes, events)
+    partners: dict[Program, set[Program]] = defaultdict(set)
+    called_by_clients = set()
+    talking_among_themselves = set()
+    rows = zip(events["kind"][:LAYOUT_EVENTS], events["node"], events["peer"], strict=False)
+    for kind, sender, receiver in rows:
+        if kind == "invoke" and receiver in programs:
+            called_by_clients.add(programs[receiver])
+        elif kind == "send" and sender in programs and receiver in programs:
+            if programs[sender] == programs[receiver]:
+                talking_among_themselves.add(programs[sender])
+            else:
+                partners[programs[sender]].add(programs[receiver])
+                partners[programs[receiver]].add(programs[sender])
+    if len(partners) < 2:
         return None
-    size = defaultdict(int, {kind: list(kinds.values()).count(kind) for kind in talks})
-    tier = dict.fromkeys(
-        asked & talks.keys() or [min(talks, key=lambda kind: (len(talks[kind]), size[kind]))], 0
-    )
-    frontier = list(tier)
+
+    first_tier = called_by_clients & partners.keys()
+    if not first_tier:
+        # Start at an end of the chain: with the fewest partners, and then with the fewest nodes.
+        sizes = Counter(programs.values())
+        first_tier = {min(partners, key=lambda program: (len(partners[program]), sizes[program]))}
+    tier_of = _distances(partners, first_tier)
+
+    tiers: dict[int, list[str]] = defaultdict(list)
+    for node in nodes:
+        tiers[tier_of.get(programs[node], 0)].append(node)
+    if len(tiers) < 2:
+        return None
+    circular_tiers = {tier_of.get(program, 0) for program in talking_among_themselves}
+    return _in_columns(nodes, tiers, circular_tiers)
+
+
+def _programs(nodes: Sequence[str], events: dict[str, list[Any]]) -> dict[str, Program]:
+    programs: dict[str, Program] = dict.fromkeys(nodes, ())
+    rows = zip(events["kind"][:LAYOUT_EVENTS], events["node"], events["data"], strict=False)
+    for kind, node, attributes in rows:
+        if kind == "state" and node in programs and not programs[node]:
+            programs[node] = tuple(sorted(attributes))
+    return programs
+
+
+def _distances(
+    neighbours: Mapping[Vertex, set[Vertex]], sources: Iterable[Vertex]
+) -> dict[Vertex, int]:
+    """Return how many edges each reachable vertex is from a source, by breadth-first search."""
+    distances: dict[Vertex, int] = {}
+    frontier = set(sources)
+    distance = 0
     while frontier:
-        reached = sorted({peer for kind in frontier for peer in talks[kind]} - tier.keys())
-        tier |= dict.fromkeys(reached, tier[frontier[0]] + 1)
-        frontier = reached
-    columns: dict[float, list[str]] = defaultdict(list)
-    for id in nodes:
-        columns[tier.get(kinds[id], 0)].append(id)
-    if len(columns) < 2:
-        return None
-    within = {
-        tier.get(kinds[sender], 0)
-        for kind, sender, receiver in zip(
-            events["kind"][:READ], events["node"], events["peer"], strict=False
-        )
-        if kind == "send" and sender in kinds and kinds[sender] == kinds.get(receiver)
-    }
-    return _columns(
-        nodes,
-        [columns[number] for number in sorted(columns)],
-        [n in within for n in sorted(columns)],
-    )
+        distances |= dict.fromkeys(frontier, distance)
+        frontier = {other for vertex in frontier for other in neighbours[vertex]} - distances.keys()
+        distance += 1
+    return distances
 
 
-def _kinds(nodes: Sequence[str], events: dict[str, list[Any]]) -> dict[str, tuple[str, ...]]:
-    """Of each node the names of its first public attributes: the same for nodes that run the same
-    program.
-    """
-    kinds: dict[str, tuple[str, ...]] = dict.fromkeys(nodes, ())
-    for kind, id, data in zip(events["kind"][:READ], events["node"], events["data"], strict=False):
-        if kind == "state" and id in kinds and not kinds[id]:
-            kinds[id] = tuple(sorted(data))
-    return kinds
+def _in_columns(
+    nodes: Sequence[str], tiers: dict[int, list[str]], circular_tiers: set[int]
+) -> list[Place]:
+    """Give each tier a column, or several if it is large.
 
-
-def _columns(nodes: Sequence[str], columns: list[list[str]], circles: list[bool]) -> list[Place]:
-    """Places in columns; a long one becomes several.
-
-    `circles`: of which columns the nodes talk to each other, so that they stand around a circle
-    instead, and one sees what they say.
+    The nodes of a circular tier talk to each other. They stand around a circle instead, so that
+    their messages can be seen.
     """
     places: dict[str, Place] = {}
-    x = 0.0
-    for column, circle in zip(columns, circles, strict=True):
-        if circle and 3 <= len(column) <= 2 * COLUMN:
-            for id, (across, down) in zip(column, _circle(len(column)), strict=True):
-                places[id] = (x + WIDE * (across + 1) / 2, down)
-            x += WIDE + 1
+    left = 0.0
+    for tier, members in sorted(tiers.items()):
+        if tier in circular_tiers and 3 <= len(members) <= 2 * MAX_COLUMN_SIZE:
+            for node, (x, y) in zip(members, _on_circle(len(members)), strict=True):
+                places[node] = (left + CIRCLE_WIDTH * (x + 1) / 2, y)
+            left += CIRCLE_WIDTH + 1
             continue
-        parts = -(-len(column) // COLUMN)
-        for part in (column[start::parts] for start in range(parts)):
-            reach = 0.0 if len(part) == 1 else 0.62 if len(part) == 2 else 1.0
-            for row, id in enumerate(part):
-                places[id] = (x, reach * (2 * row / max(1, len(part) - 1) - 1))
-            x += 1
-    far = max(x for x, _ in places.values())
-    return [(round(2 * places[id][0] / far - 1, 4), round(places[id][1], 4)) for id in nodes]
+        column_count = math.ceil(len(members) / MAX_COLUMN_SIZE)
+        for first in range(column_count):
+            column = members[first::column_count]
+            for node, y in zip(column, _column_heights(len(column)), strict=True):
+                places[node] = (left, y)
+            left += 1
+
+    width = max(x for x, _ in places.values())
+    return [_rounded(2 * places[node][0] / width - 1, places[node][1]) for node in nodes]
 
 
-def _rings(count: int) -> list[Place]:
+def _column_heights(count: int) -> list[float]:
+    if count == 1:
+        return [0.0]
+    if count == 2:
+        return [-0.62, 0.62]  # at the edges of the picture, two nodes would look unrelated
+    return [2 * row / (count - 1) - 1 for row in range(count)]
+
+
+def _on_rings(count: int) -> list[Place]:
+    """Place nodes on up to three concentric rings, in proportion to their circumferences."""
     if count == 1:
         return [(0.0, 0.0)]
     if count == 2:
         return [(-0.75, 0.0), (0.75, 0.0)]
-    rings = 1 if count <= 16 else 2 if count <= 36 else 3
-    radii = [1.0 - 0.36 * ring for ring in range(rings)]
+    if count <= MAX_NODES_ON_ONE_RING:
+        ring_count = 1
+    elif count <= MAX_NODES_ON_TWO_RINGS:
+        ring_count = 2
+    else:
+        ring_count = 3
+
+    radii = [1.0 - RING_SPACING * ring for ring in range(ring_count)]
     places: list[Place] = []
-    left = count
-    for index, radius in enumerate(radii):
-        share = left if index == rings - 1 else round(left * radius / sum(radii[index:]))
-        places += [
-            (round(radius * x, 4), round(radius * y, 4))
-            for x, y in _circle(share, turn=0.5 * (index % 2))
-        ]
-        left -= share
+    for ring, radius in enumerate(radii):
+        remaining = count - len(places)
+        share = round(remaining * radius / sum(radii[ring:]))
+        offset = 0.5 if ring % 2 else 0.0  # stagger neighbouring rings
+        places += [_rounded(radius * x, radius * y) for x, y in _on_circle(share, offset)]
     return places
 
 
-def _circle(count: int, turn: float = 0.0) -> list[Place]:
-    """Clockwise from the top.
+def _on_circle(count: int, offset: float = 0.0) -> list[Place]:
+    """Place nodes clockwise from the top. On an ellipse, `offset` turns them by part of a step."""
+    if count > MAX_POLYGON_SIZE:
+        return _on_ellipse(count, offset)
+    angles = [2 * math.pi * index / count for index in range(count)]
+    corners = [(math.sin(angle), -math.cos(angle)) for angle in angles]
+    # A polygon with an odd number of corners is stretched down to the bottom of the picture.
+    bottom = max(y for _, y in corners)
+    return [_rounded(x, 2 * (y + 1) / (bottom + 1) - 1) for x, y in corners]
 
-    Many nodes keep equal distances on the ellipse that a wide picture makes of it.
-    """
-    if count <= 8:
-        circle = [
-            (math.sin(2 * math.pi * i / count), -math.cos(2 * math.pi * i / count))
-            for i in range(count)
-        ]
-        lowest = max(y for _, y in circle)
-        return [(round(x, 4), round(2 * (y + 1) / (lowest + 1) - 1, 4)) for x, y in circle]
-    steps = 720
-    stretch = 1.8
-    angles = [2 * math.pi * i / steps for i in range(steps + 1)]
-    along = [0.0]
-    for a, b in pairwise(angles):
-        along.append(
-            along[-1] + math.hypot(stretch * (math.sin(b) - math.sin(a)), math.cos(b) - math.cos(a))
-        )
+
+def _on_ellipse(count: int, offset: float) -> list[Place]:
+    """Place nodes on the unit circle so that they are evenly spaced once it is stretched."""
+    angles = [2 * math.pi * sample / ELLIPSE_SAMPLES for sample in range(ELLIPSE_SAMPLES + 1)]
+    arc_lengths = [0.0]  # along the ellipse, up to each angle
+    for start, end in pairwise(angles):
+        dx = ELLIPSE_ASPECT_RATIO * (math.sin(end) - math.sin(start))
+        dy = math.cos(end) - math.cos(start)
+        arc_lengths.append(arc_lengths[-1] + math.hypot(dx, dy))
+
+    circumference = arc_lengths[-1]
     places = []
-    for place in range(count):
-        angle = angles[bisect_left(along, along[-1] * (place + turn) / count)]
-        places.append((round(math.sin(angle), 4), round(-math.cos(angle), 4)))
+    for index in range(count):
+        angle = angles[bisect_left(arc_lengths, circumference * (index + offset) / count)]
+        places.append(_rounded(math.sin(angle), -math.cos(angle)))
     return places
 
 
-def _by_links(nodes: list[str], edges: list[list[str]]) -> list[Place] | None:
-    """Stress majorisation (Gansner, Koren and North 2004): distances in the picture follow the
-    number of hops.
-    """
+def _by_links(nodes: Sequence[str], edges: list[list[str]]) -> list[Place] | None:
+    """Lay out a topology. The result is None if it is tiny, too large or fully connected."""
     count = len(nodes)
-    if not 3 <= count <= 60:
+    if not 3 <= count <= MAX_STRESS_NODES:
         return None
-    index = {id: i for i, id in enumerate(nodes)}
-    near: list[set[int]] = [set() for _ in nodes]
-    for a, b in edges:
-        near[index[a]].add(index[b])
-        near[index[b]].add(index[a])
-    if all(len(peers) == count - 1 for peers in near):
+    index_of = {node: index for index, node in enumerate(nodes)}
+    neighbours: dict[int, set[int]] = {index: set() for index in range(count)}
+    for source, target in edges:
+        neighbours[index_of[source]].add(index_of[target])
+        neighbours[index_of[target]].add(index_of[source])
+    if all(len(peers) == count - 1 for peers in neighbours.values()):
         return None
-    ring = _ring(near)
+
+    ring = _ring_order(neighbours)
     if ring is not None:
-        circle = _circle(count)
-        return [circle[ring.index(node)] for node in range(count)]
-    hops = [_hops(near, start) for start in range(count)]
-    far = max(max(row) for row in hops)
-    places = [
-        (r * math.cos(2.4 * i), r * math.sin(2.4 * i))
-        for i in range(count)
-        for r in [math.sqrt((i + 1) / count)]
-    ]
-    for _ in range(150):
-        for i in range(count):
-            x = y = weights = 0.0
-            for j in range(count):
-                if i == j:
-                    continue
-                goal = hops[i][j] * 2 / far
-                weight = 1 / goal**2
-                dx = places[i][0] - places[j][0]
-                dy = places[i][1] - places[j][1]
-                distance = math.hypot(dx, dy) or 1e-9
-                x += weight * (places[j][0] + goal * dx / distance)
-                y += weight * (places[j][1] + goal * dy / distance)
-                weights += weight
-            places[i] = (x / weights, y / weights)
-    return _fill_square(places)
+        circle = _on_circle(count)
+        return [circle[ring.index(index)] for index in range(count)]
+    hops = [_hops_from(index, neighbours) for index in range(count)]
+    return _fit_to_square(_minimize_stress(hops))
 
 
-def _hops(near: list[set[int]], start: int) -> list[int]:
-    """How many links away each node is; a node that cannot be reached is a little farther than the
-    farthest.
-    """
-    found = {start: 0}
-    frontier = [start]
-    while frontier:
-        reached = sorted({peer for node in frontier for peer in near[node]} - found.keys())
-        found |= dict.fromkeys(reached, found[frontier[0]] + 1)
-        frontier = reached
-    beyond = max(found.values()) + 2
-    return [found.get(node, beyond) for node in range(len(near))]
-
-
-def _ring(near: list[set[int]]) -> list[int] | None:
-    """The nodes in order, if their links make one ring."""
-    if any(len(peers) != 2 for peers in near):
+def _ring_order(neighbours: dict[int, set[int]]) -> list[int] | None:
+    """Return the nodes in order around the ring, if their links form exactly one ring."""
+    if any(len(peers) != 2 for peers in neighbours.values()):
         return None
-    order = [0, min(near[0])]
-    while len(order) < len(near):
-        following = near[order[-1]] - {order[-2]}
-        if following == {0}:
-            return None
-        order += following
+    order = [0, min(neighbours[0])]
+    while len(order) < len(neighbours):
+        [following] = neighbours[order[-1]] - {order[-2]}
+        if following == 0:
+            return None  # the ring closes before it has visited every node
+        order.append(following)
     return order
 
 
-def _fill_square(places: list[Place]) -> list[Place]:
-    """Turned so that the picture is wider than high, and stretched to the square."""
-    cx, cy = (sum(place[axis] for place in places) / len(places) for axis in (0, 1))
-    a, b = max(combinations(places, 2), key=lambda pair: math.dist(*pair))
-    turn = -math.atan2(b[1] - a[1], b[0] - a[0])
-    cos = math.cos(turn)
-    sin = math.sin(turn)
-    turned = [((x - cx) * cos - (y - cy) * sin, (x - cx) * sin + (y - cy) * cos) for x, y in places]
-    spans = []
-    for axis in (0, 1):
-        low = min(place[axis] for place in turned)
-        high = max(place[axis] for place in turned)
-        spans.append((low, (high - low) or 1.0))
-    return [
-        tuple(round(2 * (place[k] - spans[k][0]) / spans[k][1] - 1, 4) for k in (0, 1))
-        for place in turned
-    ]  # type: ignore[misc]
+def _hops_from(start: int, neighbours: dict[int, set[int]]) -> list[int]:
+    """Return how many links away each node is. An unreachable one is just beyond all others."""
+    distances = _distances(neighbours, [start])
+    unreachable = max(distances.values()) + 2
+    return [distances.get(index, unreachable) for index in neighbours]
+
+
+def _minimize_stress(hops: list[list[int]]) -> list[Place]:
+    """Find places whose distances are close to proportional to the numbers of hops.
+
+    This is stress majorization (Gansner, Koren and North 2004). Each node in turn moves to the
+    weighted mean of the places at which it would have the right distance from each other node.
+    """
+    count = len(hops)
+    diameter = max(max(row) for row in hops)
+    # A sunflower spiral is an even start that needs no random numbers.
+    places = []
+    for index in range(count):
+        radius = math.sqrt((index + 1) / count)
+        angle = GOLDEN_ANGLE * index
+        places.append((radius * math.cos(angle), radius * math.sin(angle)))
+
+    for _ in range(STRESS_ITERATIONS):
+        for index in range(count):
+            x, y = places[index]
+            sum_x = sum_y = total_weight = 0.0
+            for other, (other_x, other_y) in enumerate(places):
+                if other == index:
+                    continue
+                ideal_distance = hops[index][other] * 2 / diameter
+                weight = 1 / ideal_distance**2
+                dx = x - other_x
+                dy = y - other_y
+                distance = math.hypot(dx, dy) or 1e-9
+                sum_x += weight * (other_x + ideal_distance * dx / distance)
+                sum_y += weight * (other_y + ideal_distance * dy / distance)
+                total_weight += weight
+            places[index] = (sum_x / total_weight, sum_y / total_weight)
+    return places
+
+
+def _fit_to_square(places: list[Place]) -> list[Place]:
+    """Rotate the places so that the farthest pair is level, and stretch them to fill the square."""
+    (x1, y1), (x2, y2) = max(combinations(places, 2), key=lambda pair: math.dist(*pair))
+    angle = -math.atan2(y2 - y1, x2 - x1)
+    cos = math.cos(angle)
+    sin = math.sin(angle)
+    xs = _normalized([x * cos - y * sin for x, y in places])
+    ys = _normalized([x * sin + y * cos for x, y in places])
+    return [_rounded(x, y) for x, y in zip(xs, ys, strict=True)]
+
+
+def _normalized(values: list[float]) -> list[float]:
+    """Scale values to the range from -1 to 1."""
+    lowest = min(values)
+    span = (max(values) - lowest) or 1.0
+    return [2 * (value - lowest) / span - 1 for value in values]

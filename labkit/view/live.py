@@ -1,8 +1,8 @@
 """The live view: a widget that plays the trace and asks the kernel for more of it.
 
-The kernel only answers. The player in the browser plays what it has, and asks the cluster to run on
-shortly before it gets there; so a slow kernel makes the picture wait, never stutter, and two views
-of one cluster never disagree.
+The player in the browser plays what it has, and asks the cluster to run on shortly before it gets
+to the end of that. So a slow kernel makes the picture wait but never stutter, and two views of one
+cluster never disagree.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import asyncio
 import time
 import traceback
 import uuid
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any
 
@@ -22,26 +22,37 @@ from labkit.errors import LabkitError
 from labkit.view import assets
 from labkit.view.director import Director, Focus
 from labkit.view.kernel import main_loop, shell
-from labkit.view.layout import READ, Place, positions
+from labkit.view.layout import LAYOUT_EVENTS, Place, positions
 from labkit.view.replay import Replay
 from labkit.view.runs import Branches
 from labkit.view.views import chosen, chosen_layout
 from labkit.view.window import last
 
-WINDOW = 5_000  # events in one message
-SLICE = 0.05  # real seconds that one request may run the cluster
-NOTICE = 1 / 30  # real seconds between two notices that the trace has grown
-KEPT_EVENTS = 30_000  # in a saved recording, at most: about half a megabyte
-# virtual seconds between the last event of a cluster that has come to rest and its outcome
-HOLD = 0.02
-KEEP = 0.4  # real seconds of quiet before the saved recording is made anew
-# how much further a preview runs, at most
+# A long trace is sent in several messages, so that the page stays responsive.
+EVENTS_PER_MESSAGE = 5_000
+# One request runs the cluster for at most this many real seconds, so that the kernel stays
+# responsive. The clock is checked after each of this many parts of the requested period.
+ADVANCE_BUDGET = 0.05
+ADVANCE_PARTS = 8
+# Real seconds between two notices that the trace has grown: about one frame of the player.
+NOTICE_INTERVAL = 1 / 30
+# The recording in a saved notebook has at most this many events, or about half a megabyte.
+MAX_RECORDED_EVENTS = 30_000
+# The recording is renewed after this many real seconds without a change, and not after each one.
+RECORDING_DELAY = 0.4
+# When nothing more can happen, the outcome is stated this many virtual seconds after the last
+# event, which leaves time to see that event.
+OUTCOME_DELAY = 0.02
+# A preview runs on by at most this many events and virtual seconds.
 PREVIEW_EVENTS = 1_000
 PREVIEW_SECONDS = 30.0
 
 
 class LiveView(anywidget.AnyWidget):
-    """The widget of one `show()`: it answers the player's requests on the kernel's main loop."""
+    """The widget that `show` displays. It answers the player's requests on the kernel's main loop.
+
+    The cluster's own run has the number 0. The reader can fork it into further runs.
+    """
 
     _esm = traitlets.Unicode().tag(sync=True)
     _css = traitlets.Unicode().tag(sync=True)
@@ -60,103 +71,52 @@ class LiveView(anywidget.AnyWidget):
         layout: str = "full",
         focus: Focus | None = None,
     ):
-        self._focus = focus or Focus()
-        has_begun = cluster.now and any(cluster.trace.select("deliver", "drop"))
-        # when the outcome is stated
-        self._stop = cluster.now if self._focus.outcome and has_begun else None
-        self._outcomes: dict[int, dict[str, Any]] = {}  # by run, at that time
         self._cluster = cluster
         self._loop = loop
-        self._handle: Any = None
-        self._open_at: float | None = cluster.now if at is None else at
-        self._stays = at is not None  # where it opens, instead of playing on from there to now
-        self._mine = False
-        self._noticed = 0.0
-        self._notice: asyncio.TimerHandle | None = None
-        self._keeping: asyncio.TimerHandle | None = None
-        self._kept: tuple[Any, ...] = ()
-        self._awaits_end = False
+        self._focus = focus or Focus()
         self._runs = Branches(cluster)
-        self._shown = 0  # the run that was looked at last
-        self._bookmarks: list[dict[str, Any]] = []
+        self._shown_run = 0
         self._directors: dict[int, Director] = {}  # by run
+        self._bookmarks: list[dict[str, Any]] = []
+
+        # These apply to the first player that connects. Unless the caller chose the time, the
+        # player plays on from there if the cluster has run further in the meantime.
+        self._open_at: float | None = cluster.now if at is None else at
+        self._stays_at_opening = at is not None
+
+        # The focus's outcome describes the cluster as it is now, so the animation stops here.
+        has_begun = cluster.now and any(cluster.trace.select("deliver", "drop"))
+        self._outcome_time = cluster.now if self._focus.outcome and has_begun else None
+        self._outcomes: dict[int, dict[str, Any]] = {}  # by run, as of that time
+
+        # The player is notified when other code makes a trace grow.
+        self._is_handling_request = False
+        self._last_notice_time = 0.0
+        self._notice_timer: asyncio.TimerHandle | None = None
+
+        # A recording is kept in a second output, which is saved with the notebook.
+        self._recording_display: Any = None
+        self._recording_timer: asyncio.TimerHandle | None = None
+        self._recorded_state: tuple[Any, ...] = ()
+        self._awaits_end_of_cell = False
+
         header = cluster.trace.header()
         header.pop("marks", None)
         header |= {
+            "title": self._focus.title or header["title"],
             "positions": self._positions(),
             "run": uuid.uuid4().hex[:12],
             "layout": chosen_layout(layout),
         }
-        header["title"] = self._focus.title or header["title"]
-        frontend = {"_esm": assets.script("widget.js"), "_css": assets.style()}
         super().__init__(
-            **frontend,
+            _esm=assets.script("widget.js"),
+            _css=assets.style(),
             header=header,
             speed=speed,
             views=chosen(views),
         )
-        self._unwatch = [cluster.watch(lambda: self._grown(0))]
-        self.on_msg(self._heard)
-
-    def _positions(self) -> list[Place]:
-        """Where nodes stand. Who talks to whom is known once the run has begun."""
-        trace = self._cluster.trace
-        return positions(trace.nodes, trace.edges, trace.columns(0, min(len(trace), READ)))
-
-    def keep_in(self, handle: Any) -> None:
-        """Keep a recording in this display, so that a saved notebook holds one."""
-        self._handle = handle
-
-    def recording(self, at: float | None = None) -> Replay:
-        """A replay of the run that was viewed last.
-
-        It opens at the virtual time `at`, by default the current one.
-        """
-        cluster = self._runs[self._shown].cluster
-        at = float(cluster.now if at is None else at)
-        kept_events = last(cluster.trace, KEPT_EVENTS)
-        story = self._story(self._shown)
-        since = kept_events.get("left_out", {"until": -1.0})["until"]
-        captions = [caption for caption in story["captions"] if caption["to"] > since]
-        kept_events |= {"story": story | {"captions": captions}, "positions": self._positions()}
-        kept_events["title"] = self.header["title"]
-        layout = self.header["layout"]
-        replay = Replay(kept_events, speed=self.speed, at=at, views=self.views, layout=layout)
-        missing = replay.document.get("left_out", {"events": 0})["events"]
-        kept = [
-            mark | {"count": mark["count"] - missing}
-            for mark in self._bookmarks
-            if mark["count"] > missing
-        ]
-        if kept:
-            replay.document["bookmarks"] = kept
-        replay.document |= self._runs.recorded(self._shown, KEPT_EVENTS)
-        replay.live = self.header["run"]
-        return replay
-
-    def preview(self) -> Replay:
-        """A replay for a page without a kernel.
-
-        If the view opens at the present, it shows what Play would show.
-        """
-        opens = float(self._open_at or 0.0)
-        replay = self.recording(opens)
-        if not self._stays and self._stop is None:
-            with suppress(LabkitError):  # a cluster that was changed from outside cannot be forked
-                later = self._cluster.fork()
-                limit = len(self._cluster.trace) + PREVIEW_EVENTS
-                later.run(
-                    until=lambda _: len(later.trace) > limit or not later.loop.heap,
-                    limit=PREVIEW_SECONDS,
-                )
-                options = {
-                    "speed": self.speed,
-                    "views": self.views,
-                    "layout": self.header["layout"],
-                }
-                replay = Replay(later, at=opens, **options, **vars(self._focus))
-        replay.live = None
-        return replay
+        self._unwatchers = [cluster.watch(lambda: self._on_trace_grown(0))]
+        self.on_msg(self._on_message)
 
     def __repr__(self) -> str:
         nodes = len(self.header["nodes"])
@@ -165,56 +125,204 @@ class LiveView(anywidget.AnyWidget):
             "recording below."
         )
 
-    def _heard(self, widget: Any, message: dict[str, Any], buffers: Any) -> None:
-        """May be called on another thread: only hands over."""
+    def keep_in(self, handle: Any) -> None:
+        """Keep an up-to-date recording in an IPython display, so that a saved notebook has one."""
+        self._recording_display = handle
+
+    def recording(self, at: float | None = None) -> Replay:
+        """Return a replay of the run that was viewed last.
+
+        It opens at the virtual time `at`, by default the current one.
+        """
+        cluster = self._runs[self._shown_run].cluster
+        document = last(cluster.trace, MAX_RECORDED_EVENTS)
+        left_out = document.get("left_out", {"events": 0, "until": -1.0})
+
+        story = self._story(self._shown_run)
+        captions = [caption for caption in story["captions"] if caption["to"] > left_out["until"]]
+        document |= {
+            "story": story | {"captions": captions},
+            "positions": self._positions(),
+            "title": self.header["title"],
+        }
+        bookmarks = [
+            bookmark | {"count": bookmark["count"] - left_out["events"]}
+            for bookmark in self._bookmarks
+            if bookmark["count"] > left_out["events"]
+        ]
+        if bookmarks:
+            document["bookmarks"] = bookmarks
+        document |= self._runs.recorded(self._shown_run, MAX_RECORDED_EVENTS)
+
+        replay = Replay(
+            document,
+            at=float(cluster.now if at is None else at),
+            speed=self.speed,
+            views=self.views,
+            layout=self.header["layout"],
+        )
+        replay.live = self.header["run"]
+        return replay
+
+    def preview(self) -> Replay:
+        """Return a replay for a page without a kernel.
+
+        If the view opens at the present, the replay continues the run as Play would.
+        """
+        open_at = float(self._open_at or 0.0)
+        if not self._stays_at_opening and self._outcome_time is None:
+            with suppress(LabkitError):  # a cluster that was changed from outside cannot be forked
+                return self._replay_of_future(open_at)
+        replay = self.recording(open_at)
+        replay.live = None
+        return replay
+
+    def _replay_of_future(self, open_at: float) -> Replay:
+        fork = self._cluster.fork()
+        max_events = len(self._cluster.trace) + PREVIEW_EVENTS
+        fork.run(
+            until=lambda _: len(fork.trace) > max_events or not fork.loop.heap,
+            limit=PREVIEW_SECONDS,
+        )
+        return Replay(
+            fork,
+            at=open_at,
+            speed=self.speed,
+            views=self.views,
+            layout=self.header["layout"],
+            **vars(self._focus),
+        )
+
+    def close(self) -> None:
+        """Stop watching the cluster, and close the widget."""
+        for unwatch in getattr(self, "_unwatchers", []):  # missing if the constructor failed
+            unwatch()
+        for timer in (self._notice_timer, self._recording_timer):
+            if timer is not None:
+                timer.cancel()
+        super().close()
+
+    def _on_message(self, widget: Any, message: dict[str, Any], buffers: Any) -> None:
+        # This may be called on another thread.
         self._loop.call_soon_threadsafe(self.answer, message)
 
     def answer(self, message: dict[str, Any]) -> None:
         """Handle a request from the player, and send it what is new."""
         kind = message.get("type")
-        have = message.get("have") or 0
         run = message.get("run") or 0
-        captions = message.get("captions") or 0
         if not 0 <= run < len(self._runs):
-            return  # of a page that was open before the kernel was restarted
+            return  # the page was opened before the kernel was restarted
+
         if kind == "hello":
-            now = self._runs[run].cluster.now
-            more: dict[str, Any] = {
-                "open_at": now if self._open_at is None else self._open_at,
-                "bookmarks": self._bookmarks,
-            }
-            self._send_events(
-                run, "hello", have, runs=self._runs.described(), stay=self._stays, **more
-            )
-            self._open_at = None
-            self._stays = False
+            self._greet(run, message)
         elif kind == "pull":
-            self._send_events(run, "pull", have, captions=captions)
+            self._send_events(run, message)
         elif kind == "advance":
-            error = self._try(self._advance, run, float(message["to"]))
-            self._send_events(run, "advance", have, captions=captions, error=error)
+            error = self._attempt(self._advance, run, float(message["to"]))
+            self._send_events(run, message, error=error)
         elif kind == "fault":
-            error = self._try(self._runs.strike, run, *_deed(message))
-            self._send_events(run, "fault", have, captions=captions, error=error)
+            error = self._attempt(self._runs.strike, run, *_requested_fault(message))
+            self._send_events(run, message, error=error)
         elif kind == "fork":
-            self._fork(run, float(message["time"]), int(message["count"]), message)
+            self._fork(run, message)
         elif kind == "settled":
-            self._shown = run
-            self._keep_soon(message.get("at"))
+            self._shown_run = run
+            self._record_soon(message.get("at"))
         elif kind == "bookmarks":
             self._bookmarks = list(message.get("bookmarks") or [])
-            self._keep_soon(message.get("at"))
+            self._record_soon(message.get("at"))
+
+    def _greet(self, run: int, request: dict[str, Any]) -> None:
+        """Answer a player that has just connected. It gets the whole story, and where to open."""
+        now = self._runs[run].cluster.now
+        self._send_events(
+            run,
+            request | {"captions": 0},
+            runs=self._runs.described(),
+            stay=self._stays_at_opening,
+            open_at=now if self._open_at is None else self._open_at,
+            bookmarks=self._bookmarks,
+        )
+        self._open_at = None
+        self._stays_at_opening = False
+
+    def _fork(self, run: int, request: dict[str, Any]) -> None:
+        fork_time = float(request["time"])
+        count = int(request["count"])
+        error = self._attempt(self._runs.fork, run, fork_time, count, *_requested_fault(request))
+        if error is None:
+            run = len(self._runs) - 1
+            self._shown_run = run
+            unwatch = self._runs[run].cluster.watch(lambda: self._on_trace_grown(run))
+            self._unwatchers.append(unwatch)
+        self.send({"type": "forked", "run": run, "runs": self._runs.described(), "error": error})
+
+    def _attempt(self, action: Callable[..., object], *args: Any) -> str | None:
+        """Do something that the player asked for. Return the error message if it fails."""
+        self._is_handling_request = True
+        try:
+            action(*args)
+        except LabkitError as error:
+            return str(error)
+        except Exception as error:
+            traceback.print_exc()
+            return f"{type(error).__name__}: {error}"
+        finally:
+            self._is_handling_request = False
+        return None
+
+    def _advance(self, run: int, to: float) -> None:
+        """Run towards the virtual time `to`, until that is reached or the budget is spent."""
+        cluster = self._runs[run].cluster
+        if self._outcome_time is not None and cluster.now < self._outcome_time:
+            to = min(to, self._outcome_time)
+        deadline = time.perf_counter() + ADVANCE_BUDGET
+        step = max((to - cluster.now) / ADVANCE_PARTS, 1e-6)
+        while cluster.now < to and time.perf_counter() < deadline:
+            cluster.advance(min(to, cluster.now + step))
+
+    def _send_events(
+        self, run: int, request: dict[str, Any], *, error: str | None = None, **extra: Any
+    ) -> None:
+        """Reply to a request with the events and captions that the player does not have yet."""
+        cluster = self._runs[run].cluster
+        trace = cluster.trace
+        faults = cluster.faults
+        start = min(request.get("have") or 0, len(trace))
+        stop = min(start + EVENTS_PER_MESSAGE, len(trace))
+        columns = trace.columns(start, stop)
+        if start < LAYOUT_EVENTS or "add" in columns["kind"]:
+            extra["positions"] = self._positions()
+        message = {
+            "type": "events",
+            "run": run,
+            "answers": request["type"],
+            "start": start,
+            "columns": columns,
+            "story": self._story(run, have=request.get("captions") or 0),
+            "length": len(trace),
+            "now": cluster.now,
+            "faults": str(faults),
+            "fault_count": len(faults),
+            "marks": trace.marks,
+            "error": error,
+        }
+        self.send(message | extra)
+
+    def _positions(self) -> list[Place]:
+        """Place the nodes. The result may change until the run has `LAYOUT_EVENTS` events."""
+        trace = self._cluster.trace
+        first_events = trace.columns(0, min(len(trace), LAYOUT_EVENTS))
+        return positions(trace.nodes, trace.edges, first_events)
 
     def _story(self, run: int, have: int = 0) -> dict[str, Any]:
-        """The story of a run, for a player that already has its first `have` captions."""
+        """Return the story of a run, for a player that already has its first `have` captions."""
         if run not in self._directors:
             self._directors[run] = Director(self._runs[run].cluster.trace, self._focus)
         return self._directors[run].since(have) | {"outcome": self._outcome(run)}
 
     def _outcome(self, run: int) -> dict[str, Any] | None:
-        """The outcome of a run in which nothing more can happen, or else the one at the time when
-        the view was made.
-        """
+        """Return a run's final outcome if nothing more can happen, or else the focus's, if any."""
         cluster = self._runs[run].cluster
         if cluster.started and not cluster.loop.heap and len(cluster.trace):
             phrases = (
@@ -222,8 +330,8 @@ class LiveView(anywidget.AnyWidget):
                 or self._directors[run].summary()
                 or [["Nothing else happens."]]
             )
-            return {"from": cluster.trace[-1].time + HOLD, "phrases": phrases}
-        if cluster.now == self._stop and run not in self._outcomes:
+            return {"from": cluster.trace[-1].time + OUTCOME_DELAY, "phrases": phrases}
+        if cluster.now == self._outcome_time and run not in self._outcomes:
             self._outcomes[run] = {
                 "from": cluster.now,
                 "to": cluster.now,
@@ -231,131 +339,54 @@ class LiveView(anywidget.AnyWidget):
             }
         return self._outcomes.get(run)
 
-    def _fork(self, run: int, time: float, count: int, message: dict[str, Any]) -> None:
-        error = self._try(self._runs.fork, run, time, count, *_deed(message))
-        if error is None:
-            run = self._shown = len(self._runs) - 1
-            self._unwatch.append(self._runs[run].cluster.watch(lambda: self._grown(run)))
-        self.send({"type": "forked", "run": run, "runs": self._runs.described(), "error": error})
-
-    def _try(self, do: Any, *args: Any) -> str | None:
-        self._mine = True
-        try:
-            do(*args)
-        except LabkitError as error:
-            return str(error)
-        except Exception as error:
-            traceback.print_exc()
-            return f"{type(error).__name__}: {error}"
-        finally:
-            self._mine = False
-        return None
-
-    def _advance(self, run: int, to: float) -> None:
-        """Run towards `to`, in parts, for as long as one slice of real time lasts."""
-        cluster = self._runs[run].cluster
-        if self._stop is not None and cluster.now < self._stop:
-            to = min(to, self._stop)
-        end = time.perf_counter() + SLICE
-        part = (to - cluster.now) / 8
-        while cluster.now < to and time.perf_counter() < end:
-            cluster.advance(min(to, cluster.now + max(part, 1e-6)))
-
-    def _send_events(
-        self,
-        run: int,
-        answers: str,
-        start: int,
-        *,
-        captions: int = 0,
-        error: str | None = None,
-        **more: Any,
-    ) -> None:
-        cluster = self._runs[run].cluster
-        trace = cluster.trace
-        faults = cluster.faults
-        length = len(trace)
-        start = min(start, length)
-        stop = min(length, start + WINDOW)
-        columns = trace.columns(start, stop)
-        if start < READ or "add" in columns["kind"]:
-            more["positions"] = self._positions()
-        message = {
-            "type": "events",
-            "run": run,
-            "answers": answers,
-            "start": start,
-            "columns": columns,
-            "story": self._story(run, captions),
-            "length": length,
-            "now": cluster.now,
-            "faults": str(faults),
-            "fault_count": len(faults),
-            "marks": trace.marks,
-            "error": error,
-        }
-        self.send(message | more)
-
-    def _grown(self, run: int) -> None:
-        """The trace grew.
-
-        If others did it, the player is told, but no more often than it can use.
-        """
-        if self._mine:
+    def _on_trace_grown(self, run: int) -> None:
+        """Notify the player if other code has run the cluster, at most once in an interval."""
+        if self._is_handling_request:
             return
-        self._keep_when_cell_ends()
-        if time.monotonic() - self._noticed >= NOTICE:
+        self._record_at_end_of_cell()
+        if time.monotonic() - self._last_notice_time >= NOTICE_INTERVAL:
             self._send_notice(run)
-        elif self._notice is None:
-            self._notice = self._loop.call_later(NOTICE, self._send_notice, run)
+        elif self._notice_timer is None:
+            self._notice_timer = self._loop.call_later(NOTICE_INTERVAL, self._send_notice, run)
 
     def _send_notice(self, run: int) -> None:
-        self._notice = None
-        self._noticed = time.monotonic()
+        self._notice_timer = None
+        self._last_notice_time = time.monotonic()
         cluster = self._runs[run].cluster
         self.send({"type": "more", "run": run, "now": cluster.now, "length": len(cluster.trace)})
 
-    def _keep_when_cell_ends(self) -> None:
-        """The recording is part of the output of the cell that ran the cluster, not of some moment
-        after it.
-        """
+    def _record_at_end_of_cell(self) -> None:
+        """Renew the recording when the running cell ends, so that it counts as that cell's work."""
         if shell() is None:
-            self._keep_soon()
-        elif not self._awaits_end:
-            self._awaits_end = True
-            shell().events.register("post_run_cell", self._cell_ended)
+            self._record_soon()
+        elif not self._awaits_end_of_cell:
+            self._awaits_end_of_cell = True
+            shell().events.register("post_run_cell", self._on_end_of_cell)
 
-    def _cell_ended(self, result: Any) -> None:
-        self._awaits_end = False
-        shell().events.unregister("post_run_cell", self._cell_ended)
-        self._keep(None)
+    def _on_end_of_cell(self, result: Any) -> None:
+        self._awaits_end_of_cell = False
+        shell().events.unregister("post_run_cell", self._on_end_of_cell)
+        self._record(None)
 
-    def _keep_soon(self, at: float | None = None) -> None:
-        if self._keeping is not None:
-            self._keeping.cancel()
-        self._keeping = self._loop.call_later(KEEP, self._keep, at)
+    def _record_soon(self, at: float | None = None) -> None:
+        if self._recording_timer is not None:
+            self._recording_timer.cancel()
+        self._recording_timer = self._loop.call_later(RECORDING_DELAY, self._record, at)
 
-    def _keep(self, at: float | None) -> None:
-        self._keeping = None
-        cluster = self._runs[self._shown].cluster
-        lengths = tuple(len(run.cluster.trace) for run in self._runs)
-        state = (self._shown, lengths, cluster.now, at, repr(self._bookmarks), *self.views)
-        if self._handle is not None and state != self._kept:
-            self._kept = state
-            self._handle.update(self.recording(at))
-
-    def close(self) -> None:
-        """Stop watching the cluster, and close the widget."""
-        for unwatch in getattr(self, "_unwatch", []):
-            unwatch()
-        for timer in (self._notice, self._keeping):
-            if timer is not None:
-                timer.cancel()
-        super().close()
+    def _record(self, at: float | None) -> None:
+        """Replace the recording in the notebook, unless nothing that it shows has changed."""
+        self._recording_timer = None
+        now = self._runs[self._shown_run].cluster.now
+        lengths = [len(run.cluster.trace) for run in self._runs]
+        state = (self._shown_run, lengths, now, at, repr(self._bookmarks), *self.views)
+        if self._recording_display is not None and state != self._recorded_state:
+            self._recorded_state = state
+            self._recording_display.update(self.recording(at))
 
 
-def _deed(message: dict[str, Any]) -> tuple[Any, ...]:
-    return message.get("action"), message.get("args") or [], message.get("options") or {}
+def _requested_fault(request: dict[str, Any]) -> tuple[Any, list[Any], dict[str, Any]]:
+    """Return the action, the arguments and the options of the fault in a request."""
+    return request.get("action"), request.get("args") or [], request.get("options") or {}
 
 
 def show(
@@ -366,43 +397,50 @@ def show(
     layout: str = "full",
     **focus: Any,
 ) -> None:
-    """Show `cluster` live, with its controls. Outside a notebook, print its current state.
+    """Show a cluster live, with its controls. Outside a notebook, print its current state.
 
-    views: the names of the views to open, in order, as in `show(cluster, "cluster", "logs")`; by
-    default "cluster". speed: a constant rate, in virtual seconds per real second. By default,
-    playback slows down where something happens. at: the virtual time at which the view opens; by
-    default `start`, or else now. layout: "full", "compact" or "minimal", as for
-    `Replay`. focus: title, watch, says, start, end and outcome; see `labkit.view.director.Focus`.
-    The animation stops and states its outcome when nothing more can happen; if `outcome` is given,
-    also at the cluster's current time.
+    The animation stops and states its outcome when nothing more can happen. If `outcome` is given,
+    it also does so at the cluster's current time.
 
-    Raises LabkitError for an unknown view, and for a time that the run has not reached.
+    Args:
+        cluster: The cluster.
+        *views: The names of the views to open, in order, as in `show(cluster, "cluster", "logs")`.
+            The default is "cluster".
+        speed: A constant rate, in virtual seconds per real second. By default, playback slows
+            down where something happens.
+        at: The virtual time at which the view opens. The default is `start`, or else now.
+        layout: "full", "compact" or "minimal", as for `Replay`.
+        **focus: `title`, `watch`, `says`, `start`, `end` and `outcome`, as described for
+            `labkit.view.director.Focus`.
+
+    Raises:
+        LabkitError: A view is unknown, or the run has not reached the time `at`.
     """
-    shown = chosen(views)
-    about = Focus(**focus)
-    about.check(cluster.trace)
-    at = focus.get("start") if at is None else at
+    view_names = chosen(views)
+    view_focus = Focus(**focus)
+    view_focus.check(cluster.trace)
+    if at is None:
+        at = focus.get("start")
     if at is not None and not 0 <= at <= cluster.now:
         raise LabkitError(
             f"at={at:g}: the run has only reached {cluster.now:g} s; run the cluster longer, or "
             "choose an earlier time"
         )
+
     loop = main_loop()
     if loop is None:
         print(repr(Replay(cluster.trace, at=float(cluster.now if at is None else at))))
         return
     from IPython.display import display
 
-    opens = None if at is None else float(at)
-    pace = None if speed is None else float(speed)
     view = LiveView(
         cluster,
         loop,
-        views=shown,
-        speed=pace,
-        at=opens,
+        views=view_names,
+        speed=None if speed is None else float(speed),
+        at=None if at is None else float(at),
         layout=layout,
-        focus=about,
+        focus=view_focus,
     )
     display(view)
     handle = display(view.recording(at), display_id=True)

@@ -13,18 +13,20 @@ from labkit.engine.values import plain
 
 
 def inner(name: str, part: str | None) -> str:
-    """The name that the part's class has for this attribute, message or timer."""
+    """Return the name that the part's own class has for an attribute, a message or a timer."""
     return name.removeprefix(f"{part}.") if part else name
 
 
 def inner_state(state: Mapping[str, Any], part: str | None) -> Mapping[str, Any]:
-    """Public attributes without the part's prefix."""
+    """Return public attributes without the part's prefix."""
     return {inner(name, part): value for name, value in state.items()} if part else state
 
 
 def inner_message(message: Any, part: str | None) -> Any:
-    """A message as JSON data without the part's prefix; unchanged if there is no part."""
+    """Return a message as JSON data without the part's prefix, or unchanged if there is no part."""
     if not part:
         return message
     data = plain(message)
-    return data | {"$": inner(data["$"], part)} if isinstance(data, dict) and "$" in data else data
+    if isinstance(data, dict) and "$" in data:
+        return data | {"$": inner(data["$"], part)}
+    return data

@@ -1,233 +1,372 @@
-"""A static picture of one moment, without JavaScript: the cluster as SVG, and the nodes' state as a
-table.
+"""A static picture of one moment: the cluster as SVG, and the nodes' state as a table.
 
-The SVG is inside an <img>, because JupyterLab keeps that in an untrusted notebook.
+It needs no JavaScript. The SVG is inside an <img>, because JupyterLab keeps that in an untrusted
+notebook.
 """
 
 from __future__ import annotations
 
 import base64
 import math
-from html import escape
-from typing import Any
+from collections.abc import Sequence
+from itertools import combinations
+from typing import Any, NamedTuple
 
-from labkit.display import SVG_STYLE, ink
+from markupsafe import Markup
+
+from labkit.display import SVG_STYLE, ink, markup
 from labkit.engine.descriptions import brief
-from labkit.view.layout import positions
+from labkit.view.layout import Place, positions
 from labkit.view.scene import DrawnFlight, Scene, SceneNode
 
+# Sizes in pixels.
 WIDTH = 560
 HEIGHT = 350
+MIN_RADIUS = 7.0
+MAX_RADIUS = 28.0
+MIN_RADIUS_FOR_DETAILS = 19  # a smaller node has no room for its term and its status
+GROUP_MARGIN = 14  # between a node and the outline of its side of a partition
+GRID_MARGIN = 15
+
+# Beyond these numbers the picture would be too crowded to read.
+MAX_NAMED_NODES = 150  # with more, each node is a dot in a grid
+MAX_IMPLICIT_LINKS = 130  # with more, the links of a fully connected cluster are not drawn
+MAX_FLIGHTS = 120
+
+MAX_TABLE_COLUMNS = 10
+MAX_TABLE_ROWS = 60
+# A long table shows its first rows and folds the others away, unless they are only a few.
+UNFOLDED_ROWS = 10
+MIN_FOLDED_ROWS = 5
+
+# The paths are drawn for a node of `MAX_RADIUS`.
 CROWN = "M-13 0L-15 -11L-6.5 -5L0 -14L6.5 -5L15 -11L13 0Z"
-# rows of a table of states: those in sight, and those that fold out
-FIRST = 10
-MOST = 60
-CROWDED = 150  # nodes, beyond which each is a dot in a grid
+
+_POSTER = """
+<div class="labkit-poster">
+  <p><b>{{ title }}</b> · {{ sentence }}</p>
+  {% if mark and mark.kind == "violation" %}
+    <p class="alarm"><b>Violated at {{ "%.3f" % mark.time }} s:</b> {{ mark.label }}</p>
+  {% endif %}
+  <img alt="{{ title }}: {{ sentence }}" width="{{ width }}" \
+      src="data:image/svg+xml;base64,{{ picture }}">
+  {{ table }}
+  {{ note|safe }}
+</div>
+"""
+
+_SVG = """
+<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {{ width }} {{ height }}" role="img" \
+    aria-label="{{ title }}: {{ sentence }}" font-family="system-ui, sans-serif">
+  <title>{{ title }}</title>
+  <desc>{{ sentence }}</desc>
+  {{ style|safe }}
+  <rect width="{{ width }}" height="{{ height }}" rx="8" {{ ink(fill="page")|safe }}/>
+  {{ background|safe }}
+  {% for flight, shapes in flights %}
+    <g>
+      <title>{{ flight.name }} from {{ flight.source }} to {{ flight.target }}</title>
+      {{ shapes|safe }}
+    </g>
+  {% endfor %}
+  {% for node in nodes %}
+    <g data-node="{{ node.id }}" transform="translate({{ "%.1f %.1f" % node.place }})">
+      {{ node.shapes|safe }}
+      {% for label in node.labels %}
+        <text text-anchor="middle" {{ label.attributes|safe }}>{{ label.text }}</text>
+      {% endfor %}
+    </g>
+  {% endfor %}
+</svg>
+"""
+
+_TABLE = """
+{% macro table(nodes, omitted) %}
+  <table>
+    <thead>
+      <tr>{% for name in ["node", "role"] + names %}<th scope="col">{{ name }}</th>{% endfor %}</tr>
+    </thead>
+    <tbody>
+      {% for node in nodes %}
+        <tr>
+          <th scope="row">{{ node.id }}</th>
+          <td>{{ node.status }}</td>
+          {% for name in names %}
+            <td{% if name in node.changed %} class="changed"{% endif %}>
+              {{ cell_text(node.attributes.get(name)) }}
+            </td>
+          {% endfor %}
+        </tr>
+      {% endfor %}
+      {% if omitted %}
+        <tr><td colspan="{{ 2 + names|length }}">and {{ omitted }} more nodes</td></tr>
+      {% endif %}
+    </tbody>
+  </table>
+{% endmacro %}
+{{ table(unfolded, 0) }}
+{% if folded %}
+  <details>
+    <summary>and {{ folded|length + omitted }} more nodes</summary>
+    {{ table(folded, omitted) }}
+  </details>
+{% endif %}
+"""
 
 
-def poster_svg(document: dict[str, Any], moment: Scene) -> str:
-    """The cluster at a moment, with its description as the picture's text."""
+class _Label(NamedTuple):
+    """A text at a node, with the SVG attributes that place and style it."""
+
+    text: str
+    attributes: str
+
+
+def poster(document: dict[str, Any], scene: Scene, note: str = "") -> str:
+    """Return a moment as HTML: a sentence, the picture and the table, followed by `note`.
+
+    The note is HTML, and is not escaped.
+    """
+    picture = base64.b64encode(poster_svg(document, scene).encode()).decode()
+    html = markup(
+        _POSTER,
+        title=_title(document),
+        sentence=scene.sentence(),
+        mark=scene.mark,
+        width=WIDTH,
+        picture=picture,
+        table=state_table(scene),
+        note=note,
+    )
+    return str(html)
+
+
+def poster_svg(document: dict[str, Any], scene: Scene) -> str:
+    """Draw the cluster at a moment, with its description as the picture's text."""
     places = _places(document)
-    radius = _radius(list(places.values()))
-    sentence = escape(moment.sentence())
-    title = escape(document.get("title") or "Cluster")
-    parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" role="img"'
-        f' aria-label="{title}: {sentence}" font-family="system-ui, sans-serif">'
-        f"<title>{title}</title><desc>{sentence}</desc>{SVG_STYLE}"
-        f'<rect width="{WIDTH}" height="{HEIGHT}" rx="8" {ink(fill="page")}/>'
+    radius = _node_radius(list(places.values()))
+
+    nodes = [
+        {
+            "id": node.id,
+            "place": places[node.id],
+            "shapes": _node_shapes(node, radius),
+            "labels": _node_labels(node, radius) if len(places) <= MAX_NAMED_NODES else [],
+        }
+        for node in scene.nodes
     ]
-    for number, group in enumerate(moment.groups or []):
-        parts.append(_hull([places[id] for id in group if id in places], radius + 14, number))
-    parts += _links(document, moment, places)
+    # Clients have no place in the picture.
     flights = [
-        flight for flight in moment.flights if flight.source in places and flight.target in places
-    ][:120]
-    parts += [_flight(flight, places, radius) for flight in flights]
-    parts += [_node(node, places[node.id], radius, len(places) > CROWDED) for node in moment.nodes]
-    return "".join([*parts, "</svg>"])
-
-
-def state_table(moment: Scene) -> str:
-    """Every node's public state as an HTML table; what changed in this step is marked."""
-    names: list[str] = []
-    for node in moment.nodes[:MOST]:
-        names += [name for name in node.attributes if name not in names and name != "role"]
-    names = sorted(names, key=lambda name: name != "term")[:10]
-    head = "".join(f'<th scope="col">{escape(name)}</th>' for name in ["node", "role", *names])
-    rows: list[str] = []
-    for node in moment.nodes[:MOST]:
-        cells = [f'<th scope="row">{escape(node.id)}</th><td>{escape(node.status)}</td>']
-        for name in names:
-            value = node.attributes.get(name)
-            kind = ' class="changed"' if name in node.changed else ""
-            cells.append(f"<td{kind}>{escape('—' if value is None else brief(value, 24))}</td>")
-        rows.append(f"<tr>{''.join(cells)}</tr>")
-    if len(moment.nodes) > MOST:
-        rows.append(
-            f'<tr><td colspan="{2 + len(names)}">and {len(moment.nodes) - MOST} more nodes</td></tr>'
-        )
-    first = len(rows) if len(rows) <= FIRST + 4 else FIRST
-    shown, more = (
-        f"<table><thead><tr>{head}</tr></thead><tbody>{''.join(some)}</tbody></table>"
-        for some in (rows[:first], rows[first:])
+        flight for flight in scene.flights if flight.source in places and flight.target in places
+    ]
+    svg = markup(
+        _SVG,
+        width=WIDTH,
+        height=HEIGHT,
+        title=_title(document),
+        sentence=scene.sentence(),
+        background=_partition_shapes(scene, places, radius) + _link_shapes(document, scene, places),
+        flights=[
+            (flight, _flight_shapes(flight, places, radius)) for flight in flights[:MAX_FLIGHTS]
+        ],
+        nodes=nodes,
+        style=SVG_STYLE,
+        ink=ink,
     )
-    if len(rows) == first:
-        return shown
-    return (
-        f"{shown}<details><summary>and {len(moment.nodes) - first} more "
-        f"nodes</summary>{more}</details>"
+    return str(svg)
+
+
+def state_table(scene: Scene) -> Markup:
+    """Return every node's public state as an HTML table, and mark what changed in this step."""
+    nodes = scene.nodes[:MAX_TABLE_ROWS]
+    fold_at = UNFOLDED_ROWS if len(nodes) >= UNFOLDED_ROWS + MIN_FOLDED_ROWS else len(nodes)
+    return markup(
+        _TABLE,
+        names=attribute_columns(nodes)[:MAX_TABLE_COLUMNS],
+        unfolded=nodes[:fold_at],
+        folded=nodes[fold_at:],
+        omitted=len(scene.nodes) - len(nodes),
+        cell_text=cell_text,
     )
 
 
-def poster(document: dict[str, Any], moment: Scene, note: str = "") -> str:
-    """Picture, words and table of a moment as HTML."""
-    alarm = ""
-    if moment.mark and moment.mark["kind"] == "violation":
-        alarm = f'<p class="alarm"><b>Violated at {moment.mark["time"]:.3f} s:</b> {escape(moment.mark["label"])}</p>'
-    title = escape(document.get("title") or "Cluster")
-    picture = base64.b64encode(poster_svg(document, moment).encode()).decode()
-    words = escape(moment.sentence())
-    return (
-        f'<div class="labkit-poster"><p><b>{title}</b> · {words}</p>{alarm}'
-        f'<img alt="{title}: {words}" width="{WIDTH}" src="data:image/svg+xml;base64,{picture}">'
-        f"{state_table(moment)}{note}</div>"
+def attribute_columns(nodes: Sequence[SceneNode]) -> list[str]:
+    """Return the attributes for a table: "term" first, and without "role", which has a column."""
+    names = dict.fromkeys(name for node in nodes for name in node.attributes if name != "role")
+    return sorted(names, key=lambda name: name != "term")
+
+
+def cell_text(value: Any, length: int = 24) -> str:
+    """Format a value for a table, shortened to about `length` characters."""
+    return "—" if value is None else brief(value, length)
+
+
+def _title(document: dict[str, Any]) -> str:
+    return document.get("title") or "Cluster"
+
+
+def _places(document: dict[str, Any]) -> dict[str, Place]:
+    """Return the centre of each node, in pixels."""
+    nodes = document["nodes"]
+    if len(nodes) > MAX_NAMED_NODES:
+        return _grid_places(nodes)
+    unit_places = document.get("positions") or positions(
+        nodes, document.get("edges"), document["events"]
     )
-
-
-def _places(document: dict[str, Any]) -> dict[str, tuple[float, float]]:
-    if len(document["nodes"]) > CROWDED:
-        return _grid(document["nodes"])
-    unit = document.get("positions") or positions(
-        document["nodes"], document.get("edges"), document["events"]
-    )
-    wide = WIDTH / 2 - 60
-    high = HEIGHT / 2 - 58
-    wide = min(wide, high * (1.45 if len(unit) <= 8 else 2))
-    centred = [(WIDTH / 2 + x * wide, HEIGHT / 2 + y * high) for x, y in unit]
-    return dict(zip(document["nodes"], centred, strict=True))
-
-
-def _grid(nodes: list[str]) -> dict[str, tuple[float, float]]:
-    """Too many for links and names: row by row, as in a page of text."""
-    wide = WIDTH - 30
-    high = HEIGHT - 30
-    across = math.ceil(math.sqrt(len(nodes) * wide / high))
-    step = min(wide / across, high / math.ceil(len(nodes) / across))
+    # The margins leave room for a node with its labels. A few nodes are stretched less, so that
+    # they still look like a circle.
+    half_height = HEIGHT / 2 - 58
+    max_aspect_ratio = 1.45 if len(nodes) <= 8 else 2
+    half_width = min(WIDTH / 2 - 60, half_height * max_aspect_ratio)
     return {
-        id: (15 + step * (i % across + 0.5), 15 + step * (i // across + 0.5))
-        for i, id in enumerate(nodes)
+        node: (WIDTH / 2 + x * half_width, HEIGHT / 2 + y * half_height)
+        for node, (x, y) in zip(nodes, unit_places, strict=True)
     }
 
 
-def _radius(places: list[tuple[float, float]]) -> float:
-    if len(places) > CROWDED:
+def _grid_places(nodes: list[str]) -> dict[str, Place]:
+    """Place the nodes row by row, in square cells that fill the picture."""
+    width = WIDTH - 2 * GRID_MARGIN
+    height = HEIGHT - 2 * GRID_MARGIN
+    columns = math.ceil(math.sqrt(len(nodes) * width / height))
+    rows = math.ceil(len(nodes) / columns)
+    cell_size = min(width / columns, height / rows)
+
+    places = {}
+    for index, node in enumerate(nodes):
+        row, column = divmod(index, columns)
+        x = GRID_MARGIN + cell_size * (column + 0.5)
+        y = GRID_MARGIN + cell_size * (row + 0.5)
+        places[node] = (x, y)
+    return places
+
+
+def _node_radius(places: list[Place]) -> float:
+    """Return a radius that leaves some space between the closest two nodes."""
+    if len(places) > MAX_NAMED_NODES:
         return math.dist(places[0], places[1]) / 2.8
-    closest = min((math.dist(a, b) for i, a in enumerate(places) for b in places[:i]), default=90.0)
-    return max(7.0, min(28.0, closest / 2.6))
+    closest = min((math.dist(*pair) for pair in combinations(places, 2)), default=math.inf)
+    return max(MIN_RADIUS, min(MAX_RADIUS, closest / 2.6))
 
 
-def _links(
-    document: dict[str, Any], moment: Scene, places: dict[str, tuple[float, float]]
-) -> list[str]:
-    ids = [node.id for node in moment.nodes]
-    if len(ids) > CROWDED:
-        return []
-    edges = document.get("edges") or [[a, b] for i, a in enumerate(ids) for b in ids[i + 1 :]]
-    if not document.get("edges") and len(edges) > 130:
-        return []
-    side = {id: number for number, group in enumerate(moment.groups or []) for id in group}
-    lines = []
-    for a, b in edges:
-        (x1, y1), (x2, y2) = places[a], places[b]
-        dash = ' stroke-dasharray="1 6"' if side.get(a) != side.get(b) else ""
-        ends = f'x1="{x1:.0f}" y1="{y1:.0f}" x2="{x2:.0f}" y2="{y2:.0f}"'
-        lines.append(f'<line {ends} {ink(stroke="line")} opacity="0.6"{dash}/>')
-    return lines
+# The functions named `..._shapes` format only numbers and constants, so they need no escaping.
 
 
-def _hull(points: list[tuple[float, float]], margin: float, number: int) -> str:
-    """Encloses a group: the shape between its nodes drawn thick, and again a little thinner in the
-    page's colour.
-    """
-    if not points:
+def _link_shapes(document: dict[str, Any], scene: Scene, places: dict[str, Place]) -> str:
+    """Draw a line for each link. One that crosses a partition is dotted."""
+    if len(scene.nodes) > MAX_NAMED_NODES:
         return ""
-    cx, cy = (sum(point[axis] for point in points) / len(points) for axis in (0, 1))
-    ring = sorted(points, key=lambda point: math.atan2(point[1] - cy, point[0] - cx))
-    path = "M" + "L".join(f"{x:.0f} {y:.0f}" for x, y in ring) + "Z"
-    color = "fault" if number % 2 == 0 else "muted"
-    draw = f'd="{path}" stroke-linejoin="round" stroke-linecap="round"'
-    return (
-        f'<path {draw} stroke-width="{2 * margin:.0f}" opacity="0.5" {ink(stroke=color, fill="page")}/>'
-        f'<path {draw} stroke-width="{2 * margin - 4:.0f}" {ink(stroke="page", fill="page")}/>'
-    )
+    edges = document.get("edges")
+    if not edges:
+        edges = list(combinations([node.id for node in scene.nodes], 2))
+        if len(edges) > MAX_IMPLICIT_LINKS:
+            return ""
+
+    side = {node: number for number, group in enumerate(scene.groups or []) for node in group}
+    lines = []
+    for source, target in edges:
+        x1, y1 = places[source]
+        x2, y2 = places[target]
+        ends = f'x1="{x1:.0f}" y1="{y1:.0f}" x2="{x2:.0f}" y2="{y2:.0f}"'
+        dash = ' stroke-dasharray="1 6"' if side.get(source) != side.get(target) else ""
+        lines.append(f'<line {ends} {ink(stroke="line")} opacity="0.6"{dash}/>')
+    return "".join(lines)
 
 
-def _flight(flight: DrawnFlight, places: dict[str, tuple[float, float]], radius: float) -> str:
-    (x1, y1), (x2, y2) = places[flight.source], places[flight.target]
+def _partition_shapes(scene: Scene, places: dict[str, Place], radius: float) -> str:
+    """Outline each side of a partition, in alternating colours."""
+    outlines = []
+    for number, group in enumerate(scene.groups or []):
+        centres = [places[node] for node in group if node in places]
+        if centres:
+            colour = "fault" if number % 2 == 0 else "muted"
+            outlines.append(_outline_shapes(centres, radius + GROUP_MARGIN, colour))
+    return "".join(outlines)
+
+
+def _outline_shapes(points: list[Place], margin: float, colour: str) -> str:
+    """Draw a rounded outline around some points.
+
+    The polygon through the points is drawn with a thick stroke, and then again with a slightly
+    thinner stroke in the page's colour. What remains of the first is the outline.
+    """
+    centre_x = sum(x for x, _ in points) / len(points)
+    centre_y = sum(y for _, y in points) / len(points)
+    corners = sorted(points, key=lambda point: math.atan2(point[1] - centre_y, point[0] - centre_x))
+    path = "L".join(f"{x:.0f} {y:.0f}" for x, y in corners)
+    polygon = f'd="M{path}Z" stroke-linejoin="round" stroke-linecap="round"'
+    outer = f'stroke-width="{2 * margin:.0f}" opacity="0.5" {ink(stroke=colour, fill="page")}'
+    inner = f'stroke-width="{2 * margin - 4:.0f}" {ink(stroke="page", fill="page")}'
+    return f"<path {polygon} {outer}/><path {polygon} {inner}/>"
+
+
+def _flight_shapes(flight: DrawnFlight, places: dict[str, Place], radius: float) -> str:
+    """Draw a message as a dot with a tail."""
+    x1, y1 = places[flight.source]
+    x2, y2 = places[flight.target]
     length = math.dist((x1, y1), (x2, y2)) or 1.0
-    ux = (x2 - x1) / length
-    uy = (y2 - y1) / length
-    reach = radius + 6 + (length - 2 * radius - 12) * flight.progress
-    x = x1 + ux * reach - uy * 4
-    y = y1 + uy * reach + ux * 4
-    label = escape(f"{flight.name} from {flight.source} to {flight.target}")
-    tail = f'<path d="M{x:.1f} {y:.1f}l{-18 * ux:.1f} {-18 * uy:.1f}" {ink(stroke="blue")} stroke-width="2"/>'
-    return f'<g><title>{label}</title>{tail}<circle cx="{x:.1f}" cy="{y:.1f}" r="5.5" {ink(fill="blue")}/></g>'
+    direction_x = (x2 - x1) / length
+    direction_y = (y2 - y1) / length
 
+    clearance = radius + 6  # the flight begins and ends outside the nodes
+    distance = clearance + (length - 2 * clearance) * flight.progress
+    sideways = 4  # messages in opposite directions pass each other
+    x = x1 + direction_x * distance - direction_y * sideways
+    y = y1 + direction_y * distance + direction_x * sideways
 
-def _text(text: str, y: float, size: float, color: str, weight: int = 400) -> str:
-    font = f'font-size="{size}" font-weight="{weight}"'
-    # below a node it stands on the page, and on the border of its group
-    below = (
-        f'paint-order="stroke" stroke-width="4" {ink(fill=color, stroke="page")}'
-        if y > 18
-        else ink(fill=color)
-    )
+    tail = f"M{x:.1f} {y:.1f}l{-18 * direction_x:.1f} {-18 * direction_y:.1f}"
     return (
-        f'<text text-anchor="middle" y="{y:.0f}" {font} {below}>{escape(text)}</text>'
-        if text
-        else ""
+        f'<path d="{tail}" {ink(stroke="blue")} stroke-width="2"/>'
+        f'<circle cx="{x:.1f}" cy="{y:.1f}" r="5.5" {ink(fill="blue")}/>'
     )
 
 
-def _node(node: SceneNode, place: tuple[float, float], r: float, crowded: bool = False) -> str:
-    look = node.look
-    small = r < 19
-    ring = {
-        "leader": ink(fill="blue"),
-        "candidate": f'{ink(stroke="amber")} fill="none" stroke-width="3.5" stroke-dasharray="6 4"',
-        "member": f'{ink(stroke="muted")} fill="none" stroke-width="1.6"',
-    }.get(look, f'{ink(stroke="line")} fill="none" stroke-dasharray="3 4"')
-    shapes = [f'<circle r="{r:.1f}" {ink(fill="page")}/><circle r="{r:.1f}" {ring}/>']
-    if look == "leader":
-        above = f"translate(0 {-r - 2:.1f}) scale({r / 28 + 0.1:.2f})"
-        shapes.append(f'<path d="{CROWN}" transform="{above}" {ink(fill="blue")}/>')
-    if look == "down":
-        k = r * 0.72
-        cross = f"M{-k:.1f} {-k:.1f}L{k:.1f} {k:.1f}M{k:.1f} {-k:.1f}L{-k:.1f} {k:.1f}"
-        shapes.append(f'<path d="{cross}" {ink(stroke="fault")} stroke-width="2" opacity="0.6"/>')
-    if crowded:
-        return _place(node, place, shapes)
-    inside = len(node.id) * (6 if small else 8.4) < 2 * r
-    color = {"leader": "on-blue", "down": "muted", "new": "muted"}.get(look, "text")
-    term = f"term {node.term}" if node.term is not None and not small and node.up else ""
-    word = node.status if (node.role or node.paused or look == "down") and not small else ""
-    shapes.append(
-        _text(node.id if inside else "", -2 if term else 4, 10 if small else 14, color, 650)
-    )
-    shapes.append(_text(term, 13 if inside else 4, 10.5, color))
-    shapes.append(
-        _text(
-            " · ".join(filter(None, ["" if inside else brief(node.id, 18), word])),
-            r + 17,
-            11,
-            "muted",
-        )
-    )
-    return _place(node, place, shapes)
+def _node_shapes(node: SceneNode, radius: float) -> str:
+    """Draw a node around the origin: a circle, with a crown if it leads or a cross if it's down."""
+    if node.look == "leader":
+        style = ink(fill="blue")
+    elif node.look == "candidate":
+        style = f'{ink(stroke="amber")} fill="none" stroke-width="3.5" stroke-dasharray="6 4"'
+    elif node.look == "member":
+        style = f'{ink(stroke="muted")} fill="none" stroke-width="1.6"'
+    else:
+        style = f'{ink(stroke="line")} fill="none" stroke-dasharray="3 4"'
+    shapes = f'<circle r="{radius:.1f}" {ink(fill="page")}/><circle r="{radius:.1f}" {style}/>'
+
+    if node.look == "leader":
+        transform = f"translate(0 {-radius - 2:.1f}) scale({radius / MAX_RADIUS + 0.1:.2f})"
+        shapes += f'<path d="{CROWN}" transform="{transform}" {ink(fill="blue")}/>'
+    elif node.look == "down":
+        arm = f"{radius * 0.72:.1f}"
+        cross = f"M-{arm} -{arm}L{arm} {arm}M{arm} -{arm}L-{arm} {arm}"
+        shapes += f'<path d="{cross}" {ink(stroke="fault")} stroke-width="2" opacity="0.6"/>'
+    return shapes
 
 
-def _place(node: SceneNode, place: tuple[float, float], shapes: list[str]) -> str:
-    at = f"translate({place[0]:.1f} {place[1]:.1f})"
-    return f'<g data-node="{escape(node.id)}" transform="{at}">{"".join(shapes)}</g>'
+def _node_labels(node: SceneNode, radius: float) -> list[_Label]:
+    """Return a node's id and term, inside it as far as they fit, and its status below it."""
+    is_small = radius < MIN_RADIUS_FOR_DETAILS
+    character_width = 6 if is_small else 8.4
+    id_fits = len(node.id) * character_width < 2 * radius
+    shows_term = node.up and node.term is not None and not is_small
+    colour = {"leader": "on-blue", "down": "muted", "new": "muted"}.get(node.look, "text")
+
+    labels = []
+    if id_fits:
+        font = _font(y=-2 if shows_term else 4, size=10 if is_small else 14, weight=650)
+        labels.append(_Label(node.id, f"{font} {ink(fill=colour)}"))
+    if shows_term:
+        font = _font(y=13 if id_fits else 4, size=10.5)
+        labels.append(_Label(f"term {node.term}", f"{font} {ink(fill=colour)}"))
+
+    below = [] if id_fits else [brief(node.id, 18)]
+    if not is_small and (node.role or node.paused or node.look == "down"):
+        below.append(node.status)
+    if below:
+        # A halo keeps the text legible where it crosses the outline of a group.
+        halo = f'paint-order="stroke" stroke-width="4" {ink(fill="muted", stroke="page")}'
+        labels.append(_Label(" · ".join(below), f"{_font(y=radius + 17, size=11)} {halo}"))
+    return labels
+
+
+def _font(*, y: float, size: float, weight: int = 400) -> str:
+    return f'y="{y:.0f}" font-size="{size}" font-weight="{weight}"'

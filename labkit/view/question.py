@@ -1,4 +1,4 @@
-"""Questions in a cell, which the learner answers with a button, a number, or a click on a node."""
+"""Questions in a cell, which the learner answers with a button, a number or a click on a node."""
 
 from __future__ import annotations
 
@@ -11,50 +11,68 @@ from typing import Any
 import anywidget
 import traitlets
 
-from labkit.display import COLOURS, Card
+from labkit.display import COLOURS, Card, markup
 from labkit.view import assets
 from labkit.view.fallback import NOTICE, Fallback
 
 _STYLE = """
-.labkit-question{font:14px/1.5 system-ui,sans-serif;max-width:44rem;border-left:4px solid #0072b2;padding:.2em .9em;
-  margin:.4em 0}
+.labkit-question{font:14px/1.5 system-ui,sans-serif;max-width:44rem;border-left:4px solid #0072b2;
+  padding:.2em .9em;margin:.4em 0}
 .labkit-question .asked>p{margin:.2em 0 .6em;font-weight:600}
 .labkit-question code{background:#8883;border-radius:3px;padding:1px 4px}
 .labkit-question .note p{margin:.4em 0 .6em;font-size:12.5px}
-.labkit-question .answers{display:flex;flex-wrap:wrap;gap:8px;align-items:center;margin:.2em 0 .4em}
+.labkit-question .answers{display:flex;flex-wrap:wrap;gap:8px;align-items:center;
+  margin:.2em 0 .4em}
 .labkit-question .picture svg{display:block;width:100%;max-width:520px;border-radius:8px}
 .labkit-questions .picture [data-node]{cursor:pointer}
-.labkit-question :is(button,input,.answers summary){font:inherit;color:inherit;background:transparent;
-  border:1px solid #8888;border-radius:6px;padding:4px 12px;min-height:32px;box-sizing:border-box}
+.labkit-question :is(button,input,.answers summary){font:inherit;color:inherit;
+  background:transparent;border:1px solid #8888;border-radius:6px;padding:4px 12px;min-height:32px;
+  box-sizing:border-box}
 .labkit-question :is(button:enabled,summary){cursor:pointer}
-.labkit-question :is(button:enabled,.answers summary):hover{border-color:#0072b2;background:#0072b222}
+.labkit-question :is(button:enabled,.answers summary):hover{border-color:#0072b2;
+  background:#0072b222}
 .labkit-question :focus-visible{outline:2px solid #0072b2;outline-offset:1px}
 .labkit-question :disabled{opacity:.55}
 .labkit-question .answers summary{list-style:none;width:fit-content}
 .labkit-question .answers:has(details){flex-direction:column;align-items:start}
 .labkit-question .asked table{margin-left:0}
-.labkit-question .answers details[open] summary{border-color:#0072b2;background:#0072b222;margin-bottom:.4em}
+.labkit-question .answers details[open] summary{border-color:#0072b2;background:#0072b222;
+  margin-bottom:.4em}
 .labkit-question .answers:not(:has([open])) + .explanation{display:none}
-.labkit-questions .reset{font:12px system-ui,sans-serif;color:inherit;opacity:.8;background:none;border:0;
-  padding:4px 0;margin-left:15px;text-decoration:underline;cursor:pointer}
+.labkit-questions .reset{font:12px system-ui,sans-serif;color:inherit;opacity:.8;background:none;
+  border:0;padding:4px 0;margin-left:15px;text-decoration:underline;cursor:pointer}
 .labkit-questions [role=status]:empty{display:none}
 .labkit-questions [data-rendered]{padding:0;overflow:visible}
 """
-STYLE = " ".join(_STYLE.split()) + "".join(
-    f'body[data-jp-theme-light="{light}"] .labkit-question svg{{'
-    + "".join(f"--{colour[0]}:{colour[index]};" for colour in COLOURS.values())
-    + "}"
-    for index, light in ((1, "true"), (2, "false"))
-)  # a picture follows JupyterLab's theme instead of the system's
+# A picture follows JupyterLab's theme instead of the system's.
+_LIGHT = "".join(f"--{variable}:{light};" for variable, light, _ in COLOURS.values())
+_DARK = "".join(f"--{variable}:{dark};" for variable, _, dark in COLOURS.values())
+_THEME_STYLE = (
+    f'body[data-jp-theme-light="true"] .labkit-question svg{{{_LIGHT}}}'
+    f'body[data-jp-theme-light="false"] .labkit-question svg{{{_DARK}}}'
+)
+STYLE = " ".join(_STYLE.split()) + _THEME_STYLE
+
+_STATIC_QUESTION = """
+<div class="labkit-question">
+  <style>{{ style|safe }}</style>
+  <div class="asked">{{ question.html|safe }}</div>
+  <div class="picture">{{ question.picture|safe }}</div>
+  {{ question.static.html|safe }}
+  {{ notice|safe }}
+</div>
+"""
 
 
 @dataclass(frozen=True)
 class Question:
     """An open question.
 
-    html: its text. options: the answers to choose from; none if the answer is a number. static:
-    takes the place of the buttons where there are no widgets. picture: an SVG whose nodes can be
-    clicked.
+    Attributes:
+        html: Its text.
+        options: The answers to choose from. There are none if the answer is a number.
+        static: What takes the place of the buttons where there are no widgets.
+        picture: An SVG picture whose nodes can be clicked.
     """
 
     html: str
@@ -63,7 +81,7 @@ class Question:
     picture: str = ""
 
     def accepts(self, answer: str) -> bool:
-        """Whether `answer` is one of the options or, if there are none, a number."""
+        """Return whether `answer` is one of the options or, if there are none, a number."""
         if self.options:
             return answer in self.options
         try:
@@ -75,11 +93,13 @@ class Question:
 class QuestionPanel(anywidget.AnyWidget):
     """The answered questions of a cell, followed by the open one.
 
-    It displays itself in the cell that creates it.
+    It displays itself in the cell that creates it. All state is in the kernel, so the panel
+    continues after a page reload.
 
-    All state is in the kernel, so the panel continues after a page reload. `on_answer` is called
-    with a valid answer to the open question, and `on_reset` when the learner wants to start again;
-    both on `loop`, the kernel's main loop.
+    Args:
+        loop: The kernel's main loop, on which the callbacks run.
+        on_answer: Called with a valid answer to the open question.
+        on_reset: Called when the learner wants to start again.
     """
 
     _esm = traitlets.Unicode().tag(sync=True)
@@ -104,19 +124,27 @@ class QuestionPanel(anywidget.AnyWidget):
     def show(
         self, cards: Sequence[Card], question: Question | None = None, *, reset: str = ""
     ) -> None:
-        """Show `cards`, then the open `question` if there is one, then a button labelled `reset` if
-        that is given.
-        """
+        """Show `cards`, then the open `question`, then a button with the label `reset`."""
         self._question = question
-        static = [*cards] if question is None else [*cards, _static(question)]
-        saved = Card("".join(card.html for card in static), "\n".join(card.text for card in static))
+        static_cards = list(cards)
+        question_data = None
+        if question is not None:
+            static_cards.append(_static_card(question))
+            question_data = {
+                "html": question.html,
+                "options": question.options,
+                "picture": question.picture,
+            }
+        static_version = Card(
+            html="".join(card.html for card in static_cards),
+            text="\n".join(card.text for card in static_cards),
+        )
         self.content = {
             "version": self.content["version"] + 1,
             "cards": [card.html for card in cards],
-            "question": question
-            and {"html": question.html, "options": question.options, "picture": question.picture},
+            "question": question_data,
             "reset": reset,
-            "fallback": self._fallback.update(saved),
+            "fallback": self._fallback.update(static_version),
         }
 
     def _receive(self, message: dict[str, Any]) -> None:
@@ -124,13 +152,12 @@ class QuestionPanel(anywidget.AnyWidget):
             return  # a repeated click, or one on an earlier question
         if message.get("reset"):
             self._on_reset()
-        elif self._question is not None and self._question.accepts(
-            answer := str(message.get("answer"))
-        ):
+            return
+        answer = str(message.get("answer"))
+        if self._question is not None and self._question.accepts(answer):
             self._on_answer(answer)
 
 
-def _static(question: Question) -> Card:
-    body = f'<div class="asked">{question.html}</div><div class="picture">{question.picture}</div>'
-    html = f'<div class="labkit-question"><style>{STYLE}</style>{body}{question.static.html}{NOTICE}</div>'
-    return Card(html, question.static.text)
+def _static_card(question: Question) -> Card:
+    html = markup(_STATIC_QUESTION, style=STYLE, question=question, notice=NOTICE)
+    return Card(str(html), question.static.text)

@@ -1,17 +1,15 @@
-"""A recorded run that plays without kernel or network: in a saved notebook, an exported page, a
-feedback file.
-"""
+"""A recorded run that plays without a kernel or a network, in a notebook or as a page."""
 
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Iterable
 from dataclasses import replace
-from html import escape
 from pathlib import Path
 from typing import Any
 
-from labkit.display import STYLE
+from labkit.display import STYLE, markup
 from labkit.engine.trace import Trace
 from labkit.view import assets
 from labkit.view.director import Focus, say, story
@@ -25,14 +23,15 @@ from labkit.view.views import COMPACT, chosen, chosen_layout, height
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
 # digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
-FRAME_STYLE = """
+# In a narrow container the player's controls wrap, and need `--more` height.
+_FRAME_STYLE = """
 .labkit-replay{position:relative;container-type:inline-size;min-height:120px}
 .labkit-replay[hidden]{display:none}
 .labkit-replay .labkit-hold{--more:0px;position:relative;overflow:auto;
-height:calc(var(--high) + var(--more) + var(--theme,8px))}
+  height:calc(var(--high) + var(--more) + var(--theme,8px))}
 .labkit-replay .labkit-hold:has(iframe){overflow:hidden}
-.labkit-replay iframe{position:absolute;inset:0;width:100%;height:100%;border:0;background:transparent;
-color-scheme:light}
+.labkit-replay iframe{position:absolute;inset:0;width:100%;height:100%;border:0;
+  background:transparent;color-scheme:light}
 @container (max-width:880px){.labkit-replay .labkit-hold{--more:30px}}
 @container (max-width:760px){.labkit-replay .labkit-hold{--more:60px}}
 @container (max-width:480px){.labkit-replay .labkit-hold{--more:120px}}
@@ -40,28 +39,87 @@ color-scheme:light}
 @container (max-width:580px){.labkit-replay .labkit-hold.labkit-small{--more:130px}}
 body[data-jp-theme-light="true"] .labkit-hold,body.vscode-light .labkit-hold{--theme:0px}
 body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--theme:4px}
-.jp-OutputArea-child:not(:has(.labkit-live)):has(+ .jp-OutputArea-child .labkit-replay[data-live]){display:none}
+.jp-OutputArea-child:not(:has(.labkit-live)):has(+ .jp-OutputArea-child
+  .labkit-replay[data-live]){display:none}
 .jp-OutputArea-child:has(.labkit-live) + .jp-OutputArea-child:has(.labkit-replay){display:none}
+"""
+
+_FRAGMENT = """
+<div class="labkit-replay"{% if live %} data-live="{{ live }}"{% endif %}>
+  <style>{{ style|safe }}</style>
+  {% if live %}{{ notice|safe }}{% endif %}
+  <div class="labkit-hold{% if small %} labkit-small{% endif %}" style="--high:{{ height }}px">
+    {{ poster|safe }}
+    <iframe sandbox="allow-scripts" loading="lazy" title="{{ title }}: a recording of the run" \
+srcdoc="{{ page }}"></iframe>
+  </div>
+</div>
+"""
+_POSTER_NOTE = """
+{% if outcome %}<p><b>Outcome:</b> {{ outcome }}</p>{% endif %}
+<p>This is a still image of a recording. It plays here if scripts are allowed.</p>
+"""
+_PAGE = """
+<!DOCTYPE html>
+<html lang="en">
+  <head>
+    <meta charset="utf-8">
+    <meta name="viewport" content="width=device-width">
+    <title>{{ title }}</title>
+    <style>{% if poster %}:root{color-scheme:light dark}{{ style|safe }}{% endif %}</style>
+  </head>
+  <body>
+    {% if poster %}
+      <main>
+        <h1 class="lk-heading">{{ title }}</h1>
+        <div id="labkit-poster">{{ poster|safe }}</div>
+      </main>
+    {% endif %}
+    <script type="text/plain" id="labkit-run">{{ packed_run|safe }}</script>
+    <script type="text/plain" id="labkit-player">{{ packed_player|safe }}</script>
+    <script type="module">{{ loader|safe }}</script>
+  </body>
+</html>
 """
 
 
 class Replay:
     """The animation of a recorded run.
 
-    It is shown as the last expression of a cell; `save` writes a standalone page.
+    It is shown when it is the last expression of a cell. `save` writes a standalone page.
 
-    trace: a `Trace`, a cluster, or the result of `trace.document()`. marks: the events to
-    highlight; by default `trace.marks`. at: where it opens: an event number (int) or virtual
-    seconds (float); by default the first violation, or else the start. speed: a constant rate, in
-    virtual seconds per real second. By default, playback slows down where something happens. views:
-    the names of the views to open, in order, such as `["cluster", "logs"]`; by default those that a
-    document names under "views", or else "cluster". evidence: a checker's verdict on this trace's
-    history, from which the view "history" shows the linearization points or the operation that
-    cannot be linearized. layout: "full", "compact" (a small picture of the cluster alone) or "minimal"
-    (no controls but Play). focus: title, watch, says, start, end and outcome; see
-    `labkit.view.director.Focus`.
+    Args:
+        trace: A `Trace`, a cluster, or the result of `trace.document()`.
+        marks: The events to highlight. The default is `trace.marks`.
+        at: Where it opens: an event number (int) or virtual seconds (float). The default is the
+            first violation, or else the start.
+        speed: A constant rate, in virtual seconds per real second. By default, playback slows
+            down where something happens.
+        views: The names of the views to open, in order, such as `["cluster", "logs"]`. The default
+            is those that a document names under "views", or else "cluster".
+        evidence: A checker's verdict on this trace's history. From it, the view "history" shows
+            the linearization points, or the operation that cannot be linearized.
+        layout: "full", "compact" (a small picture of the cluster alone) or "minimal" (no controls
+            but Play).
+        **focus: `title`, `watch`, `says`, `start`, `end` and `outcome`, as described for
+            `labkit.view.director.Focus`.
 
-    Raises LabkitError for an unknown view, or a verdict on another run.
+    Attributes:
+        document: The run as JSON data.
+        live: The id of the live view that this replay stands in for, if any.
+
+    Raises:
+        LabkitError: A view is unknown, or the verdict is about another run.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> from labkit.view import Replay
+        >>> cluster = Cluster(Node, size=3)
+        >>> cluster.run(1.0)
+        >>> cluster.crash("n2")
+        >>> replay = Replay(cluster, at=1.0, title="One node fails")
+        >>> replay.moment.sentence()
+        '3 nodes at 1.000 s; n2 crashed'
     """
 
     def __init__(
@@ -77,32 +135,33 @@ class Replay:
         **focus: Any,
     ):
         self.layout = chosen_layout(layout)
-        document = dict(
-            trace if isinstance(trace, dict) else getattr(trace, "trace", trace).document()
-        )
-        own = document.pop("views", None)
-        self.views = chosen(own if views is None and layout == "full" else views)
+        self.speed = speed
+        self.live: str | None = None
+        self.document = document = _document_of(trace)
+
+        document_views = document.pop("views", None)
+        if views is None and layout == "full":
+            views = document_views
+        self.views = chosen(views)
+
         self._focus = Focus(**focus)
-        if callable(self._focus.outcome):  # now, since the cluster may run on
+        if callable(self._focus.outcome):
+            # Compute it now, because the cluster may run on before the replay is shown.
             self._focus = replace(self._focus, outcome=self._focus.outcome(trace))
         if focus:
             self._focus.check(Trace.from_document(document))
             document["title"] = self._focus.title or document["title"]
+
         if evidence is not None:
             document["evidence"] = verdict_evidence(evidence, document)
-            document["marks"] = [
-                *(document.get("marks") or []),
-                *violation(document["evidence"], document),
-            ]
+            verdict_marks = violation(document["evidence"], document)
+            document["marks"] = [*self._marks(), *verdict_marks]
         if marks is not None:
             document["marks"] = list(marks)
-        self.document = document
-        self.speed = speed
-        marks = document.get("marks") or []
-        self.at: int | float = (
-            at if at is not None else marks[0]["seq"] if marks else float(self._focus.start)
-        )
-        self.live: str | None = None
+
+        if at is None:
+            at = self._marks()[0]["seq"] if self._marks() else float(self._focus.start)
+        self.at: int | float = at
 
     @property
     def moment(self) -> Scene:
@@ -112,35 +171,48 @@ class Replay:
         return moment(self.document, time=self.at)
 
     def poster(self) -> str:
-        """The opening moment as an SVG picture with a text alternative."""
+        """Return the opening moment as an SVG picture with a text alternative."""
         return poster_svg(self.document, self.moment)
 
     def fragment(self) -> str:
-        """HTML to embed in a page: the player in an iframe, over a still picture for pages without
-        scripts.
+        """Return HTML to embed in a page.
+
+        The player is in an iframe, which covers a still picture for pages without scripts.
         """
-        live = f' data-live="{self.live}"' if self.live else ""
-        note = "<p>This is a still image of a recording. It plays here if scripts are allowed.</p>"
-        if phrases := self._focus.outcome_of(None):
-            note = f"<p><b>Outcome:</b> {escape(' '.join(map(say, phrases)))}</p>{note}"
-        hold = "labkit-hold" if self.layout == "full" else "labkit-hold labkit-small"
-        return (
-            f'<div class="labkit-replay"{live}><style>{STYLE}{_flat(FRAME_STYLE)}</style>'
-            f"{NOTICE if self.live else ''}"
-            f'<div class="{hold}" style="--high:{self._height()}px">{poster(self.document, self.moment, note)}'
-            f'<iframe sandbox="allow-scripts" loading="lazy" title="{escape(self._name())}: a recording of the run"'
-            f' srcdoc="{escape(self._page(still=False))}"></iframe></div></div>'
+        outcome_phrases = self._focus.outcome_of(None) or []
+        note = markup(_POSTER_NOTE, outcome=" ".join(say(phrase) for phrase in outcome_phrases))
+        html = markup(
+            _FRAGMENT,
+            live=self.live,
+            style=STYLE + " ".join(_FRAME_STYLE.split()),
+            notice=NOTICE,
+            small=self.layout != "full",
+            height=self._height(),
+            poster=poster(self.document, self.moment, note),
+            title=self._title(),
+            page=self.html(still=False),
         )
+        return str(html)
 
     def html(self, *, still: bool = True) -> str:
-        """The replay as a standalone HTML page.
+        """Return the replay as a standalone HTML page.
 
-        With `still=False` it is for an iframe: no heading, no still image.
+        Args:
+            still: Whether the page has a heading and a still picture. One in an iframe has neither.
         """
-        return self._page(still=still)
+        page = markup(
+            _PAGE,
+            title=self._title(),
+            style=STYLE,
+            poster=poster(self.document, self.moment) if still else None,
+            packed_run=assets.pack(json.dumps(self._player_data(), separators=(",", ":"))),
+            packed_player=assets.packed_player(),
+            loader=assets.script("loader.js"),
+        )
+        return str(page)
 
     def save(self, path: str | Path) -> Path:
-        """Write the standalone page to the file `path`, and return the path."""
+        """Write the standalone page to a file, and return its path."""
         path = Path(path)
         path.write_text(self.html(), encoding="utf-8")
         return path
@@ -149,78 +221,74 @@ class Replay:
         return {"text/html": self.fragment(), "text/plain": repr(self)}
 
     def __repr__(self) -> str:
-        return (
-            f"Replay of {self._name()}: {len(self.document['events']['time'])} events. "
-            f"{self.moment.sentence()}."
-        )
+        event_count = len(self.document["events"]["time"])
+        return f"Replay of {self._title()}: {event_count} events. {self.moment.sentence()}."
 
-    def _height(self) -> int:
-        """Pixels that the player needs."""
-        if self.layout != "full":
-            return COMPACT[self.layout]
-        longest = max(
-            (len(str(mark.get("label", ""))) for mark in self.document.get("marks") or []),
-            default=-1,
-        )
-        banner = 0 if longest < 0 else 40 + 20 * (longest // 80)  # its text may take several lines
-        runs = min(150, 14 + 25 * len(self.document["runs"])) if "runs" in self.document else 0
-        return -(-(height(self.views, self.document) + banner + runs) // 10) * 10
-
-    def _name(self) -> str:
+    def _title(self) -> str:
         return str(self.document.get("title") or "a cluster")
 
-    def _page(self, *, still: bool) -> str:
-        body = ""
-        player = assets.packed_player()
-        if still:
-            head = f'<h1 class="lk-heading">{escape(self._name())}</h1>'
-            body = f'<main>{head}<div id="labkit-poster">{poster(self.document, self.moment)}</div></main>'
-        style = f":root{{color-scheme:light dark}}{STYLE}" if still else ""
-        return (
-            '<!DOCTYPE html><html lang="en"><head><meta charset="utf-8">'
-            '<meta name="viewport" content="width=device-width">'
-            f"<title>{escape(self._name())}</title><style>{style}</style></head>"
-            f'<body>{body}<script type="text/plain" id="labkit-run">{self._packed()}</script>'
-            f'<script type="text/plain" id="labkit-player">{player}</script>'
-            f'<script type="module">{assets.script("loader.js")}</script></body></html>'
-        )
+    def _marks(self) -> list[dict[str, Any]]:
+        return self.document.get("marks") or []
 
-    def _packed(self) -> str:
-        document = self.document
-        at = (
-            {"seq": self.at, "time": 0}
-            if isinstance(self.at, int)
-            else {"seq": None, "time": self.at}
-        )
+    def _height(self) -> int:
+        """Return the height that the player needs, in pixels."""
+        if self.layout != "full":
+            return COMPACT[self.layout]
+        pixels = height(self.views, self.document)
+        if self._marks():
+            # The banner of a mark takes one more line for about every 80 characters.
+            longest_label = max(len(str(mark.get("label", ""))) for mark in self._marks())
+            pixels += 40 + 20 * (longest_label // 80)
+        if "runs" in self.document:
+            # The tree has a row for each run, and scrolls if there are many.
+            pixels += min(150, 14 + 25 * len(self.document["runs"]))
+        # The last digit must be 0, because `_FRAME_STYLE` uses it for the theme.
+        return math.ceil(pixels / 10) * 10
+
+    def _player_data(self) -> dict[str, Any]:
+        """Return the document with everything else that the player needs."""
+        document = dict(self.document)
         if "runs" in document:
-            runs = [
-                run | {"events": _rounded(run["events"])} if "events" in run else run
-                for run in document["runs"]
-            ]
-            document = document | {"runs": runs}
-        if self._focus == Focus():  # the functions of a focus compare times with those of the trace
-            document = document | {"events": _rounded(document["events"])}
-        # of the times that the player has
-        told = document.get("story") or story(document, self._focus)
-        whole = document | {
-            "story": told,
-            "now": max(document["now"], (told.get("outcome") or {"from": 0.0})["from"]),
+            document["runs"] = [_with_rounded_times(run) for run in document["runs"]]
+        # The functions of a focus may compare times with those of the trace, which must be exact.
+        if self._focus == Focus():
+            document = _with_rounded_times(document)
+
+        # The story is made after rounding, so that its times are those of the player's events.
+        if not document.get("story"):
+            document["story"] = story(document, self._focus)
+        if outcome := document["story"].get("outcome"):
+            document["now"] = max(document["now"], outcome["from"])
+        if not document.get("positions"):
+            edges = document.get("edges")
+            document["positions"] = positions(document["nodes"], edges, document["events"])
+
+        if isinstance(self.at, int):
+            opens_at: dict[str, Any] = {"seq": self.at, "time": 0}
+        else:
+            opens_at = {"seq": None, "time": self.at}
+        return document | {
             "layout": self.layout,
-            "positions": document.get("positions")
-            or positions(document["nodes"], document.get("edges"), document["events"]),
-            "at": at,
+            "at": opens_at,
             "speed": self.speed,
             "views": self.views,
             "run": self.live,
         }
-        return assets.pack(json.dumps(whole, separators=(",", ":")))
 
 
-def _rounded(events: dict[str, list[Any]]) -> dict[str, list[Any]]:
-    """Times to a nanosecond, which packs into less."""
-    due = [None if due is None else round(due, 6) for due in events["due"]]
-    return events | {"time": [round(time, 9) for time in events["time"]], "due": due}
+def _document_of(run: Any) -> dict[str, Any]:
+    """Return a shallow copy of the document of a cluster, a trace or a document."""
+    if isinstance(run, dict):
+        return dict(run)
+    trace = getattr(run, "trace", run)
+    return dict(trace.document())
 
 
-def _flat(css: str) -> str:
-    return " ".join(css.split())
+def _with_rounded_times(run: dict[str, Any]) -> dict[str, Any]:
+    """Round the times of a run's events, so that they compress better."""
+    if "events" not in run:
+        return run
+    events = run["events"]
+    times = [round(time, 9) for time in events["time"]]
+    due_times = [None if due is None else round(due, 6) for due in events["due"]]
+    return run | {"events": events | {"time": times, "due": due_times}}

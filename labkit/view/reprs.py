@@ -1,201 +1,140 @@
-"""The HTML and text representations of clusters, nodes, traces, events, cluster states and faults.
-
-The picture of a long trace is made from its last events and the state before them.
-"""
+"""The text and HTML representations of clusters, nodes, traces, events, states and faults."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import singledispatch
-from html import escape
 from typing import Any
+
+from markupsafe import Markup
 
 from labkit.cluster import Cluster
 from labkit.cluster.membership import Nodes
-from labkit.display import STYLE
-from labkit.engine.descriptions import brief, describe, id_list, sides
+from labkit.display import STYLE, markup
+from labkit.engine.descriptions import describe, id_list, sides
 from labkit.engine.faults import Fault, Faults
 from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.node import Node
-from labkit.view.poster import poster, state_table
-from labkit.view.scene import Scene as Still
-from labkit.view.scene import SceneNode, moment
+from labkit.view.poster import attribute_columns, cell_text, poster, state_table
+from labkit.view.scene import Scene, SceneNode, moment
 from labkit.view.strips import strips, tally
 
-RECENT = 4_000  # events that a picture of a moment is made of
-SHOWN = 40  # lines of a table
+# A picture is computed from this many events, so that it is quick however long the run is.
+RECENT_EVENTS = 4_000
+# These limits keep an output small.
+MAX_ROWS = 40
+MAX_TEXT_COLUMNS = 8
+MAX_LISTED_PEERS = 8
+MAX_VALUE_LENGTH = 90  # of a value that has a row to itself
 
-
-# --- moments of a trace
+_CARD = """
+<div class="labkit-still">
+  <style>{{ style|safe }}</style>
+  {% if title is not none %}<p><b>{{ title }}</b></p>{% endif %}
+  {% for part in parts %}{{ part }}{% endfor %}
+</div>
+"""
+_TABLE = """
+<table>
+  {% if headings %}
+    <thead>
+      <tr>{% for heading in headings %}<th scope="col">{{ heading }}</th>{% endfor %}</tr>
+    </thead>
+  {% endif %}
+  <tbody>
+    {% for row in rows %}
+      <tr>
+        <th scope="row" class="when">{{ row[0] }}</th>
+        {% for cell in row[1:] %}<td>{{ cell }}</td>{% endfor %}
+      </tr>
+    {% endfor %}
+    {% if omitted > 0 %}
+      <tr><td colspan="{{ rows[0]|length }}">and {{ omitted }} more</td></tr>
+    {% endif %}
+  </tbody>
+</table>
+"""
+_NOTE = '<div class="more">{{ text }}</div>'
+_DETAILS = "<details><summary>{{ summary }}</summary>{{ content }}</details>"
 
 
 def recent(trace: Trace, time: float | None = None) -> dict[str, Any]:
-    """A trace document that ends at `time` (by default at the end).
+    """Return a trace document that ends at a virtual time, by default at the end of the run.
 
-    In a long run, all but the last `RECENT` events are replaced by a few that recreate the state
-    before them.
+    In a long run, all but the last `RECENT_EVENTS` events are replaced by a few that recreate the
+    state before them.
     """
-    event = None if time is None else trace.at(time).event
-    stop = len(trace) if time is None else 0 if event is None else event.seq + 1
-    head = trace.header() | {"now": trace.now if time is None else time}
-    if stop <= RECENT:
-        return head | {"events": trace.columns(0, stop)}
-    head.pop("marks", None)  # they count all events
-    start = stop - RECENT
+    if time is None:
+        time = trace.now
+        stop = len(trace)
+    else:
+        last_event = trace.at(time).event
+        stop = 0 if last_event is None else last_event.seq + 1
+    document = trace.header() | {"now": time}
+    if stop <= RECENT_EVENTS:
+        return document | {"events": trace.columns(0, stop)}
+
+    document.pop("marks", None)  # they refer to events by their position in the whole run
+    start = stop - RECENT_EVENTS
     columns = trace.columns(start, stop)
-    before = trace.after(start - 1)
-    since = columns["time"][0]
-    rows: list[tuple[Any, ...]] = []
-    rows += [(since, "add", id, None, None, None, []) for id in trace.joined if id in before.added]
-    for id in trace.members(before):
-        rows.append((since, "start", id, None, None, None, None))
-        rows.append((since, "state", id, None, None, None, plain(before.state.get(id, {}))))
-        if id not in before.state:
-            rows.append((since, "crash", id, None, None, None, "fault"))
-        elif id in before.paused:
-            rows.append((since, "pause", id, None, None, None, None))
-    rows += [(since, "remove", id, None, None, None, None) for id in sorted(before.removed)]
-    if before.sides:
-        groups: dict[int, list[str]] = {}
-        for id, side in before.sides.items():
-            groups.setdefault(side, []).append(id)
-        rows.append((since, "partition", None, None, None, None, list(groups.values())))
-    made = zip(*rows, strict=True)
-    return head | {
-        "events": {
-            name: [*first, *columns[name]] for name, first in zip(columns, made, strict=True)
-        }
+    prefix = _recreate_state(trace, trace.after(start - 1), time=columns["time"][0])
+    events = {
+        name: [row[index] for row in prefix] + values
+        for index, (name, values) in enumerate(columns.items())
     }
+    return document | {"events": events}
 
 
-def _table_text(still: Still) -> str:
-    """Every node's public state as a table of characters."""
-    names: list[str] = []
-    for node in still.nodes[:SHOWN]:
-        names += [name for name in node.attributes if name not in names and name != "role"]
-    names = sorted(names, key=lambda name: name != "term")[:8]
-    rows = [["node", "role", *names]]
-    for node in still.nodes[:SHOWN]:
-        rows.append([node.id, node.status, *(_value(node.attributes.get(name)) for name in names)])
-    widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    lines = [
-        "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
-        for row in rows
-    ]
-    if len(still.nodes) > SHOWN:
-        lines.append(f"… and {len(still.nodes) - SHOWN} more nodes")
-    return "\n".join(lines)
+def _event_row(time: float, kind: str, node: str | None, data: Any = None, id: Any = None) -> Any:
+    """Return an event's values in the order of a trace's columns."""
+    return (time, kind, node, None, id, None, data)
 
 
-def _value(value: Any, length: int = 24) -> str:
-    return "—" if value is None else brief(value, length)
+def _recreate_state(trace: Trace, state: ClusterState, time: float) -> list[tuple[Any, ...]]:
+    """Make up events at one instant that lead to the given state."""
+    rows = [_event_row(time, "add", node, []) for node in trace.joined if node in state.added]
+    for node in trace.members(state):
+        rows.append(_event_row(time, "start", node))
+        rows.append(_event_row(time, "state", node, plain(state.state.get(node, {}))))
+        if node not in state.state:
+            rows.append(_event_row(time, "crash", node, "fault"))
+        elif node in state.paused:
+            rows.append(_event_row(time, "pause", node))
+    rows += [_event_row(time, "remove", node) for node in sorted(state.removed)]
+    if state.sides:
+        rows.append(_event_row(time, "partition", None, list(_nodes_by_side(state).values())))
+    return rows
 
 
-# --- as text
+def _nodes_by_side(state: ClusterState) -> dict[int, list[str]]:
+    groups: dict[int, list[str]] = {}
+    for node, side in state.sides.items():
+        groups.setdefault(side, []).append(node)
+    return groups
 
 
-@singledispatch
-def text(thing: Any) -> str:
-    """The plain-text representation of a value."""
-    return repr(thing)
-
-
-@text.register
-def _(cluster: Cluster) -> str:
-    return f"{cluster!r}\n{_table_text(_now(cluster)[1])}"
-
-
-@text.register
-def _(nodes: Nodes) -> str:
-    return _table_text(_still({id: _public(node) for id, node in nodes.items()}))
-
-
-@text.register
-def _(node: Node) -> str:
-    lines = [f"  {name} = {_value(value, 90)}" for name, value in _public(node).items()]
-    return "\n".join([f"{type(node).__name__} {node.id}", *lines])
-
-
-@text.register
-def trace_text(trace: Trace, at: float | None = None) -> str:
-    """What a trace holds, and the state of every node at its end or at a virtual time."""
-    still = moment(recent(trace, at))
-    marks = [f"  marked at {mark['time']:.3f} s: {mark['label']}" for mark in trace.marks]
-    return "\n".join(
-        [repr(trace), f"  {tally(trace)}", *marks, f"{still.sentence()}", _table_text(still)]
-    )
-
-
-@text.register
-def _(event: Event) -> str:
-    return f"event {event.seq} at {event.time:.6f} s: {describe(event)}"
-
-
-@text.register
-def _(moment: ClusterState) -> str:
-    when = "before all events" if moment.event is None else f"after {text(moment.event)}"
-    return "\n".join(
-        [
-            f"the cluster {when}",
-            *_troubles(moment),
-            _table_text(_still(moment.state, moment.paused)),
-        ]
-    )
-
-
-def _troubles(moment: ClusterState) -> Iterable[str]:
-    if moment.sides:
-        numbers = sorted(set(moment.sides.values()))
-        yield (
-            "partition: "
-            f"{sides([id for id, side in moment.sides.items() if side == number] for number in numbers)}"
-        )
-    if moment.paused:
-        yield f"paused: {id_list(sorted(moment.paused))}"
-
-
-# --- as HTML
-
-
-@singledispatch
-def html(thing: Any) -> str:
-    """The HTML representation of a value."""
-    return _card(repr(thing))
-
-
-@html.register
-def _(cluster: Cluster) -> str:
-    document, still = _now(cluster)
-    return f"<style>{STYLE}</style>{poster(document, still)}"
-
-
-def _still(states: Mapping[str, dict[str, Any]], paused: Collection[str] = ()) -> Still:
-    """Running nodes, for a table."""
-    nodes = [SceneNode(id, True, id in paused, 1, attributes) for id, attributes in states.items()]
-    return Still(0.0, 0, nodes, [], None, None)
-
-
-def _now(cluster: Cluster) -> tuple[dict[str, Any], Still]:
-    """A cluster as it stands; also one that records no trace."""
+def _current_document(cluster: Cluster) -> dict[str, Any]:
+    """Return a document that ends in the cluster's current state, even if it records no trace."""
     if len(cluster.trace) or not cluster.now:
-        document = recent(cluster.trace)
-        return document, moment(document)
-    bare = Trace(
+        return recent(cluster.trace)
+
+    now = cluster.now
+    trace = Trace(
         title=cluster.title, seed=cluster.seed, nodes=cluster.ids, edges=cluster.trace.edges
     )
-    bare.now = cluster.now
-    for id in cluster.ids:
-        bare.record((cluster.now, "start", id, None, 1, None, None))
-        if cluster.up(id):
-            bare.record((cluster.now, "state", id, None, None, None, _public(cluster.nodes[id])))
+    trace.now = now
+    for node in cluster.ids:
+        trace.record(_event_row(now, "start", node, id=1))
+        if cluster.up(node):
+            trace.record(_event_row(now, "state", node, _public_attributes(cluster.nodes[node])))
         else:
-            bare.record((cluster.now, "crash", id, None, None, None, "fault"))
-    return bare.document(), moment(bare.document())
+            trace.record(_event_row(now, "crash", node, "fault"))
+    return trace.document()
 
 
-def _public(node: Node) -> dict[str, Any]:
+def _public_attributes(node: Node) -> dict[str, Any]:
     return {
         name: value
         for name, value in vars(node).items()
@@ -203,123 +142,225 @@ def _public(node: Node) -> dict[str, Any]:
     }
 
 
-@html.register
-def _(nodes: Nodes) -> str:
-    states = {id: _public(node) for id, node in nodes.items()}
-    return _card(f"{len(states)} nodes are running", state_table(_still(states)))
-
-
-@html.register
-def _(node: Node) -> str:
-    parts = [
-        _rows(
-            ["attribute", "value"],
-            [(name, _value(value, 90)) for name, value in _public(node).items()],
-        )
+def _scene_of_states(states: Mapping[str, dict[str, Any]], paused: Collection[str] = ()) -> Scene:
+    """Return a scene with running nodes and nothing else, which is enough for a table."""
+    nodes = [
+        SceneNode(id, up=True, paused=id in paused, boot=1, attributes=attributes)
+        for id, attributes in states.items()
     ]
+    return Scene(time=0.0, count=0, nodes=nodes, flights=[], groups=None, mark=None)
+
+
+def _scene_of_nodes(nodes: Nodes) -> Scene:
+    return _scene_of_states({id: _public_attributes(node) for id, node in nodes.items()})
+
+
+def _active_faults(state: ClusterState) -> list[str]:
+    """Return a line for the partition and a line for the paused nodes, if there are any."""
+    lines = []
+    if state.sides:
+        groups = [group for _, group in sorted(_nodes_by_side(state).items())]
+        lines.append(f"partition: {sides(groups)}")
+    if state.paused:
+        lines.append(f"paused: {id_list(sorted(state.paused))}")
+    return lines
+
+
+@singledispatch
+def text(value: Any) -> str:
+    """Return the plain-text representation of a value."""
+    return repr(value)
+
+
+@text.register
+def _cluster_text(cluster: Cluster) -> str:
+    scene = moment(_current_document(cluster))
+    return f"{cluster!r}\n{_text_table(scene)}"
+
+
+@text.register
+def _nodes_text(nodes: Nodes) -> str:
+    return _text_table(_scene_of_nodes(nodes))
+
+
+@text.register
+def _node_text(node: Node) -> str:
+    lines = [f"{type(node).__name__} {node.id}"]
+    for name, value in _public_attributes(node).items():
+        lines.append(f"  {name} = {cell_text(value, MAX_VALUE_LENGTH)}")
+    return "\n".join(lines)
+
+
+@text.register
+def trace_text(trace: Trace, at: float | None = None) -> str:
+    """Summarize a trace, with the state of every node at its end or at the virtual time `at`."""
+    scene = moment(recent(trace, at))
+    marks = [f"  marked at {mark['time']:.3f} s: {mark['label']}" for mark in trace.marks]
+    lines = [repr(trace), f"  {tally(trace)}", *marks, scene.sentence(), _text_table(scene)]
+    return "\n".join(lines)
+
+
+@text.register
+def _event_text(event: Event) -> str:
+    return f"event {event.seq} at {event.time:.6f} s: {describe(event)}"
+
+
+@text.register
+def _state_text(state: ClusterState) -> str:
+    when = "before all events" if state.event is None else f"after {text(state.event)}"
+    table = _text_table(_scene_of_states(state.state, state.paused))
+    return "\n".join([f"the cluster {when}", *_active_faults(state), table])
+
+
+def _text_table(scene: Scene) -> str:
+    """Return every node's public state in aligned columns."""
+    nodes = scene.nodes[:MAX_ROWS]
+    names = attribute_columns(nodes)[:MAX_TEXT_COLUMNS]
+    rows = [["node", "role", *names]]
+    for node in nodes:
+        values = [cell_text(node.attributes.get(name)) for name in names]
+        rows.append([node.id, node.status, *values])
+
+    widths = [max(len(cell) for cell in column) for column in zip(*rows, strict=True)]
+    lines = []
+    for row in rows:
+        cells = [cell.ljust(width) for cell, width in zip(row, widths, strict=True)]
+        lines.append("  ".join(cells).rstrip())
+    if len(scene.nodes) > MAX_ROWS:
+        lines.append(f"… and {len(scene.nodes) - MAX_ROWS} more nodes")
+    return "\n".join(lines)
+
+
+@singledispatch
+def html(value: Any) -> str:
+    """Return the HTML representation of a value."""
+    return _card(repr(value))
+
+
+@html.register
+def _cluster_html(cluster: Cluster) -> str:
+    document = _current_document(cluster)
+    return f"<style>{STYLE}</style>{poster(document, moment(document))}"
+
+
+@html.register
+def _nodes_html(nodes: Nodes) -> str:
+    scene = _scene_of_nodes(nodes)
+    return _card(f"{len(scene.nodes)} nodes are running", state_table(scene))
+
+
+@html.register
+def _node_html(node: Node) -> str:
+    if len(node.peers) > MAX_LISTED_PEERS:
+        peers = f"{len(node.peers)} peers"
+    else:
+        peers = f"peers {', '.join(node.peers)}"
+    attributes = [
+        (name, cell_text(value, MAX_VALUE_LENGTH))
+        for name, value in _public_attributes(node).items()
+    ]
+    parts = [_note(peers), _table(["attribute", "value"], attributes)]
+
     try:
-        stored = [(str(key), _value(value, 90)) for key, value in node.disk.items()]
-    except Exception:  # a broken disk, or a node that is no longer running
+        stored = [
+            (str(key), cell_text(value, MAX_VALUE_LENGTH)) for key, value in node.disk.items()
+        ]
+    except Exception:  # the disk is broken, or the node is no longer running
         stored = []
     if stored:
-        parts.append(f'<div class="more">On its disk:</div>{_rows(["key", "value"], stored)}')
-    peers = f"{len(node.peers)} peers" if len(node.peers) > 8 else f"peers {', '.join(node.peers)}"
-    return _card(
-        f"{type(node).__name__} {node.id}", f'<div class="more">{escape(peers)}</div>', *parts
-    )
+        parts += [_note("On its disk:"), _table(["key", "value"], stored)]
+    return _card(f"{type(node).__name__} {node.id}", *parts)
 
 
 @html.register
-def _(trace: Trace) -> str:
-    document = recent(trace)
-    still = moment(document)
-    head = f"{len(trace):,} events in {trace.now:g} s, {len(trace.nodes)} nodes, seed {trace.seed}"
-    marks = [(f"{m['time']:.3f} s", str(m["label"])) for m in trace.marks]
+def _trace_html(trace: Trace) -> str:
+    scene = moment(recent(trace))
+    size = f"{len(trace):,} events in {trace.now:g} s, {len(trace.nodes)} nodes, seed {trace.seed}"
+    marks = [(f"{mark['time']:.3f} s", str(mark["label"])) for mark in trace.marks]
     return _card(
-        f"{trace.title or 'Trace'}: {head}",
-        f'<div class="more">{escape(tally(trace))}</div>',
+        f"{trace.title or 'Trace'}: {size}",
+        _note(tally(trace)),
         strips(trace),
-        _rows(["marked", ""], marks) if marks else "",
-        "<details><summary>At the end: "
-        f"{escape(still.sentence())}</summary>{state_table(still)}</details>",
+        _table(["marked", ""], marks),
+        markup(_DETAILS, summary=f"At the end: {scene.sentence()}", content=state_table(scene)),
     )
 
 
 @html.register
-def _(event: Event) -> str:
-    told = [
-        (name, _value(value, 120)) for name, value in event._asdict().items() if value is not None
+def _event_html(event: Event) -> str:
+    fields = [
+        (name, cell_text(value, 120))
+        for name, value in event._asdict().items()
+        if value is not None
     ]
-    return _card(f"At {event.time:.3f} s: {describe(event)}", _rows(["", ""], told))
+    return _card(f"At {event.time:.3f} s: {describe(event)}", _table([], fields))
 
 
 @html.register
-def _(moment: ClusterState) -> str:
-    when = (
-        "Before all events"
-        if moment.event is None
-        else f"After event {moment.event.seq}: {describe(moment.event)}"
-    )
-    troubles = "".join(
-        f'<div class="more">{escape(trouble)}</div>' for trouble in _troubles(moment)
-    )
-    return _card(when, troubles, state_table(_still(moment.state, moment.paused)))
+def _state_html(state: ClusterState) -> str:
+    if state.event is None:
+        title = "Before all events"
+    else:
+        title = f"After event {state.event.seq}: {describe(state.event)}"
+    notes = [_note(line) for line in _active_faults(state)]
+    return _card(title, *notes, state_table(_scene_of_states(state.state, state.paused)))
 
 
 @html.register
-def _(faults: Faults) -> str:
+def _faults_html(faults: Faults) -> str:
     if not faults:
         return _card("No faults")
-    code = f"<details><summary>As Python</summary><pre>{escape(repr(faults))}</pre></details>"
-    return _card(f"{len(faults)} fault{'s' * (len(faults) != 1)}", _faults(faults), code)
+    title = "1 fault" if len(faults) == 1 else f"{len(faults)} faults"
+    code = markup("<pre>{{ code }}</pre>", code=repr(faults))
+    return _card(title, _fault_table(faults), markup(_DETAILS, summary="As Python", content=code))
 
 
 @html.register
-def _(fault: Fault) -> str:
-    return f'<div class="labkit-still"><style>{STYLE}</style>{_faults([fault])}<code>{escape(repr(fault))}</code></div>'
+def _fault_html(fault: Fault) -> str:
+    return _card(None, _fault_table([fault]), markup("<code>{{ code }}</code>", code=repr(fault)))
 
 
-def _faults(faults: list[Fault]) -> str:
-    rows = []
-    for fault in faults:
-        if all(isinstance(a, list | tuple) for a in fault.args):
-            where = sides(fault.args)
-        else:
-            where = " – ".join(str(a or "any") for a in fault.args)
-        how = ", ".join(f"{name}={value!r}" for name, value in fault.options.items())
-        rows.append((_when(fault), fault.action, where, how))
-    used = [column for column in range(4) if any(row[column] for row in rows)]
-    head = ["when", "fault", "where", "how"]
-    return _rows(
-        [head[column] for column in used], [tuple(row[column] for column in used) for row in rows]
-    )
+def _fault_table(faults: list[Fault]) -> Markup:
+    """Return a table of faults, without the columns that are empty."""
+    rows = [
+        {
+            "when": _describe_trigger(fault),
+            "fault": fault.action,
+            "where": _describe_target(fault),
+            "how": ", ".join(f"{name}={value!r}" for name, value in fault.options.items()),
+        }
+        for fault in faults
+    ]
+    headings = [heading for heading in rows[0] if any(row[heading] for row in rows)]
+    return _table(headings, [[row[heading] for heading in headings] for row in rows])
 
 
-def _when(fault: Fault) -> str:
+def _describe_trigger(fault: Fault) -> str:
+    if fault.when is None:
+        return f"{fault.time:.3f} s"
     if isinstance(fault.when, tuple):
         kind, node, count = fault.when
-        which = "next" if count == 1 else f"{count}."
-        return f"from {fault.time:.3f} s, at the {which} {kind} at {node or 'any node'}"
-    return f"{fault.time:.3f} s" if fault.when is None else f"at event {fault.when}"
+        ordinal = "next" if count == 1 else f"{count}."
+        return f"from {fault.time:.3f} s, at the {ordinal} {kind} at {node or 'any node'}"
+    return f"at event {fault.when}"
 
 
-def _rows(head: list[str], rows: Sequence[tuple[str, ...]]) -> str:
-    """A table whose first column heads its rows."""
+def _describe_target(fault: Fault) -> str:
+    if all(isinstance(arg, list | tuple) for arg in fault.args):
+        return sides(fault.args)
+    return " – ".join(str(arg or "any") for arg in fault.args)
+
+
+def _table(headings: list[str], rows: Sequence[Sequence[str]]) -> Markup:
+    """Return a table whose first column heads its rows, or nothing if there are no rows."""
     if not rows:
-        return ""
-    top = "".join(f'<th scope="col">{escape(name)}</th>' for name in head)
-    body = ""
-    for first, *others in rows[:SHOWN]:
-        cells = "".join(f"<td>{escape(cell)}</td>" for cell in others)
-        body += f'<tr><th scope="row" class="when">{escape(first)}</th>{cells}</tr>'
-    more = (
-        f'<tr><td colspan="{len(head)}">and {len(rows) - SHOWN} more</td></tr>'
-        if len(rows) > SHOWN
-        else ""
-    )
-    top = f"<thead><tr>{top}</tr></thead>" if any(head) else ""
-    return f"<table>{top}<tbody>{body}{more}</tbody></table>"
+        return Markup()
+    return markup(_TABLE, headings=headings, rows=rows[:MAX_ROWS], omitted=len(rows) - MAX_ROWS)
 
 
-def _card(title: str, *parts: str) -> str:
-    return f'<div class="labkit-still"><style>{STYLE}</style><p><b>{escape(title)}</b></p>{"".join(parts)}</div>'
+def _note(text: str) -> Markup:
+    return markup(_NOTE, text=text)
+
+
+def _card(title: str | None, *parts: Markup) -> str:
+    return str(markup(_CARD, style=STYLE, title=title, parts=parts))

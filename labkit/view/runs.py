@@ -1,4 +1,4 @@
-"""The runs of one live view: the cluster's own, and the forks that a reader made of it, as a tree."""
+"""The runs of one live view, as a tree: the cluster's own run, and the forks made of it."""
 
 from __future__ import annotations
 
@@ -12,87 +12,100 @@ from labkit.errors import LabkitError
 
 @dataclass
 class Branch:
-    """One run. A fork shares its first `count` events with its parent, up to `time`, when `what`
-    was done.
+    """One run in the tree.
+
+    Attributes:
+        cluster: The cluster that executes the run.
+        parent: The number of the run from which it was forked, if any.
+        time: The virtual time of the fork.
+        count: The number of events that it shares with its parent.
+        label: The fault that was injected at the fork, in a few words.
     """
 
     cluster: Any
     parent: int | None = None
     time: float = 0.0
     count: int = 0
-    what: str = ""
+    label: str = ""
 
     def described(self, number: int) -> dict[str, Any]:
+        """Return this branch as the frontend reads it."""
         return {
             "run": number,
             "parent": self.parent,
             "at": self.time,
             "count": self.count,
-            "what": self.what,
+            "what": self.label,
         }
 
 
 class Branches(list[Branch]):
-    """All runs of a view, in the order in which they were begun.
-
-    The first is the cluster that is shown.
-    """
+    """All runs of a view, numbered in the order of their creation. Run 0 is the given cluster's."""
 
     def __init__(self, cluster: Any):
         super().__init__([Branch(cluster)])
 
     def described(self) -> list[dict[str, Any]]:
-        return [run.described(number) for number, run in enumerate(self)]
+        """Return all branches as the frontend reads them."""
+        return [branch.described(number) for number, branch in enumerate(self)]
 
-    def recorded(self, shown: int, most: int) -> dict[str, Any]:
-        """All runs, for the recording of the one that is shown; nothing if they have more than
-        `most` events together.
+    def recorded(self, shown: int, max_events: int) -> dict[str, Any]:
+        """Return what the document of the run `shown` needs in order to hold the whole tree.
 
-        Each other run is given by what it has more than its base, a run nearer to the one shown:
-        `from` is the number of events that the two share. So nothing is kept twice.
+        No event is stored twice. Each other run names a "base", its neighbour in the tree on the
+        way to the run shown, and holds only the events "from" the point at which the two differ.
+
+        Returns:
+            The keys to add to the document. There are none if there is only one run, or if all
+            runs together have more than `max_events` events.
         """
         if len(self) < 2:
             return {}
-        runs = self.described()
-        near = {shown: (shown, len(self[shown].cluster.trace))}
-        left = most - near[shown][1]
-        while len(near) < len(self):
-            number, base = next(
-                (number, base)
-                for number in range(len(self))
-                for base in near
-                if number not in near
-                and (self[number].parent == base or self[base].parent == number)
-            )
-            same = self[number].count if self[number].parent == base else self[base].count
-            near[number] = (base, same)
-            left -= len(self[number].cluster.trace) - same
-        if left < 0:
+        bases = self._bases(shown)
+        total_events = len(self[shown].cluster.trace)
+        for number, (_, shared) in bases.items():
+            total_events += len(self[number].cluster.trace) - shared
+        if total_events > max_events:
             return {}
-        for number, (base, same) in near.items():
-            cluster = self[number].cluster
-            runs[number]["now"] = cluster.now
-            if number != shown:
-                columns = cluster.trace.columns(same)
-                runs[number] |= {
-                    "base": base,
-                    "from": same,
-                    "events": columns,
-                    "marks": cluster.trace.marks,
-                }
+
+        runs = self.described()
+        for run, branch in zip(runs, self, strict=True):
+            run["now"] = branch.cluster.now
+        for number, (base, shared) in bases.items():
+            trace = self[number].cluster.trace
+            runs[number] |= {
+                "base": base,
+                "from": shared,
+                "events": trace.columns(shared),
+                "marks": trace.marks,
+            }
         return {"runs": runs, "shown": shown}
 
+    def _bases(self, shown: int) -> dict[int, tuple[int, int]]:
+        """Return the base of each run except `shown`, and the number of events that they share."""
+        bases = {}
+        # The base of an ancestor of the run shown is its child on the way to that run.
+        child = shown
+        while (parent := self[child].parent) is not None:
+            bases[parent] = (child, self[child].count)
+            child = parent
+        # The base of any other run is its parent.
+        for number, branch in enumerate(self):
+            if number != shown and number not in bases and branch.parent is not None:
+                bases[number] = (branch.parent, branch.count)
+        return bases
+
     def strike(self, number: int, action: str, args: list[Any], options: dict[str, Any]) -> None:
-        """Do something to a run now. A message is named by its id."""
+        """Inject a fault into a run now. For a fault of one message, `args` holds its id."""
         cluster = self[number].cluster
-        _known(action)
+        _check_action(action)
         if action in MESSAGE_ACTIONS:
-            args = list(_message(cluster, args))
-        getattr(cluster, action)(*args, **_settings(action, options))
+            args = _message_selector(cluster, args)
+        getattr(cluster, action)(*args, **_options_from_json(options))
         if action == "deliver":
             cluster.advance(cluster.now)
 
-    def fork(
+    def fork(  # noqa: PLR0917
         self,
         number: int,
         time: float,
@@ -101,58 +114,64 @@ class Branches(list[Branch]):
         args: list[Any],
         options: dict[str, Any],
     ) -> int:
-        """From a moment of a run, do something else. Returns the number of the new run."""
+        """Fork a run after `count` events, at a virtual time, and inject a fault as `strike` does.
+
+        Returns:
+            The number of the new run.
+        """
         parent = self[number].cluster
-        _known(action)
+        _check_action(action)
         if count == parent.trace.count(time):
             fork = parent.fork(at=float(time))
-            self.append(Branch(fork, number, time, count, ""))
+            self.append(Branch(fork, parent=number, time=time, count=count))
             try:
                 self.strike(len(self) - 1, action, args, options)
             except Exception:
                 self.pop()
                 raise
-        else:  # between two events of one instant
-            before = parent.fork(at=count - 1)
+        else:
+            # The fork lies between two events of one instant, so the fault is tied to an event.
+            last_shared = count - 1
             if action in MESSAGE_ACTIONS:
-                args = list(_message(before, args))
-            fault = Fault(0.0, action, *args, when=count - 1, **_settings(action, options))
-            fork = parent.fork(at=count - 1, faults=[fault])
+                args = _message_selector(parent.fork(at=last_shared), args)
+            fault = Fault(0.0, action, *args, when=last_shared, **_options_from_json(options))
+            fork = parent.fork(at=last_shared, faults=[fault])
             fork.advance(fork.now, lambda: len(fork.trace) > count)
-            self.append(Branch(fork, number, time, count, ""))
-        self[-1].what = words(fork.faults[-1]) if fork.faults else action
+            self.append(Branch(fork, parent=number, time=time, count=count))
+        self[-1].label = _fault_label(fork.faults[-1]) if fork.faults else action
         return len(self) - 1
 
 
-def _known(action: str) -> None:
+def _check_action(action: str) -> None:
     if action not in ACTIONS:
         raise LabkitError(f"the view does not support the action {action!r}")
 
 
-def _settings(action: str, options: dict[str, Any]) -> dict[str, Any]:
-    """Latencies come as lists of two."""
+def _options_from_json(options: dict[str, Any]) -> dict[str, Any]:
+    """Restore the tuples that JSON has turned into lists, such as a range of latencies."""
     return {
         name: tuple(value) if isinstance(value, list) else value for name, value in options.items()
     }
 
 
-def _message(cluster: Any, args: list[Any]) -> tuple[str, str, str, int]:
-    for one in in_flight(cluster.network):
-        if args and one.id == args[0]:
-            return one[:4]
+def _message_selector(cluster: Any, args: list[Any]) -> list[Any]:
+    """Translate a message's id into the arguments by which a `Fault` names that message."""
+    for message in in_flight(cluster.network):
+        if args and message.id == args[0]:
+            return list(message[:4])
     raise LabkitError("this message is no longer in flight (or is queued at a paused or slow node)")
 
 
-def words(fault: Fault) -> str:
-    """A fault in a few words."""
-    options = ", ".join(f"{name} {value}" for name, value in fault.options.items())
+def _fault_label(fault: Fault) -> str:
     if fault.action == "partition":
         return "split " + " | ".join(" ".join(group) for group in fault.args)
+
+    options = ", ".join(f"{name} {value}" for name, value in fault.options.items())
     if fault.action in MESSAGE_ACTIONS:
-        sender, receiver, kind = (*fault.args, None)[:3]
-        return f"{fault.action} {kind or 'message'} {sender} → {receiver}" + (
-            f", {options}" if options else ""
-        )
-    return " ".join([fault.action, *map(str, filter(None, fault.args))]) + (
-        f": {options}" if options else ""
-    )
+        sender, receiver, *rest = fault.args
+        message_name = rest[0] if rest else None
+        label = f"{fault.action} {message_name or 'message'} {sender} → {receiver}"
+        return f"{label}, {options}" if options else label
+
+    label = " ".join([fault.action, *(str(arg) for arg in fault.args if arg)])
+    return f"{label}: {options}" if options else label

@@ -1,5 +1,6 @@
-"""The state of a recorded run at one moment, computed from its document as the frontend's scene.js
-does.
+"""The state of a recorded run at one moment, computed from its document.
+
+The frontend's scene.js does the same for the player.
 """
 
 from __future__ import annotations
@@ -11,18 +12,31 @@ from typing import Any
 from labkit.engine.descriptions import id_list, sides
 from labkit.view.parts import inner, inner_state
 
-LEADERS = frozenset({"leader", "primary", "coordinator", "master"})
-CANDIDATES = frozenset({"candidate", "precandidate", "pre-candidate", "proposer", "campaigning"})
-ARRIVALS = frozenset({"deliver", "drop", "wait"})
-CAUSES = frozenset(
+# The roles that are drawn as a leader or as a candidate.
+LEADER_ROLES = frozenset({"leader", "primary", "coordinator", "master"})
+CANDIDATE_ROLES = frozenset(
+    {"candidate", "precandidate", "pre-candidate", "proposer", "campaigning"}
+)
+# A flight ends when the message is delivered, is dropped, or begins to wait at its receiver.
+FLIGHT_ENDING_KINDS = frozenset({"deliver", "drop", "wait"})
+# Each of these events begins a step, even at the same instant as the one before.
+CAUSE_KINDS = frozenset(
     {"start", "deliver", "wait", "timer", "crash", "pause", "resume", "slow", "faulty"}
     | {"partition", "heal", "link", "clock", "add", "remove", "invoke", "retime"}
 )
 
+Columns = dict[str, list[Any]]
+
 
 @dataclass
 class SceneNode:
-    """One node at a moment."""
+    """One node at a moment.
+
+    Attributes:
+        boot: How often it has started.
+        changed: The attributes that changed in the current step.
+        drawn: The `drawn` attribute of its class.
+    """
 
     id: str
     up: bool = False
@@ -31,7 +45,7 @@ class SceneNode:
     attributes: dict[str, Any] = field(default_factory=dict)
     changed: set[str] = field(default_factory=set)
     error: str | None = None
-    drawn: dict[str, str] = field(default_factory=dict)  # what its class says of how it is drawn
+    drawn: dict[str, str] = field(default_factory=dict)
 
     @property
     def role(self) -> str | None:
@@ -48,23 +62,27 @@ class SceneNode:
         """How it is drawn: "leader", "candidate", "member", "down" or "new"."""
         if not self.up:
             return "down" if self.boot else "new"
-        if self.role in LEADERS:
+        if self.role in LEADER_ROLES:
             return "leader"
-        return "candidate" if self.role and self.role.lower() in CANDIDATES else "member"
+        if self.role and self.role.lower() in CANDIDATE_ROLES:
+            return "candidate"
+        return "member"
 
     @property
     def status(self) -> str:
-        """Its role, or why it has none, in a word."""
+        """Its role, or a word for its condition, such as "crashed"."""
+        if self.look == "new":
+            return "not started"
         if self.look == "down":
             return "error" if self.error else "crashed"
-        if self.up and self.paused:
+        if self.paused:
             return f"{self.role} · paused" if self.role else "paused"
-        return "not started" if self.look == "new" else self.role or "up"
+        return self.role or "up"
 
 
 @dataclass
 class DrawnFlight:
-    """A message in the air, `progress` from 0 at the sender to 1 at the receiver."""
+    """A message in flight. Its `progress` goes from 0 at the sender to 1 at the receiver."""
 
     seq: int
     name: str
@@ -75,7 +93,12 @@ class DrawnFlight:
 
 @dataclass
 class Scene:
-    """The visible state after the first `count` events of a run, at virtual time `time`."""
+    """The visible state after the first `count` events of a run, at the virtual time `time`.
+
+    Attributes:
+        groups: The sides of the partition, if there is one.
+        mark: The violation or other mark in the current step, if there is one.
+    """
 
     time: float
     count: int
@@ -89,12 +112,11 @@ class Scene:
         return [node for node in self.nodes if node.look == "leader"]
 
     def sentence(self) -> str:
-        """The moment in words."""
-        parts = [f"{len(self.nodes)} node{'s' * (len(self.nodes) != 1)} at {self.time:.3f} s"]
+        """Describe the moment in words."""
+        parts = [f"{_counted(len(self.nodes), 'node')} at {self.time:.3f} s"]
         for node in self.leaders:
-            parts.append(
-                f"{node.id} leads" if node.term is None else f"{node.id} leads term {node.term}"
-            )
+            term = "" if node.term is None else f" term {node.term}"
+            parts.append(f"{node.id} leads{term}")
         down = [node.id for node in self.nodes if node.look == "down"]
         if down:
             parts.append(f"{id_list(down)} crashed")
@@ -104,152 +126,170 @@ class Scene:
         if self.groups:
             parts.append(f"the network is partitioned: {sides(self.groups)}")
         if self.flights:
-            parts.append(
-                f"{len(self.flights)} message{'s' if len(self.flights) != 1 else ''} in flight"
-            )
+            parts.append(f"{_counted(len(self.flights), 'message')} in flight")
         if self.mark:
-            parts.append(
-                f"{'violated here: ' if self.mark['kind'] == 'violation' else ''}{self.mark['label']}"
-            )
+            prefix = "violated here: " if self.mark["kind"] == "violation" else ""
+            parts.append(f"{prefix}{self.mark['label']}")
         return "; ".join(parts)
 
 
-def message_name(data: Any) -> str:
-    """The type of a message from its JSON form."""
-    return (
-        str(data.get("$") or data.get("type") or "message") if isinstance(data, dict) else "message"
-    )
-
-
-def step_bounds(document: dict[str, Any], seq: int) -> tuple[int, int]:
-    """The events [start, stop) of the step that holds `seq`: one cause, and what followed at the
-    same instant.
-    """
-    events = document["events"]
-    length = len(events["time"])
-    start = seq
-    while start > 0 and not _begins_step(events, start):
-        start -= 1
-    stop = seq + 1
-    while stop < length and not _begins_step(events, stop):
-        stop += 1
-    return start, stop
-
-
-def _begins_step(events: dict[str, list[Any]], seq: int) -> bool:
-    time = events["time"]
-    kind = events["kind"]
-    if seq == 0 or time[seq] != time[seq - 1]:
-        return True
-    if kind[seq] == "crash":
-        return bool(kind[seq - 1] != "error")
-    if kind[seq] == "drop":
-        for earlier in range(seq - 1, -1, -1):
-            if time[earlier] != time[seq]:
-                return True
-            if (
-                kind[earlier] in ("send", "duplicate")
-                and events["id"][earlier] == events["id"][seq]
-            ):
-                return False
-        return True
-    return kind[seq] in CAUSES
+def _counted(count: int, noun: str) -> str:
+    return f"1 {noun}" if count == 1 else f"{count} {noun}s"
 
 
 def moment(document: dict[str, Any], *, seq: int | None = None, time: float | None = None) -> Scene:
-    """The run at the end of the step that holds event `seq`, or at `time`; at its end if neither is
-    given.
+    """Return the scene at the end of the step that holds event `seq`, or at a virtual time.
+
+    If neither is given, return the scene at the end of the run.
     """
     events = document["events"]
     times = events["time"]
     if seq is not None and times:
-        start, count = step_bounds(document, min(seq, len(times) - 1))
-        time = times[start]
+        step_start, count = _step_bounds(events, min(seq, len(times) - 1))
+        time = times[step_start]
     else:
-        time = (
-            max(document.get("now") or 0.0, times[-1] if times else 0.0) if time is None else time
-        )
+        if time is None:
+            time = max(document.get("now") or 0.0, times[-1] if times else 0.0)
         count = bisect_right(times, time)
-        start = step_bounds(document, count - 1)[0] if count else 0
-    nodes, open_sends, groups = _replay(document, start, count)
-    # A flight ends where it arrives, is dropped, or begins to wait.
-    ends: dict[Any, int] = {}
-    for i, (kind, number) in enumerate(zip(events["kind"], events["id"], strict=True)):
-        if kind in ARRIVALS:
-            ends.setdefault(number, i)
-    flights = [_flight(events, send, ends.get(events["id"][send]), time) for send in open_sends]
-    for flight in flights:
-        flight.name = inner(
-            flight.name, document.get("drawn", {}).get(flight.source, {}).get("part")
-        )
-    if groups:
-        rest = [id for id in nodes if not any(id in group for group in groups)]
-        groups = [*groups, rest] if rest else groups
-    mark = next(
-        (mark for mark in document.get("marks") or [] if start <= mark["seq"] < count), None
+        step_start = _step_bounds(events, count - 1)[0] if count else 0
+
+    nodes = _nodes_after(document, count, step_start)
+    marks = [mark for mark in document.get("marks") or [] if step_start <= mark["seq"] < count]
+    return Scene(
+        time=time,
+        count=count,
+        nodes=list(nodes.values()),
+        flights=_flights_after(document, count, time),
+        groups=_partition_after(events, count, list(nodes)),
+        mark=marks[0] if marks else None,
     )
-    return Scene(time, count, list(nodes.values()), flights, groups, mark)
 
 
-def _replay(
-    document: dict[str, Any], start: int, count: int
-) -> tuple[dict[str, SceneNode], list[int], list[list[str]] | None]:
+def _step_bounds(events: Columns, seq: int) -> tuple[int, int]:
+    """Return the range of events of the step that holds `seq`: a cause and its instant effects."""
+    start = seq
+    while not _begins_step(events, start):
+        start -= 1
+    stop = seq + 1
+    while stop < len(events["time"]) and not _begins_step(events, stop):
+        stop += 1
+    return start, stop
+
+
+def _begins_step(events: Columns, seq: int) -> bool:
+    kinds = events["kind"]
+    if seq == 0 or events["time"][seq] != events["time"][seq - 1]:
+        return True
+    if kinds[seq] == "crash":
+        return kinds[seq - 1] != "error"  # a crash belongs to the step that raised the error
+    if kinds[seq] == "drop":
+        return not _was_just_sent(events, seq)
+    return kinds[seq] in CAUSE_KINDS
+
+
+def _was_just_sent(events: Columns, drop: int) -> bool:
+    """Return whether a dropped message was sent at the same instant."""
+    seq = drop - 1
+    while seq >= 0 and events["time"][seq] == events["time"][drop]:
+        if events["kind"][seq] in ("send", "duplicate") and events["id"][seq] == events["id"][drop]:
+            return True
+        seq -= 1
+    return False
+
+
+def _nodes_after(document: dict[str, Any], count: int, step_start: int) -> dict[str, SceneNode]:
+    """Return the nodes after `count` events. Changes from `step_start` on are marked."""
     events = document["events"]
     drawn = document.get("drawn", {})
     joined = document.get("joined", ())
     nodes = {
         id: SceneNode(id, drawn=drawn.get(id, {})) for id in document["nodes"] if id not in joined
     }
-    flying: dict[Any, int] = {}
-    groups: list[list[str]] | None = None
-    rows = zip(events["kind"][:count], events["node"], events["id"], events["data"], strict=False)
-    for seq, (kind, id, number, data) in enumerate(rows):
+    rows = zip(events["kind"][:count], events["node"], events["data"], strict=False)
+    for seq, (kind, id, data) in enumerate(rows):
         node = nodes.get(id)
-        if kind in ("send", "duplicate"):
-            flying[number] = seq
-        elif kind in ("deliver", "drop"):
-            flying.pop(number, None)
-        elif kind == "partition":
-            groups = data
-        elif kind == "heal":
-            groups = None
-        elif kind == "add":
+        if kind == "add":
             nodes[id] = SceneNode(id, drawn=drawn.get(id, {}))
-        elif kind == "remove":
-            nodes.pop(id, None)
         elif node is None:
             continue
-        elif kind == "start":
-            nodes[id] = SceneNode(
-                id, up=True, paused=node.paused, boot=number or node.boot + 1, drawn=node.drawn
-            )
-        elif kind in ("pause", "resume"):
-            node.paused = kind == "pause"
         elif kind == "state":
-            data = inner_state(data, node.drawn.get("part"))
-            node.attributes |= data
-            if seq >= start:
-                node.changed |= data.keys()
-        elif kind == "error":
-            node.error = data["error"]
-        elif kind == "crash":
-            node.up = False
-            node.paused = False
-            node.attributes = {}
-            node.changed = set()
-    return nodes, list(flying.values()), groups
+            values = inner_state(data, node.drawn.get("part"))
+            node.attributes |= values
+            if seq >= step_start:
+                node.changed |= values.keys()
+        elif kind == "start":
+            boot = events["id"][seq] or node.boot + 1
+            nodes[id] = SceneNode(id, up=True, paused=node.paused, boot=boot, drawn=node.drawn)
+        elif kind == "remove":
+            del nodes[id]
+        elif kind in ("pause", "resume", "error", "crash"):
+            _apply_fault(node, kind, data)
+    return nodes
 
 
-def _flight(
-    events: dict[str, list[Any]], send: int, arrival: int | None, time: float
-) -> DrawnFlight:
-    sent = events["time"][send]
-    end = events["time"][arrival] if arrival is not None else events["due"][send]
-    progress = (time - sent) / (end - sent) if end and end > sent else 1.0
-    return DrawnFlight(
-        seq=send,
-        name=message_name(events["data"][send]),
-        source=events["node"][send],
-        target=events["peer"][send],
-        progress=min(1.0, max(0.0, progress)),
-    )
+def _apply_fault(node: SceneNode, kind: str, data: Any) -> None:
+    if kind == "error":
+        node.error = data["error"]
+    elif kind == "crash":
+        node.up = False
+        node.paused = False
+        node.attributes = {}
+        node.changed = set()
+    else:
+        node.paused = kind == "pause"
+
+
+def _partition_after(events: Columns, count: int, nodes: list[str]) -> list[list[str]] | None:
+    """Return the sides of the partition after `count` events. Unnamed nodes form one more side."""
+    groups = None
+    for seq, kind in enumerate(events["kind"][:count]):
+        if kind == "partition":
+            groups = events["data"][seq]
+        elif kind == "heal":
+            groups = None
+    if not groups:
+        return None
+    unnamed = [node for node in nodes if not any(node in group for group in groups)]
+    return [*groups, unnamed] if unnamed else groups
+
+
+def _flights_after(document: dict[str, Any], count: int, time: float) -> list[DrawnFlight]:
+    """Return the messages in flight after `count` events, at their positions at a virtual time."""
+    events = document["events"]
+    # By message id, the seq of its send and the time at which its flight ends.
+    in_flight: dict[Any, int] = {}
+    end_times: dict[Any, float] = {}
+    for seq, (kind, id) in enumerate(zip(events["kind"], events["id"], strict=True)):
+        if kind in FLIGHT_ENDING_KINDS:
+            end_times.setdefault(id, events["time"][seq])
+            if kind != "wait" and seq < count:
+                in_flight.pop(id, None)
+        elif kind in ("send", "duplicate") and seq < count:
+            in_flight[id] = seq
+
+    flights = []
+    for id, seq in in_flight.items():
+        sender = events["node"][seq]
+        part = document.get("drawn", {}).get(sender, {}).get("part")
+        end = end_times.get(id, events["due"][seq])
+        flight = DrawnFlight(
+            seq=seq,
+            name=inner(_message_name(events["data"][seq]), part),
+            source=sender,
+            target=events["peer"][seq],
+            progress=_progress(events["time"][seq], end, time),
+        )
+        flights.append(flight)
+    return flights
+
+
+def _message_name(message: Any) -> str:
+    if not isinstance(message, dict):
+        return "message"
+    return str(message.get("$") or message.get("type") or "message")
+
+
+def _progress(start: float, end: float | None, time: float) -> float:
+    if not end or end <= start:
+        return 1.0
+    return min(1.0, max(0.0, (time - start) / (end - start)))

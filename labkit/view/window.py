@@ -6,80 +6,95 @@ from typing import Any
 
 from labkit.engine.trace import COLUMNS, Trace
 
-# the last of each says how a node is
-OF_NODES = ("pause", "resume", "slow", "clock", "faulty", "error", "crash")
-MERGED = ("state", "disk")
-
 
 def last(trace: Trace, events: int) -> dict[str, Any]:
-    """The document of a run, cut to its last events if there are more: before them come only those
-    that still matter then (the last start of each node, its state, what is in flight, the
-    partition).
+    """Return the document of a run, cut down to its last `events` events.
 
-    `left_out` says what is missing.
+    Of the earlier events it keeps those that are still in effect, such as the last start of each
+    node, its state, the messages in flight and the partition. If any are missing, the document's
+    "left_out" says how many, and until when.
     """
     start = len(trace) - events
     if start <= 0:
         return trace.document()
-    kept = _still_matters(trace, start)
-    columns = trace.columns(start)
-    rows = {
-        name: [row[place] for row in kept] + columns[name] for place, name in enumerate(COLUMNS)
+
+    earlier = _events_in_effect(trace.columns(0, start))
+    recent = trace.columns(start)
+    columns = {name: [event[name] for event in earlier] + recent[name] for name in COLUMNS}
+    omitted = start - len(earlier)
+    marks = [mark | {"seq": mark["seq"] - omitted} for mark in trace.marks if mark["seq"] >= start]
+    return trace.header() | {
+        "events": columns,
+        "marks": marks,
+        "left_out": {"events": omitted, "until": recent["time"][0]},
     }
-    shift = start - len(kept)
-    document = trace.header() | {"events": rows}
-    document["marks"] = [
-        mark | {"seq": mark["seq"] - shift} for mark in trace.marks if mark["seq"] >= start
-    ]
-    document["left_out"] = {"events": shift, "until": columns["time"][0]}
-    return document
 
 
-def _still_matters(trace: Trace, stop: int) -> list[list[Any]]:
-    """Of the events before `stop`, those that tell how things stand there, as rows of JSON data."""
-    columns = trace.columns(0, stop)
-    keep: dict[Any, int] = {}  # what it is about -> the seq of the last event that says so
-    merged: dict[tuple[str, Any], dict[str, Any]] = {}
-    for seq, (kind, node, id, data) in enumerate(
-        zip(columns["kind"], columns["node"], columns["id"], columns["data"], strict=True)
-    ):
+def _events_in_effect(columns: dict[str, list[Any]]) -> list[dict[str, Any]]:
+    """Return those of the events that determine the state after the last one, in order."""
+    values = _merged_values(columns)
+    events = []
+    for seq in _seqs_in_effect(columns):
+        event = {name: columns[name][seq] for name in COLUMNS}
+        if event["kind"] in ("state", "disk"):
+            # The event stands for all earlier ones of its kind. None means "deleted".
+            merged = values[event["kind"], event["node"]]
+            event["data"] = {name: value for name, value in merged.items() if value is not None}
+        events.append(event)
+    return events
+
+
+def _seqs_in_effect(columns: dict[str, list[Any]]) -> list[int]:
+    """Find the latest event about each subject, such as one timer, unless another has undone it."""
+    latest: dict[tuple[Any, ...], int] = {}  # the seq of the latest event, by subject
+    rows = zip(columns["kind"], columns["node"], columns["id"], strict=True)
+    for seq, (kind, node, id) in enumerate(rows):
         if kind in ("send", "duplicate"):
-            keep["flight", id] = seq
+            latest["flight", id] = seq
         elif kind in ("deliver", "drop"):
-            keep.pop(("flight", id), None)
-            keep.pop(("wait", id), None)
+            latest.pop(("flight", id), None)
+            latest.pop(("wait", id), None)
         elif kind in ("wait", "retime"):
-            keep["wait", id] = seq
-        elif kind == "set":
-            keep["timer", node, id] = seq
-        elif kind in ("timer", "cancel"):
-            keep.pop(("timer", node, id), None)
+            latest["wait", id] = seq
         elif kind in ("partition", "heal"):
-            keep["partition"] = seq
+            latest["partition",] = seq
         elif kind in ("link", "add", "remove"):
-            keep[kind, seq] = seq
+            latest[kind, seq] = seq  # these add up, so all are kept
+        else:
+            _record_node_event(latest, seq, kind, node, id)
+    return sorted(latest.values())
+
+
+def _record_node_event(
+    latest: dict[tuple[Any, ...], int], seq: int, kind: str, node: str, id: Any
+) -> None:
+    if kind == "set":
+        latest["timer", node, id] = seq
+    elif kind in ("timer", "cancel"):
+        latest.pop(("timer", node, id), None)
+    elif kind in ("pause", "resume"):
+        latest["pause", node] = seq
+    elif kind in ("state", "disk", "slow", "clock", "faulty", "error"):
+        latest[kind, node] = seq
+    elif kind == "start":
+        latest["start", node] = seq
+        for undone_kind in ("crash", "error", "state"):
+            latest.pop((undone_kind, node), None)
+    elif kind == "crash":
+        latest["crash", node] = seq
+        timers = [subject for subject in latest if subject[:2] == ("timer", node)]
+        for timer in timers:
+            del latest[timer]
+
+
+def _merged_values(columns: dict[str, list[Any]]) -> dict[tuple[str, str], dict[str, Any]]:
+    """Return each node's final attributes and disk, under ("state", node) and ("disk", node)."""
+    values: dict[tuple[str, str], dict[str, Any]] = {}
+    for kind, node, data in zip(columns["kind"], columns["node"], columns["data"], strict=True):
+        if kind in ("state", "disk"):
+            values.setdefault((kind, node), {}).update(data)
         elif kind == "start":
-            keep["start", node] = seq
-            for what in ("crash", "error"):
-                keep.pop((what, node), None)
-            keep.pop(("state", node), None)
-            merged.pop(("state", node), None)
-        elif kind in OF_NODES:
-            keep["pause" if kind == "resume" else kind, node] = seq
-            if kind == "crash":
-                for key in [key for key in keep if key[0] == "timer" and key[1] == node]:
-                    del keep[key]
-        elif kind == "damage" and ("disk", node) in merged:
-            merged["disk", node] |= data["disk"]
-        elif kind in MERGED:
-            keep[kind, node] = seq
-            merged[kind, node] = merged.get((kind, node), {}) | data
-    rows = []
-    for seq in sorted(keep.values()):
-        row = [columns[name][seq] for name in COLUMNS]
-        if row[1] in MERGED:
-            row[6] = {
-                name: value for name, value in merged[row[1], row[2]].items() if value is not None
-            }
-        rows.append(row)
-    return rows
+            values.pop(("state", node), None)
+        elif kind == "damage" and ("disk", node) in values:
+            values["disk", node].update(data["disk"])
+    return values

@@ -27,12 +27,12 @@ def editor(page: Page) -> Page:
 
     def judge(text: str) -> dict:
         kernel.text = text
-        return {"verdicts": kernel.verdicts, "wrong": kernel.wrong}
+        return {"verdicts": kernel.verdicts, "error": kernel.error}
 
     page.expose_function("judge", judge)
     import_bundle(page, "history_editor.js", "editor")
     page.evaluate(
-        HOST, {name: getattr(kernel, name) for name in ("text", "verdicts", "wrong", "_css")}
+        HOST, {name: getattr(kernel, name) for name in ("text", "verdicts", "error", "_css")}
     )
     return page
 

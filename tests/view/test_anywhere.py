@@ -48,14 +48,14 @@ print("ran", sorted(name for name in sys.modules if name in ("numpy", "matplotli
 
 
 @pytest.mark.slow
-def test_a_cluster_runs_and_shows_itself_where_there_are_no_sockets_threads_or_processes(tmp_path):
+def test_cluster_runs_and_displays_without_sockets_threads_or_processes(tmp_path):
     command = [sys.executable, "-c", PROGRAM, str(tmp_path / "run.json")]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stderr
     assert result.stdout.strip() == "ran []"
 
 
-def test_what_the_kernel_sends_is_json_without_buffers():
+def test_kernel_messages_are_json_without_buffers():
     async def talk():
         cluster = Cluster(Raft, size=3, seed=1)
         view = FakeView(cluster, asyncio.get_running_loop(), speed=0.25)

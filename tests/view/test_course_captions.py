@@ -42,7 +42,7 @@ def use_captions(root: Path, monkeypatch: pytest.MonkeyPatch, source: str) -> No
     monkeypatch.setenv("LABKIT_COURSE", str(root))
 
 
-def test_a_course_brings_its_own_narrator(tmp_path, monkeypatch):
+def test_a_course_can_define_its_own_narrator(tmp_path, monkeypatch):
     assert "n1 has the token." not in transcript(played().trace)
     use_captions(tmp_path, monkeypatch, EXAMPLE)
     assert "n1 has the token." in transcript(played().trace)
@@ -82,7 +82,7 @@ def test_a_failing_narrator_is_reported_once_and_default_captions_take_over(
     ("source", "reported"),
     [("def tell(:", "captions.py, line 1: SyntaxError")],
 )
-def test_a_file_that_cannot_be_used_is_reported_and_the_protocols_still_speak(
+def test_an_unusable_captions_file_is_reported_and_protocol_narrators_still_work(
     tmp_path, monkeypatch, source, reported
 ):
     use_captions(tmp_path, monkeypatch, source)

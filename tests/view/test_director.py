@@ -78,24 +78,24 @@ def elections(seed: int) -> Cluster:
     return cluster
 
 
-def test_what_is_minor_in_one_protocol_is_told_of_other_programs():
+def test_attributes_that_are_minor_in_one_protocol_are_captioned_in_other_programs():
     assert any(
         "Its variable “heard” is now True." in sentence for sentence in sentences(played(Villager))
     )
 
 
-def test_an_unknown_program_is_told_by_its_attributes():
+def test_an_unknown_program_gets_captions_for_its_attribute_changes():
     assert "n2 receives Ping 1 from n1. Its variable “rallies” is now 1." in sentences(
         played(Player)
     )
 
 
-def test_a_program_may_bring_its_own_words():
+def test_a_program_can_define_its_own_caption_templates():
     assert "n2 has won 1 rallies." in sentences(played(Talker))
     assert "n1: the game is over. n1's timer “note” expires." in sentences(played(Noting))
 
 
-def test_own_words_with_too_many_gaps_are_refused():
+def test_a_template_with_too_many_placeholders_is_refused():
     class Wrong(Player):
         drawn = {"says": {"rallies": "{} {} {}"}}
 
@@ -103,7 +103,7 @@ def test_own_words_with_too_many_gaps_are_refused():
         Cluster(Wrong, size=2)
 
 
-def test_a_learner_s_raft_gets_the_sentences_of_ours():
+def test_a_learners_raft_gets_the_captions_of_the_reference_raft():
     cluster = Cluster(election.Raft, size=5, seed=5)
     cluster.run(0.6)
     text = " ".join(sentences(cluster))
@@ -121,7 +121,7 @@ def test_the_story_is_the_same_live_and_from_a_document(name):
     assert story(cluster.trace.document()) == whole
 
 
-def test_a_page_that_asks_now_and_then_gets_the_same_story():
+def test_incremental_updates_add_up_to_the_whole_story():
     cluster = Cluster(RaftLog, size=5, seed=4)
     director = Director(cluster.trace)
     page = []
@@ -135,7 +135,7 @@ def test_a_page_that_asks_now_and_then_gets_the_same_story():
 
 
 @pytest.mark.parametrize("name", ["raft log", "load balancing", "bakery"])
-def test_captions_tile_the_run(name):
+def test_captions_cover_the_run_without_gaps_or_overlaps(name):
     trace = run(name, 1).trace
     captions = story(trace)["captions"]
     assert captions[0]["from"] == 0.0 and captions[-1]["to"] == pytest.approx(trace.now)
@@ -195,7 +195,7 @@ def test_votes_are_counted_around_a_candidate():
     assert needs["votes"] == {"n4": {"from": ["n2", "n4"], "need": 3}}
 
 
-def test_only_members_are_counted():
+def test_only_members_count_towards_a_majority():
     cluster = Cluster(Changeable, size=3, seed=2)
     cluster.run(0.5)
     cluster.add("n4", peers=["n1"])
@@ -218,7 +218,7 @@ def test_votes_are_counted_when_they_arrive():
     assert all(asks["from"] < at <= asks["to"] for _, at in votes["later"])
 
 
-def test_what_nodes_carry_goes_by_the_names_that_they_have_for_it():
+def test_drawings_use_the_attribute_names_of_each_program():
     assert story(elections(4).trace)["carries"]["n1"] == {
         "kind": "log",
         "of": "log",
@@ -240,14 +240,14 @@ def test_what_nodes_carry_goes_by_the_names_that_they_have_for_it():
 @pytest.mark.parametrize(
     "name", ["load balancing", "raft", pytest.param("bakery", marks=pytest.mark.slow)]
 )
-def test_what_goes_on_for_long_is_folded(name):
+def test_long_repetitive_runs_are_summarized(name):
     cluster = run(name, 1)
     before = len(story(cluster.trace)["captions"])
     cluster.run(30)
     assert len(story(cluster.trace)["captions"]) < before + 250
 
 
-def test_what_follows_a_fault_is_told_though_the_like_was_told_before():
+def test_repeated_captions_are_shown_again_after_a_fault():
     cluster = Cluster(RaftLog, size=5, seed=3)
     for _ in range(3):
         cluster.run(0.6)

@@ -6,7 +6,7 @@ from pathlib import Path
 PAGE = (Path(__file__).parents[2] / "docs" / "time.md").read_text(encoding="utf-8")
 
 
-def test_its_program_runs(tmp_path, monkeypatch):
+def test_the_example_program_runs(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (program,) = re.findall(r"```python\n(.*?)```", PAGE, flags=re.DOTALL)
     exec(program, {})

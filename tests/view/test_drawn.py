@@ -35,7 +35,7 @@ def test_python_and_the_frontend_know_the_same_keys_of_drawn(tmp_path):
     assert set(DRAWN) == {"label", "badge", "part", *frontend_keys}
 
 
-def test_what_a_class_says_travels_with_the_trace(tmp_path):
+def test_drawn_is_saved_with_the_trace(tmp_path):
     cluster = Cluster(nodes={"n1": Keeper, "n2": drawing({})})
     cluster.run(0.1)
     cluster.trace.save(tmp_path / "run.jsonl")
@@ -49,7 +49,7 @@ def test_what_a_class_says_travels_with_the_trace(tmp_path):
     assert "drawn" not in plain.trace.header()
 
 
-def test_how_it_is_drawn_does_not_change_what_happens():
+def test_drawn_does_not_change_the_run():
     undrawn = type("Keeper", (Keeper,), {"drawn": {}})
     digests = set()
     for program in (Keeper, undrawn):
@@ -59,7 +59,7 @@ def test_how_it_is_drawn_does_not_change_what_happens():
     assert len(digests) == 1
 
 
-def test_the_still_follows_it():
+def test_the_still_picture_respects_drawn():
     cluster = Cluster(Keeper, size=2)
     cluster.run(0.1)
     assert [node.look for node in moment(cluster.trace.document(), time=0.1).nodes] == [
@@ -81,6 +81,6 @@ def test_the_still_follows_it():
         (["label"], "must be a dict such as"),
     ],
 )
-def test_what_cannot_be_drawn_is_refused_when_the_cluster_is_made(value, message):
+def test_an_invalid_drawn_is_refused_when_the_cluster_is_created(value, message):
     with pytest.raises(LabkitError, match=message):
         Cluster(drawing(value), size=2)

@@ -45,7 +45,7 @@ def test_every_message_that_arrived_is_an_arrow_and_every_node_has_a_line(trace)
     assert [label.get_text() for label in figure.axes[0].get_yticklabels()] == ["n1", "n2"]
 
 
-def test_labels_stand_at_sends_and_receipts(trace):
+def test_sends_and_receipts_are_labelled(trace):
     figure = event_diagram(
         trace, label=lambda event: event.data.n if event.kind == "send" else None
     )
@@ -58,7 +58,7 @@ def test_labels_stand_at_sends_and_receipts(trace):
     ]
 
 
-def test_only_the_part_asked_for_is_drawn_and_a_cut_goes_through_every_line(trace):
+def test_only_the_requested_period_is_drawn_and_a_cut_crosses_every_line(trace):
     figure = event_diagram(trace, since=0.15, until=0.35, cut={"n1": 0.2, "n2": 0.3})
     assert figure.axes[0].get_xlim() == (0.15, 0.35)
     assert "cut" in [note.get_text() for note in notes(figure)]
@@ -66,7 +66,7 @@ def test_only_the_part_asked_for_is_drawn_and_a_cut_goes_through_every_line(trac
     assert len(arrows) == 1, "of the messages that were sent before, only the dots of their arrival"
 
 
-def test_looks_and_arrows_are_told_apart_by_shape_as_well(trace):
+def test_event_and_arrow_styles_differ_in_shape_as_well_as_colour(trace):
     figure = event_diagram(
         trace,
         look=lambda event: "past" if event.kind == "send" else "neither",

@@ -12,7 +12,7 @@ from tests.view.runs import eventful_run
 from tests.view.test_replay import unpack
 
 
-def test_a_violation_is_told_by_the_events_of_the_trace():
+def test_a_violation_refers_to_the_events_of_the_trace():
     trace = copies().trace
     verdict = linearizable(History.of(trace), "register")
     assert verdict.outcome == "violated"
@@ -40,7 +40,7 @@ def test_the_trace_itself_is_not_changed_by_a_verdict():
     assert not trace.marks and "evidence" not in trace.document()
 
 
-def test_a_history_without_fault_gives_an_order_of_all_operations_and_no_mark():
+def test_a_linearizable_history_gives_an_order_of_all_operations_and_no_mark():
     trace = copies().trace
     history = [line for line in History.of(trace).events if line["process"] == "alice"]
     replay = Replay(trace, evidence=linearizable(history, "register"))
@@ -48,7 +48,7 @@ def test_a_history_without_fault_gives_an_order_of_all_operations_and_no_mark():
     assert not replay.document.get("marks")
 
 
-def test_evidence_of_another_run_and_what_is_no_verdict_are_refused():
+def test_evidence_must_be_a_verdict_on_the_same_run():
     verdict = linearizable(History.of(copies()), "register")
     with pytest.raises(
         LabkitError, match="the verdict is about a different run: this trace has no operation by"

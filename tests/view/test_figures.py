@@ -39,7 +39,7 @@ def test_matplotlib_is_imported_when_a_figure_is_drawn_and_not_before():
     )
 
 
-def test_the_examples_of_the_page_on_figures_run(tmp_path, monkeypatch):
+def test_the_examples_in_the_figures_guide_run(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     text = DOCS.read_text(encoding="utf-8")
     namespace: dict = {"__name__": "docs"}
@@ -51,7 +51,7 @@ def test_the_examples_of_the_page_on_figures_run(tmp_path, monkeypatch):
             assert f"figures.{name}(" in text, f"docs/figures.md has no example of {name}"
 
 
-def test_suspicions_are_bars_over_the_lane_of_who_is_suspected_and_say_whether_they_are_right():
+def test_suspicions_are_drawn_in_the_suspects_lane_and_marked_true_or_false():
     cluster = Cluster(FixedTimeout, size=3, seed=1)
     cluster.run(1.0)
     cluster.crash("n2")
@@ -71,6 +71,6 @@ def test_suspicions_are_bars_over_the_lane_of_who_is_suspected_and_say_whether_t
     assert {text.get_text() for text in ax.texts} == {"n1", "n2", "n3"}
 
 
-def test_suspicions_of_nodes_without_any_are_refused():
+def test_the_suspicions_figure_refuses_nodes_without_a_failure_detector():
     with pytest.raises(LabkitError, match="no node has the attribute suspects"):
         suspicions(gossip_run())

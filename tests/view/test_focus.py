@@ -95,7 +95,7 @@ def test_an_error_in_a_focus_is_reported_once_and_the_animation_goes_on():
         ({"layout": "tiny"}, "there is no layout 'tiny'"),
     ],
 )
-def test_a_wrong_option_is_refused(options, error):
+def test_an_invalid_focus_option_is_refused(options, error):
     with pytest.raises(LabkitError, match=error):
         Replay(village(), **options)
 

@@ -84,7 +84,7 @@ async def test_a_long_trace_is_sent_in_windows():
     have = 0
     while have < len(cluster.trace):
         view.answer({"type": "pull", "have": have})
-        assert len(view.sent[-1]["columns"]["time"]) <= live.WINDOW
+        assert len(view.sent[-1]["columns"]["time"]) <= live.EVENTS_PER_MESSAGE
         have += len(view.sent[-1]["columns"]["time"])
     assert len(view.sent) > 1
 
@@ -127,7 +127,7 @@ async def test_a_run_in_a_cell_is_announced_seldom():
     for _ in range(200):
         cluster.run(0.01)
     assert {message["type"] for message in view.sent} == {"more"} and len(view.sent) < 40
-    await asyncio.sleep(2 * live.NOTICE)
+    await asyncio.sleep(2 * live.NOTICE_INTERVAL)
     assert view.sent[-1]["length"] == len(cluster.trace)
 
 
@@ -151,7 +151,7 @@ async def test_a_pause_keeps_a_recording_once():
     cluster.run(0.5)
     for _ in range(3):
         view.answer({"type": "settled", "at": 0.25})
-    await asyncio.sleep(live.KEEP + 0.2)
+    await asyncio.sleep(live.RECORDING_DELAY + 0.2)
     assert len(handle.updates) == 1
     assert handle.updates[0].at == 0.25
 
@@ -162,7 +162,7 @@ async def test_a_message_on_another_thread_is_answered_on_the_kernels_loop():
     view = view_of(cluster)
     where = []
     view.answer = lambda message: where.append(threading.current_thread())
-    thread = threading.Thread(target=view._heard, args=(view, {"type": "pull"}, []))
+    thread = threading.Thread(target=view._on_message, args=(view, {"type": "pull"}, []))
     thread.start()
     thread.join()
     await asyncio.sleep(0.05)

@@ -103,7 +103,7 @@ def odd_run(kind: type[Narrator], seed: int) -> Trace:
 @pytest.mark.parametrize(
     "seeds", [range(10), pytest.param(range(10, 100), marks=pytest.mark.slow)], ids=["few", "many"]
 )
-def test_odd_values_leave_a_story_that_can_be_read(kind, seeds):
+def test_unusual_attribute_values_still_give_a_valid_story(kind, seeds):
     for seed in seeds:
         trace = odd_run(kind, seed)
         captions = story(trace)["captions"]

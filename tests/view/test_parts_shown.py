@@ -27,7 +27,7 @@ def run():
     return cluster
 
 
-def test_the_story_of_a_part_is_told_as_that_of_a_node():
+def test_a_part_gets_the_same_captions_as_a_whole_node():
     cluster = run()
     leader = next(id for id in SERVERS if cluster.nodes[id].raft.role == "leader")
     story = transcript(cluster.trace)
@@ -44,7 +44,7 @@ def test_the_picture_shows_the_parts_state_under_its_own_names():
     assert not any(name.startswith("raft.") for node in shown.values() for name in node.attributes)
 
 
-def test_servers_that_talk_to_each_other_do_not_stand_in_one_line():
+def test_servers_that_talk_to_each_other_are_not_placed_in_one_column():
     cluster = Cluster(
         nodes=dict.fromkeys(SERVERS, Server) | {"client1": Visitor, "client2": Visitor}, seed=1
     )

@@ -42,7 +42,7 @@ def test_the_page_holds_the_whole_run():
     assert packed["marks"] == document["marks"]
 
 
-def test_the_page_asks_for_nothing_from_elsewhere():
+def test_the_page_loads_no_external_resources():
     page = Replay(eventful_run()).html()
     for tag, attributes in Attributes(page).tags:
         for name in ("src", "href"):
@@ -58,14 +58,14 @@ def test_ten_thousand_events_stay_below_300_kilobytes():
     assert len(Replay(document).fragment()) < 300_000
 
 
-def test_a_violation_is_where_the_replay_opens_and_is_told_in_words():
+def test_a_replay_opens_at_the_violation_and_describes_it():
     replay = Replay(eventful_run())
     assert replay.moment.mark["label"].startswith("two leaders at once")
     assert "Violated at" in replay.fragment()
     assert "two leaders at once" in repr(replay)
 
 
-def test_a_frame_without_scripts_leaves_a_picture_with_words_and_a_table():
+def test_without_scripts_a_replay_shows_a_picture_a_sentence_and_a_table():
     fragment = Replay(eventful_run(), at=0.5).fragment()
     tags = Attributes(fragment).tags
     assert any(
@@ -77,7 +77,7 @@ def test_a_frame_without_scripts_leaves_a_picture_with_words_and_a_table():
     assert "labkit-run" in frame["srcdoc"]
 
 
-def test_the_still_is_svg_with_a_title_and_a_description():
+def test_the_poster_is_svg_with_a_title_and_a_description():
     svg = Replay(eventful_run(), at=0.5).poster()
     assert svg.startswith("<svg ") and "<title>Raft</title><desc>5 nodes" in svg
     assert "leader" in svg and svg.count("<circle") >= 10
@@ -112,7 +112,7 @@ def test_an_empty_trace_can_be_shown():
 
 
 @pytest.mark.parametrize("count", [1, 2, 3, 5, 16, 17, 40, 50, 90])
-def test_no_two_nodes_stand_in_one_place(count):
+def test_no_two_nodes_have_the_same_position(count):
     places = positions([f"n{i}" for i in range(count)], None)
     assert len(set(places)) == count
     assert all(-1 <= x <= 1 and -1 <= y <= 1 for x, y in places)
@@ -154,7 +154,7 @@ console.log(JSON.stringify(JSON.parse(process.argv[3]).map((time) => {
 
 
 @needs_node
-def test_the_still_and_the_player_tell_the_same_moment(tmp_path):
+def test_python_and_the_player_compute_the_same_scene(tmp_path):
     document = eventful_run()
     (tmp_path / "run.json").write_text(json.dumps(document))
     times = [0.0, 0.16, 0.5, 0.91, 1.2, 1.35, 1.7, 2.1, document["now"]]
@@ -177,7 +177,7 @@ def test_the_still_and_the_player_tell_the_same_moment(tmp_path):
             }
 
 
-def test_a_controller_stands_beside_the_rows_of_its_groups():
+def test_a_controller_is_placed_beside_the_rows_of_its_groups():
     servers = [f"{group}{number}" for group in "abc" for number in (1, 2, 3)]
     (left, _), *places = positions(["controller", *servers], None)
     assert all(x > left for x, _ in places)

@@ -95,7 +95,7 @@ NAMES = [
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_it_shows_itself_as_text_and_as_whole_html_that_asks_for_nothing(cluster, name):
+def test_a_value_displays_as_text_and_as_well_formed_self_contained_html(cluster, name):
     bundle = shown(cluster)[name]._repr_mimebundle_()
     assert set(bundle) == {"text/plain", "text/html"} and bundle["text/plain"]
     for tag, attributes in Balanced(bundle["text/html"]).tags:
@@ -110,7 +110,7 @@ def test_it_shows_itself_as_text_and_as_whole_html_that_asks_for_nothing(cluster
     assert max(map(len, bundle["text/plain"].splitlines())) < 300
 
 
-def test_a_cluster_tells_who_leads_who_is_down_and_each_nodes_state(cluster):
+def test_a_cluster_displays_its_leader_its_crashed_nodes_and_their_state(cluster):
     bundle = cluster._repr_mimebundle_()
     assert re.search(r"^n3 +crashed", bundle["text/plain"], re.MULTILINE)
     assert re.search(r"^n4 +\w+ · paused", bundle["text/plain"], re.MULTILINE)
@@ -122,7 +122,7 @@ def test_a_cluster_tells_who_leads_who_is_down_and_each_nodes_state(cluster):
 
 def test_a_long_trace_is_summarised_by_its_end(monkeypatch, cluster):
     whole = moment(reprs.recent(cluster.trace))
-    monkeypatch.setattr(reprs, "RECENT", 60)
+    monkeypatch.setattr(reprs, "RECENT_EVENTS", 60)
     document = reprs.recent(cluster.trace)
     assert len(document["events"]["time"]) <= 60 + 4 * 5
     short = moment(document)
@@ -135,7 +135,7 @@ def test_a_long_trace_is_summarised_by_its_end(monkeypatch, cluster):
     assert short.groups == whole.groups and short.sentence() == whole.sentence()
 
 
-def test_many_nodes_and_events_stay_a_small_output():
+def test_the_output_stays_small_for_many_nodes_and_events():
     cluster = Cluster(Raft, size=300, seed=1)
     cluster.run(0.03)
     bundle = cluster._repr_mimebundle_()
@@ -145,7 +145,7 @@ def test_many_nodes_and_events_stay_a_small_output():
     assert len(cluster.trace._repr_mimebundle_()["text/html"]) < 60_000
 
 
-def test_what_cannot_be_shown_is_shown_as_it_can_be():
+def test_a_rendering_error_falls_back_to_plain_text():
     class Rude:
         def __repr__(self):
             raise RuntimeError("no")
@@ -182,7 +182,7 @@ def test_a_cluster_without_a_trace_shows_its_nodes():
     )
 
 
-def test_long_names_and_large_groups_are_told_in_short():
+def test_long_names_and_large_groups_are_abbreviated():
     names = ["a-server-in-frankfurt-am-main", *(f"n{n}" for n in range(20))]
     cluster = Cluster(nodes=dict.fromkeys(names, Raft), seed=1)
     cluster.run(0.3)

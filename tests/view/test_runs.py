@@ -35,7 +35,7 @@ def pasted(text: str, node=Raft, **options) -> Cluster:
 
 
 @pytest.mark.parametrize(("action", "args", "options"), EACH)
-def test_every_fault_by_hand_replays_when_pasted(action, args, options):
+def test_a_fault_injected_in_the_view_replays_from_its_printed_code(action, args, options):
     cluster = Cluster(Raft, size=3, seed=1)
     runs = Branches(cluster)
     cluster.run(0.5)
@@ -50,7 +50,9 @@ def test_every_fault_by_hand_replays_when_pasted(action, args, options):
     ("action", "options"),
     [("drop", {}), ("deliver", {}), ("duplicate", {}), ("delay", {"seconds": 0.2})],
 )
-def test_a_message_in_flight_is_named_by_its_id_and_replays_when_pasted(action, options):
+def test_a_fault_of_one_message_is_injected_by_id_and_replays_from_its_printed_code(
+    action, options
+):
     cluster = Cluster(Source, size=3, seed=1, latency=0.05)
     cluster.run(0.12)
     runs = Branches(cluster)
@@ -150,7 +152,7 @@ async def test_a_view_that_is_opened_at_a_moment_stays_there():
     assert (view.sent[-1]["open_at"], view.sent[-1]["stay"]) == (1.0, False)
 
 
-def test_a_view_opens_at_a_moment_that_has_been():
+def test_a_view_can_open_only_at_a_time_that_the_run_has_reached():
     with pytest.raises(LabkitError, match="has only reached 0 s"):
         show(Cluster(Raft, size=3), at=1.0)
 
@@ -190,7 +192,7 @@ def test_a_recording_holds_every_run_of_the_tree_and_nothing_twice(shown):
     )
 
 
-def test_one_run_alone_is_no_tree():
+def test_a_recording_without_forks_holds_no_tree():
     cluster = Cluster(Raft, size=3, seed=1)
     cluster.run(0.3)
     assert Branches(cluster).recorded(0, 10_000) == {}

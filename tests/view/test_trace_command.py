@@ -24,7 +24,7 @@ def labkit(*arguments) -> tuple[int, str]:
     return result.exit_code, result.output
 
 
-def test_it_tells_what_the_run_holds_and_how_it_ended(saved):
+def test_it_prints_a_summary_and_the_final_state(saved):
     status, said = labkit(saved)
     assert status == 0 and "3 nodes, seed 5" in said and "n2    crashed" in said
     assert "marked at 0.000 s: an odd moment" in said
@@ -37,7 +37,7 @@ def test_it_lists_events_in_words(saved):
 
 
 @pytest.mark.parametrize(("name", "begins"), [("a.html", "<!DOCTYPE html>"), ("a.jsonl", '{"')])
-def test_it_converts_by_the_end_of_the_new_files_name(saved, tmp_path, name, begins):
+def test_it_chooses_the_output_format_by_file_extension(saved, tmp_path, name, begins):
     status, said = labkit(saved, "--to", tmp_path / name)
     assert status == 0 and "KB" in said
     assert (tmp_path / name).read_text(encoding="utf-8").startswith(begins)
@@ -45,7 +45,7 @@ def test_it_converts_by_the_end_of_the_new_files_name(saved, tmp_path, name, beg
         assert Trace.open(tmp_path / name).digest() == Trace.open(saved).digest()
 
 
-def test_bad_input_is_refused_with_status_3_and_a_wrong_use_with_2(saved, tmp_path):
+def test_bad_input_exits_with_status_3_and_a_usage_error_with_2(saved, tmp_path):
     (tmp_path / "bad.json").write_text("{}\n")
     assert labkit(tmp_path / "bad.json")[0] == 3
     assert labkit(tmp_path / "gone.json")[0] == 3

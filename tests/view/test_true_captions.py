@@ -26,13 +26,13 @@ def test_a_story_agrees_with_its_trace(name):
 
 @pytest.mark.parametrize("seed", [2, 7])
 @pytest.mark.parametrize("name", WITH_FAULTS)
-def test_it_agrees_with_its_trace_under_a_nemesis(name, seed):
+def test_a_story_agrees_with_its_trace_under_a_nemesis(name, seed):
     trace = run(name, seed, faulty=True).trace
     assert not false_claims(trace, tell(trace))
 
 
 @pytest.mark.parametrize("name", ["raft log", "heartbeats", "gossip"])
-def test_silence_is_silence_and_nothing_new_is_nothing_new(name):
+def test_captions_that_report_no_activity_or_no_change_are_true(name):
     trace = run(name, 3).trace
     captions = tell(trace)
     for caption in captions:

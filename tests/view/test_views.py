@@ -23,7 +23,7 @@ def test_every_module_of_a_view_is_in_the_menu():
     assert set(views.DEFAULT_VIEWS) <= files
 
 
-def test_an_unknown_name_is_told_with_the_nearest_one_and_all_of_them():
+def test_an_unknown_view_name_gets_a_suggestion_and_the_list_of_views():
     with pytest.raises(
         LabkitError,
         match=r"there is no view 'clutser'. Did you mean 'cluster'\? The views are ballots, cluster, ",
@@ -49,12 +49,12 @@ def test_a_trace_saved_as_a_page_plays_the_views_asked_for(tmp_path):
         trace.save(tmp_path / "run.jsonl", views=["spacetime"])
 
 
-def test_more_views_get_more_room():
+def test_more_views_make_the_frame_taller():
     usual = Replay(eventful_run())
     assert usual._height() < Replay(eventful_run(), views=[*usual.views, "logs"])._height()
 
 
-def test_a_document_may_name_its_views_and_those_asked_for_come_first():
+def test_the_views_argument_overrides_those_named_in_the_document():
     document = eventful_run() | {"views": ["cluster", "elections"]}
     assert unpack(Replay(document).html())["views"] == ["cluster", "elections"]
     assert Replay(document, views=["logs"]).views == ["logs"]

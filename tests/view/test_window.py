@@ -28,7 +28,7 @@ def run() -> Cluster:
 
 
 @pytest.mark.parametrize("events", [1, 10, 60, 200])
-def test_the_moments_of_the_last_part_are_as_they_were(run: Cluster, events: int):
+def test_a_shortened_run_has_the_same_scenes_as_the_whole_run(run: Cluster, events: int):
     whole = run.trace.document()
     part = last(run.trace, events)
     times = part["events"]["time"]
@@ -56,5 +56,5 @@ def test_the_moments_of_the_last_part_are_as_they_were(run: Cluster, events: int
         assert times[mark["seq"]] == mark["time"]
 
 
-def test_a_run_that_is_not_too_long_stays_whole(run: Cluster):
+def test_a_short_run_is_kept_whole(run: Cluster):
     assert last(run.trace, len(run.trace)) == run.trace.document()

@@ -107,10 +107,9 @@ def with_cause(step: Step, caption: Caption) -> Caption:
 
     For a "drop" step, the lost messages are the cause. The caption is changed and returned.
     """
+    flights = [step.flight] if step.flight else []
     if step.kind == "drop":
-        flights = step.sent
-    else:
-        flights = [step.flight] if step.flight else []
+        flights = list(step.sent)
     if flights:
         caption.since = flights[0].time
         caption.labels |= {flight.id: message_label(flight.message) for flight in flights}

@@ -1,4 +1,4 @@
-"""Phrases: a template and its values, kept apart until they are shown."""
+"""Phrases: a template and its values, kept apart so that repeated sentences can be recognized."""
 
 from __future__ import annotations
 

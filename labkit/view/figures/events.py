@@ -1,34 +1,44 @@
 """A space-time diagram with your own labels, highlighted events and cut.
 
-Leslie Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System", 1978, Figures 1
-and 2.
+It follows Figures 1 and 2 of Leslie Lamport, "Time, Clocks, and the Ordering of Events in a
+Distributed System", 1978.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labkit.engine.trace import Event, Trace
-from labkit.view.figures.style import COLOURS
+from labkit.view.figures.style import COLOURS, GREY
 
 if TYPE_CHECKING:
+    from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-# What an event may be shown as: marker, colour, whether it is filled. Shape and filling carry the
-# meaning too.
-LOOKS: dict[str, tuple[str, str, bool]] = {
-    "plain": ("o", COLOURS[0], True),
-    "here": ("*", COLOURS[1], True),
-    "past": ("s", COLOURS[0], True),
-    "future": ("D", COLOURS[2], True),
-    "neither": ("o", "#767676", False),
+
+class _EventStyle(NamedTuple):
+    marker: str
+    colour: str
+    filled: bool = True
+    size: float = 5.5
+
+
+# The styles differ in shape or filling too, so that their meaning does not depend on colour.
+_EVENT_STYLES = {
+    "plain": _EventStyle("o", COLOURS[0]),
+    "here": _EventStyle("*", COLOURS[1], size=12.0),
+    "past": _EventStyle("s", COLOURS[0]),
+    "future": _EventStyle("D", COLOURS[2]),
+    "neither": _EventStyle("o", GREY, filled=False),
 }
-ARROWS = {
-    "plain": ("#5d6570", 0.9, "-"),
-    "strong": (COLOURS[1], 2.4, "-"),
-    "dotted": ("#8a929b", 0.9, ":"),
+_ARROW_STYLES = {
+    "plain": {"color": "#5d6570", "linewidth": 0.9, "linestyle": "-"},
+    "strong": {"color": COLOURS[1], "linewidth": 2.4, "linestyle": "-"},
+    "dotted": {"color": "#8a929b", "linewidth": 0.9, "linestyle": ":"},
 }
+# A cut extends this far beyond the first and the last node's line, in rows.
+_CUT_OVERHANG = 0.4
 
 
 def event_diagram(
@@ -42,88 +52,88 @@ def event_diagram(
     until: float | None = None,
     height: float = 3.4,
 ) -> Figure:
-    """Draw the messages in `trace` as a space-time diagram. Returns the figure.
+    """Draw the messages of a run as a space-time diagram.
 
-    label: what to write at a send or a receipt (None: nothing). look: how to show it: "plain",
-    "here", "past", "future" or "neither". arrow: how to draw a message, given its send event:
-    "plain", "strong" or "dotted". cut: a time for each node, through which a line is drawn. since,
-    until: which part of the run, in virtual seconds. height: of the figure, in inches.
+    Args:
+        trace: The run's trace.
+        label: Returns what to write at a send or a receipt, or None for nothing.
+        look: Returns how to draw such an event: "plain", "here", "past", "future" or "neither".
+        arrow: Returns how to draw a message, given its send event: "plain", "strong" or "dotted".
+        cut: A virtual time for each node. A line is drawn through these points.
+        since: The start of the period to draw, in virtual seconds.
+        until: Its end. The default is the end of the run.
+        height: The figure's height in inches.
+
+    Returns:
+        The figure.
     """
     import matplotlib.pyplot as plt
 
-    until = trace.now if until is None else until
-    row = {node: len(trace.nodes) - place for place, node in enumerate(trace.nodes)}
+    if until is None:
+        until = trace.now
+    # The first node is at the top.
+    rows = {node: len(trace.nodes) - index for index, node in enumerate(trace.nodes)}
     figure, axes = plt.subplots(figsize=(8.0, height), layout="constrained")
-    axes.hlines(
-        [row[node] for node in trace.nodes], since, until, color="#aab2bb", linewidth=1.2, zorder=1
-    )
+    axes.hlines(list(rows.values()), since, until, color="#aab2bb", linewidth=1.2, zorder=1)
     if cut is not None:
-        where = [(cut[node], row[node]) for node in trace.nodes]
-        ends = [
-            (where[0][0], row[trace.nodes[0]] + 0.4),
-            *where,
-            (where[-1][0], row[trace.nodes[-1]] - 0.4),
-        ]
-        axes.plot(*zip(*ends, strict=True), color=COLOURS[3], linewidth=7, alpha=0.45, zorder=2)
-        axes.annotate("cut", ends[0], textcoords="offset points", xytext=(7, -6), color="#9c4d7f")
-    sent: dict[Any, Event] = {}
+        _draw_cut(axes, cut, rows)
+
+    sends: dict[Any, tuple[Event, int]] = {}  # by message id, the send event and its row
     for event in trace.select("send", "deliver"):
-        if event.node not in row or event.peer not in row or not since <= event.time <= until:
+        if event.node not in rows or event.peer not in rows or not since <= event.time <= until:
             continue
+        row = rows[str(event.node)]
         if event.kind == "send":
-            sent[event.id] = event
-        elif event.id in sent:
-            start = sent[event.id]
-            colour, width, style = ARROWS[arrow(start)]
-            axes.annotate(
-                "",
-                (event.time, row[str(event.node)]),
-                (start.time, row[str(start.node)]),
-                arrowprops={
-                    "arrowstyle": "->",
-                    "color": colour,
-                    "linewidth": width,
-                    "linestyle": style,
-                    "shrinkA": 3,
-                    "shrinkB": 3,
-                },
-                zorder=3,
-            )
-        _dot(axes, event, row[str(event.node)], look(event), label(event))
+            sends[event.id] = (event, row)
+        elif event.id in sends:
+            send, send_row = sends[event.id]
+            style = {"arrowstyle": "->", "shrinkA": 3, "shrinkB": 3, **_ARROW_STYLES[arrow(send)]}
+            axes.annotate("", (event.time, row), (send.time, send_row), arrowprops=style, zorder=3)
+        _draw_event(axes, event, row, _EVENT_STYLES[look(event)], label(event))
+
     axes.set(
         xlim=(since, until),
-        ylim=(0.4, len(row) + 0.6),
+        ylim=(0.4, len(rows) + 0.6),
         xlabel="virtual time (s)",
-        yticks=list(row.values()),
+        yticks=list(rows.values()),
     )
-    axes.set_yticklabels(list(row), fontweight="bold")
+    axes.set_yticklabels(list(rows), fontweight="bold")
     axes.spines["left"].set_visible(False)
     axes.tick_params(left=False)
     return figure
 
 
-def _dot(axes: Any, event: Event, height: int, look: str, text: object) -> None:
-    marker, colour, filled = LOOKS[look]
-    size = 12.0 if look == "here" else 5.5
-    face = colour if filled else "white"
+def _draw_cut(axes: Axes, cut: Mapping[str, float], rows: dict[str, int]) -> None:
+    times = [cut[node] for node in rows]
+    heights = list(rows.values())
+    xs = [times[0], *times, times[-1]]
+    ys = [heights[0] + _CUT_OVERHANG, *heights, heights[-1] - _CUT_OVERHANG]
+    axes.plot(xs, ys, color=COLOURS[3], linewidth=7, alpha=0.45, zorder=2)
+    top = (xs[0], ys[0])
+    axes.annotate("cut", top, textcoords="offset points", xytext=(7, -6), color="#9c4d7f")
+
+
+def _draw_event(axes: Axes, event: Event, row: int, style: _EventStyle, label: object) -> None:
     axes.plot(
         [event.time],
-        [height],
-        marker=marker,
-        color=colour,
-        markerfacecolor=face,
-        markersize=size,
+        [row],
+        marker=style.marker,
+        color=style.colour,
+        markerfacecolor=style.colour if style.filled else "white",
+        markersize=style.size,
         zorder=4,
     )
-    if text is not None:
-        above = 6 if event.kind == "send" else -13
-        axes.annotate(
-            str(text),
-            (event.time, height),
-            textcoords="offset points",
-            xytext=(0, above),
-            ha="center",
-            fontsize=8.5,
-            bbox={"facecolor": "white", "edgecolor": "none", "alpha": 0.8, "pad": 0.4},
-            zorder=5,
-        )
+    if label is None:
+        return
+    # A send is labelled above the line and a receipt below, because they often coincide.
+    offset = 6 if event.kind == "send" else -13
+    axes.annotate(
+        str(label),
+        (event.time, row),
+        textcoords="offset points",
+        xytext=(0, offset),
+        ha="center",
+        fontsize=8.5,
+        bbox={"facecolor": "white", "edgecolor": "none", "alpha": 0.8, "pad": 0.4},
+        zorder=5,
+    )

@@ -1,6 +1,4 @@
-"""The style of labkit's figures: colours that are safe for colour-blind readers, markers and line
-styles.
-"""
+"""The style of labkit's figures: colours that suit colour-blind readers, markers and lines."""
 
 from __future__ import annotations
 
@@ -12,16 +10,18 @@ from labkit.errors import LabkitError
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-# Okabe and Ito, "Color Universal Design", 2008: told apart with any colour vision.
+# These can be told apart with any colour vision: Okabe and Ito, "Color Universal Design", 2008.
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
 MARKERS = ("o", "D", "^", "s", "h", "v", "P")
 LINES = ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (7, 2)), (0, (1, 3)))
-GREY, FAULT = "#767676", "#d55e00"
+GREY = "#767676"
+FAULT = "#d55e00"
 
 
 def use_style() -> None:
-    """Set matplotlib's defaults to labkit's colours and sizes, with reproducible SVG output in
-    notebooks.
+    """Set matplotlib's defaults to labkit's colours and sizes.
+
+    In a notebook, figures are then shown as SVG, which is the same each time a cell is run.
     """
     import matplotlib as mpl
     from cycler import cycler
@@ -35,8 +35,8 @@ def use_style() -> None:
             "figure.facecolor": "white",
             "font.size": 11,
             "lines.linewidth": 2,
-            "svg.fonttype": "none",  # letters, not their outlines: half the size
-            "svg.hashsalt": "labkit",
+            "svg.fonttype": "none",  # store text as text, which is smaller than its outlines
+            "svg.hashsalt": "labkit",  # without a salt, the ids in an SVG file are random
         }
     )
     try:
@@ -49,21 +49,26 @@ def use_style() -> None:
 
 
 def axes(ax: Axes | None, width: float, height: float) -> Axes:
-    """Return `ax`, or if that is None, the axes of a new figure of this `width` and `height` in
-    inches.
+    """Return the axes to draw on.
+
+    Args:
+        ax: The caller's axes, or None to create a new figure.
+        width: The new figure's width in inches.
+        height: Its height in inches.
     """
     if ax is not None:
         return ax
     import matplotlib.pyplot as plt
 
-    _, made = plt.subplots(figsize=(width, height), layout="constrained")
-    return made
+    _, new_axes = plt.subplots(figsize=(width, height), layout="constrained")
+    return new_axes
 
 
 def trace_of(run: Any) -> Trace:
-    """The trace of `run`, which is a cluster, a trace or a trace's document.
+    """Return the trace of a cluster, a trace or a trace's document.
 
-    Raises LabkitError otherwise.
+    Raises:
+        LabkitError: `run` is none of these.
     """
     if isinstance(run, dict):
         return Trace.from_document(run)
@@ -76,10 +81,14 @@ def trace_of(run: Any) -> Trace:
 
 
 def rows(ax: Axes, names: list[str]) -> dict[str, int]:
-    """Label the y axis of `ax` with `names`, the first at the top. Returns the row of each name."""
+    """Label the y axis with names, the first at the top.
+
+    Returns:
+        The y coordinate of each name.
+    """
     ax.set_yticks(range(len(names)), names)
     ax.set_ylim(len(names) - 0.4, -0.6)
     ax.tick_params(axis="y", length=0)
     for side in ("left", "right", "top"):
         ax.spines[side].set_visible(False)
-    return {name: place for place, name in enumerate(names)}
+    return {name: row for row, name in enumerate(names)}

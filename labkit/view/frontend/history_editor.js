@@ -93,7 +93,7 @@ class Editor {
     const left = Math.min(...this.ops.map(({ from }) => from), 5);
     const verdict = this.verdict();
     const marked = new Set(
-      this.model.get("wrong") ? [] : verdict?.core.map(([client, at]) => `${client}@${at}`),
+      this.model.get("error") ? [] : verdict?.core.map(([client, at]) => `${client}@${at}`),
     );
     setChildren(
       this.rows,
@@ -293,7 +293,7 @@ class Editor {
 
   /** @param {any} shown */
   drawModels(shown) {
-    const wrong = this.model.get("wrong");
+    const wrong = this.model.get("error");
     if (wrong) return setChildren(this.models, html("span", {}, "✗"), html("span", {}, wrong));
     setChildren(
       this.models,
@@ -331,9 +331,9 @@ export default {
     el.append(root);
     const editor = new Editor(model, root);
     const judged = () => editor.draw();
-    model.on("change:verdicts change:wrong", judged);
+    model.on("change:verdicts change:error", judged);
     return () => {
-      model.off("change:verdicts change:wrong", judged);
+      model.off("change:verdicts change:error", judged);
       root.remove();
     };
   },
